@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -420,6 +421,47 @@ bool parse_duration_ms(const char *text, uint64_t *out_ms)
         return true;
     }
     return false;
+}
+
+static bool parse_size_unit(const char *text, uint64_t *out)
+{
+    static const char letters[] = "KMGT";
+    const char *letter = *text ? strchr(letters, toupper((unsigned char)*text)) : NULL;
+    const char *rest = letter ? text + 1 : text;
+    const bool decimal = strcmp(rest, "B") == 0; /* "Mb" might be bits */
+    *out = 1;
+    for (const char *at = letters; letter && at <= letter; at++)
+        *out *= decimal ? 1000 : 1024;
+    return decimal || *rest == '\0' || (letter && (strcmp(rest, "iB") == 0 || strcmp(rest, "i") == 0));
+}
+
+bool parse_size(const char *text, uint64_t *out_bytes)
+{
+    uint64_t whole, unit, thousandths = 0;
+    if (!text || !read_digits(&text, UINT64_MAX, &whole))
+        return false;
+    if (text[0] == '.' && isdigit((unsigned char)text[1])) {
+        text++;
+        for (uint64_t place = 100; place > 0 && isdigit((unsigned char)*text); place /= 10)
+            thousandths += place * (uint64_t)(*text++ - '0');
+    }
+    if (!parse_size_unit(text + (text[0] == ' ' && text[1] != '\0'), &unit) ||
+        (unit == 1 && thousandths > 0) || whole > (UINT64_MAX - unit) / unit)
+        return false;
+    *out_bytes = whole * unit + thousandths * unit / 1000;
+    return true;
+}
+
+const char *size_format(uint64_t bytes, char out[SIZE_TEXT_BYTES])
+{
+    static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+    double value = (double)bytes;
+    size_t unit = 0;
+    for (; value >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++)
+        value /= 1024;
+    const bool fraction = value < 100 && (uint64_t)(value * 10 + 0.5) % 10 != 0;
+    snprintf(out, SIZE_TEXT_BYTES, "%.*f %s", fraction ? 1 : 0, value, units[unit]);
+    return out;
 }
 
 void duration_format(uint64_t seconds, char out[DURATION_TEXT_BYTES])

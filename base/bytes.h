@@ -90,6 +90,11 @@ bool text_is_blank(const char *text);
 bool parse_u64(const char *text, uint64_t max, uint64_t *out);
 /** "1500ms", "30s", "5m", "1h", "90d"; a bare number is seconds. */
 bool parse_duration_ms(const char *text, uint64_t *out_ms);
+/** "512", "64KiB", "1.5 GiB", "10MB"; K, M, G and T alone count in 1,024s. A bare number is bytes. */
+bool parse_size(const char *text, uint64_t *out_bytes);
+#define SIZE_TEXT_BYTES 16
+/** For people, with three digits or so: "512 B", "1.5 GiB". parse_size() reads it. @return `out` */
+const char *size_format(uint64_t bytes, char out[SIZE_TEXT_BYTES]);
 #define DURATION_TEXT_BYTES 24
 /** In the largest unit that divides it: "10s", "90s", "24h". */
 void duration_format(uint64_t seconds, char out[DURATION_TEXT_BYTES]);

@@ -2,8 +2,8 @@
  *
  * People paste, quote and spell in their own ways, and a program that refuses what could only mean one thing
  * is a nuisance in an incident. So the table says what a value is for: where a text is asked, 2.40 stays 2.40
- * and 4711 is a text; where a number is asked, "5" is one, 5% of a percentage is 5, and 10m of seconds are
- * 600. What could mean two things is left as it stands, for the table to refuse with its line.
+ * and 4711 is a text; where a number is asked, "5" is one, 5% of a percentage is 5, 10m of seconds are 600,
+ * and 1KiB of bytes are 1024. What could mean two things is left as it stands, for the table to refuse with its line.
  *
  * Without a table a plain scalar is null, true, false or a whole number where it reads as one, and text
  * otherwise. JSON is read by the same parser; its quoted texts are texts. Aliases, anchors, tags, several

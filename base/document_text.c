@@ -308,11 +308,11 @@ static bool ends_with(const char *text, const char *end)
     return length >= bytes && strcmp(text + length - bytes, end) == 0;
 }
 
-/* "5.0", "5%" where percents are asked, "10m" where seconds are. */
+/* "5.0", "5%" where percents are asked, "10m" where seconds are, "2GiB" where bytes are. */
 static json_t *number_of(const char *text, const struct field *field)
 {
     json_int_t number;
-    uint64_t duration_ms;
+    uint64_t duration_ms, bytes;
     char digits[32] = "";
     const size_t length = strspn(text, "-0123456789"),
                  zeros = text[length] == '.' ? strspn(text + length + 1, "0") : 0;
@@ -324,6 +324,8 @@ static json_t *number_of(const char *text, const struct field *field)
         return json_integer(number);
     if (ends_with(field->name, "seconds") && parse_duration_ms(text, &duration_ms) && duration_ms % 1000 == 0)
         return json_integer((json_int_t)(duration_ms / 1000));
+    if (strstr(field->name, "bytes") && *unit != '\0' && parse_size(text, &bytes) && bytes <= INT64_MAX)
+        return json_integer((json_int_t)bytes);
     return json_string(text);
 }
 

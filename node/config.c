@@ -291,7 +291,7 @@ static bool number_parse(const struct setting *setting, const char *text, uint64
     switch (setting->kind) {
     case KIND_BYTES32:
     case KIND_BYTES:
-        return parse_bytes(text, out);
+        return parse_size(text, out);
     case KIND_DURATION:
         return parse_duration_ms(text, out);
     case KIND_BOOL:

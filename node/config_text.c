@@ -7,32 +7,6 @@
 #include "base/bytes.h"
 #include "node/config.h"
 
-bool parse_bytes(const char *text, uint64_t *out)
-{
-    static const struct {
-        const char *suffix;
-        uint64_t factor;
-    } units[] = {{"KiB", 1024}, {"MiB", 1024 * 1024}, {"GiB", 1024ull * 1024 * 1024}};
-    char digits[32];
-    uint64_t factor = 1;
-    size_t length = strlen(text);
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (length > 3 && strcmp(text + length - 3, units[i].suffix) == 0) {
-            factor = units[i].factor;
-            length -= 3;
-            break;
-        }
-    }
-    if (length == 0 || length >= sizeof digits)
-        return false;
-    memcpy(digits, text, length);
-    digits[length] = 0;
-    if (!parse_u64(digits, UINT64_MAX / factor, out))
-        return false;
-    *out *= factor;
-    return true;
-}
-
 bool parse_bool(const char *text, uint64_t *out)
 {
     static const char *const yes[] = {"true", "yes", "on"}, *const no[] = {"false", "no", "off"};

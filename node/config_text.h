@@ -6,7 +6,6 @@
 #include <stdint.h>
 
 /* Values. @return false: `text` is none, and `out` holds nothing */
-bool parse_bytes(const char *text, uint64_t *out); /* "64MiB" */
 bool parse_bool(const char *text, uint64_t *out);
 /** Splits "host:port" or "[v6]:port"; `host` takes ADDRESS_BYTES_MAX. */
 bool address_split(const char *address, char *host, uint64_t *port);

@@ -248,6 +248,36 @@ static void texts_are_cut_between_characters(void **state)
     assert_string_equal(out, "<a\xc3\xa9?>");
 }
 
+/* Goal: sizes are read as people write them, and what is printed reads back. */
+static void sizes_have_units(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text;
+        uint64_t bytes;
+        const char *shown;
+    } sizes[] = {{"0", 0, "0 B"},
+                 {"512B", 512, "512 B"},
+                 {"64KiB", 65536, "64 KiB"},
+                 {"1.5 GiB", 3ull << 29, "1.5 GiB"},
+                 {"10MB", 10000000, "9.5 MiB"},
+                 {"2kB", 2000, "2 KiB"},
+                 {"512M", 512ull << 20, "512 MiB"},
+                 {"1Ti", 1ull << 40, "1 TiB"}};
+    static const char *const wrong[] = {"",    "MiB", "1.5", "1 ",   "-1K",
+                                        "1.K", "8Mb", "1iB", "1PiB", "16777216TiB"};
+    char text[SIZE_TEXT_BYTES];
+    uint64_t bytes;
+    for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+        assert_true(parse_size(sizes[i].text, &bytes));
+        assert_int_equal(bytes, sizes[i].bytes);
+        assert_string_equal(size_format(bytes, text), sizes[i].shown);
+        assert_true(parse_size(text, &bytes));
+    }
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_false(parse_size(wrong[i], &bytes));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +291,7 @@ int main(void)
         cmocka_unit_test(unseen_characters_are_blank),
         cmocka_unit_test(numbers_are_strict),
         cmocka_unit_test(durations_have_units),
+        cmocka_unit_test(sizes_have_units),
         cmocka_unit_test(steering_characters_are_disarmed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

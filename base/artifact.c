@@ -81,6 +81,9 @@ static const struct field artifact_fields[] = {
     ROW(artifact, worker, FIELD_STRUCT, .schema = &worker_schema, .help = "what runs; may be left out"),
     ROW(artifact, check, FIELD_TEXTS, .count_offset = offsetof(struct artifact, check_count),
         .max = WORDS_MAX, .help = "program and arguments; must end with 0 before the version is activated"),
+    ROW(artifact, hold, FIELD_TEXTS, .count_offset = offsetof(struct artifact, hold_count), .max = WORDS_MAX,
+        .help = "program and arguments; while it ends with anything but 0, this version is busy and isn't "
+                "updated"),
     ROW(artifact, links, FIELD_LIST, .schema = &link_schema,
         .count_offset = offsetof(struct artifact, link_count), .max = LINKS_MAX,
         .help = "links from elsewhere on the host into it"),
@@ -305,5 +308,7 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
         code = fill_text(&worker->listen[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < self->check_count; i++)
         code = fill_text(&self->check[i], arena, error);
+    for (size_t i = 0; code == ERROR_OK && i < self->hold_count; i++)
+        code = fill_text(&self->hold[i], arena, error);
     return code == ERROR_OK ? check_listen(worker, error) : code;
 }

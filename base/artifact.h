@@ -66,6 +66,8 @@ struct artifact {
     struct artifact_worker worker;
     const char **check; /* ends with 0, or this version isn't activated */
     size_t check_count;
+    const char **hold; /* of the version in use: while it ends with anything but 0, no update begins */
+    size_t hold_count;
     struct artifact_link *links;
     size_t link_count;
 };

@@ -76,6 +76,8 @@ static const struct field fields[] = {
         .help = "folders to which links within artifacts may lead"),
     ROW(edge_settings, trusted_keys, FIELD_TEXTS, COUNT_OF(trusted_key_count), .max = EDGE_KEYS_MAX,
         .help = "who signs artifacts; with one, nothing unsigned runs"),
+    ROW(edge_settings, window, FIELD_LIST, COUNT_OF(window_count), .max = 24, .schema = &hours_schema,
+        .help = "hours of the day in which updates may begin"),
     ROW(edge_settings, limits, FIELD_STRUCT, .schema = &limits_schema, .help = "bounds"),
     ROW(edge_settings, relay, FIELD_STRUCT, .schema = &relay_settings_schema,
         .help = "files that go to other hosts, and come from them"),
@@ -151,6 +153,9 @@ static enum error_code complete(struct arena *arena, struct edge_settings *out, 
                 error, ERROR_INVALID,
                 "trusted_keys[%zu]: \"%.80s\" is no public key; `autonomy artifact keygen` prints one", i,
                 out->trusted_keys[i]);
+    for (size_t i = 0; i < out->window_count; i++)
+        if (hours_complete(&out->window[i], arena_printf(arena, "window[%zu]", i), error) != ERROR_OK)
+            return error->code;
     if (!out->run_dir)
         out->run_dir = out->state_dir ? out->state_dir : "/run/edged"; /* where edgectl looks */
     if (!out->state_dir)

@@ -10,6 +10,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "base/hours.h"
 #include "base/schema/schema.h"
 #include "node/relay/settings.h"
 
@@ -56,6 +57,8 @@ struct edge_settings {
     size_t links_to_count;
     const char **trusted_keys;
     size_t trusted_key_count;
+    struct hours *window; /* in which updates may begin; none: always */
+    size_t window_count;
     struct edge_limits limits;
     struct relay_settings relay;
     struct edge_flag_settings flags;

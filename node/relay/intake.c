@@ -104,6 +104,7 @@ static enum error_code finish(struct intake *self, struct segment_draft *draft, 
     const uint64_t event[] = {file->st_ino, (uint64_t)file->st_mtim.tv_sec, (uint64_t)file->st_mtim.tv_nsec,
                               changed / 1000000000u, changed % 1000000000u};
     const char *dropped = is_aside(name) ? name + ASIDE_BYTES : name;
+    segment_store_date(draft, file->st_mtim);
     return segment_store_finish(draft, stream, span_text(dropped), span_of(event, sizeof event),
                                 clock_utc_ms(), &self->arena, &self->segments[self->count], error);
 }

@@ -13,6 +13,7 @@ static const struct field fields[] = {
     ROW(segment, digest, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
     ROW(segment, queued_ms, FIELD_TIME),
     ROW(segment, mark, FIELD_U64),
+    ROW(segment, modified_ms, FIELD_TIME),
 };
 const struct schema segment_schema = SCHEMA("relay segment", struct segment, fields);
 

@@ -27,9 +27,10 @@ struct segment {
     uint64_t bytes;
     struct span
         digest; /* of the content; DIGEST_BYTES. It is never sent: a receiver proves by it what it has */
-    uint64_t queued_ms; /* wall time */
-    uint64_t mark;      /* tells it from others of its kind, to peers; see marks.h */
-    uint64_t losses;    /* of the disk, when it was begun; see losses.h. Not kept */
+    uint64_t queued_ms;   /* wall time */
+    uint64_t modified_ms; /* the file's own time, since 1970; 0: unknown */
+    uint64_t mark;        /* tells it from others of its kind, to peers; see marks.h */
+    uint64_t losses;      /* of the disk, when it was begun; see losses.h. Not kept */
 };
 
 extern const struct schema segment_schema;

@@ -49,7 +49,7 @@ struct segment_draft {
     struct segment_store *store;
     char path[PATH_TEXT_BYTES];
     int fd;
-    uint64_t losses;
+    uint64_t losses, modified_ms;
     uint64_t bytes, looked_at; /* bytes when the disk was last asked for its free space */
     struct hash *hash;
 };
@@ -122,6 +122,13 @@ enum error_code segment_store_add(struct segment_draft *draft, const void *data,
     return ERROR_OK;
 }
 
+void segment_store_date(struct segment_draft *draft, struct timespec modified)
+{
+    const uint64_t last_s = field_max(schema_field(&segment_schema, "modified_ms")) / 1000;
+    if (modified.tv_sec >= 0 && (uint64_t)modified.tv_sec < last_s)
+        draft->modified_ms = (uint64_t)modified.tv_sec * 1000 + (uint64_t)modified.tv_nsec / 1000000;
+}
+
 static void release(struct segment_draft *draft)
 {
     close(draft->fd);
@@ -170,6 +177,7 @@ enum error_code segment_store_finish(struct segment_draft *draft, const char *st
                                     .bytes = draft->bytes,
                                     .digest = span_of(digest, sizeof digest),
                                     .queued_ms = queued_ms,
+                                    .modified_ms = draft->modified_ms,
                                     .mark = marks_take(&self->marks, kind),
                                     .losses = draft->losses};
     path_of(self, segment.id, path);

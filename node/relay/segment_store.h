@@ -41,6 +41,8 @@ enum error_code segment_store_begin(struct segment_store *self, uint64_t expecte
 /** @return ERROR_NO_SPACE at the ceiling, or when the disk is full */
 enum error_code segment_store_add(struct segment_draft *draft, const void *data, size_t length,
                                   struct error *error) MUST_USE;
+/** The segment gets this time of modification, unless it is before 1970 or after 9999. */
+void segment_store_date(struct segment_draft *draft, struct timespec modified);
 /** Gives it its place. It is durable after segment_store_sync(). @param draft  ended in any case
  * @param event  see segment_identify_event() @param out  in the arena */
 enum error_code segment_store_finish(struct segment_draft *draft, const char *stream, struct span name,

@@ -464,6 +464,17 @@ const char *size_format(uint64_t bytes, char out[SIZE_TEXT_BYTES])
     return out;
 }
 
+const char *duration_about(uint64_t seconds, char out[DURATION_TEXT_BYTES])
+{
+    static const uint64_t units[] = {1, 60, 3600, 86400};
+    size_t unit = 0;
+    while (unit < 3 && seconds >= 3 * units[unit + 1]) /* then rounding errs by a sixth at most */
+        unit++;
+    snprintf(out, DURATION_TEXT_BYTES, "%" PRIu64 "%c", (seconds + units[unit] / 2) / units[unit],
+             "smhd"[unit]);
+    return out;
+}
+
 void duration_format(uint64_t seconds, char out[DURATION_TEXT_BYTES])
 {
     const uint64_t unit = seconds % 3600 == 0 && seconds > 0 ? 3600

@@ -98,3 +98,5 @@ const char *size_format(uint64_t bytes, char out[SIZE_TEXT_BYTES]);
 #define DURATION_TEXT_BYTES 24
 /** In the largest unit that divides it: "10s", "90s", "24h". */
 void duration_format(uint64_t seconds, char out[DURATION_TEXT_BYTES]);
+/** Rounded, for people: "45s", "12m", "3h", "4d". @return `out` */
+const char *duration_about(uint64_t seconds, char out[DURATION_TEXT_BYTES]);

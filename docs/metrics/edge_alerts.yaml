@@ -19,12 +19,27 @@ groups:
           action: "edgectl relay deadletter list there says which; inspect says why. Mend the cause, then retry."
 
       - alert: EdgedRelayBehind
-        expr: edged_relay_behind == 1 and on (instance) edged_relay_suspended == 0
-        for: 1h
+        expr: edged_relay_peer_stalled == 1
         labels: {severity: ticket}
         annotations:
-          summary: "Files wait on {{ $labels.instance }}, and none has arrived for more than an hour"
-          action: "edgectl relay status names the peer that doesn't answer, and its reason. Nothing is lost meanwhile."
+          summary: "Files wait on {{ $labels.instance }}, and {{ $labels.peer }} has taken none for too long"
+          action: "edgectl relay status there says why. Nothing is lost meanwhile."
+
+      - alert: EdgedRelayDenied
+        expr: edged_relay_peer_denied == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.peer }} doesn't take the token, password or key of {{ $labels.instance }}"
+          action: "Renew the file that relay.peers names for it; the agent needs no restart."
+
+      - alert: EdgedRelayInboxNearlyFull
+        expr: edged_relay_inbox_low == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} soon takes no more files of other hosts, or takes none already"
+          action: "Move files out of its inbox. The senders keep theirs until there is room."
 
       - alert: EdgedRelayStoreNearlyFull
         expr: edged_relay_store_bytes > 0.9 * edged_relay_store_max_bytes or edged_relay_outbox_blocked == 1

@@ -5,8 +5,10 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'edged_relay_segments{instance="web-1", state="deadletter"}', values: "0x10 2x2000"}
-      - {series: 'edged_relay_behind{instance="web-1"}', values: "1x2000"}
-      - {series: 'edged_relay_behind{instance="web-2"}', values: "1x2000"}
+      - {series: 'edged_relay_peer_stalled{instance="web-1", peer="hub"}', values: "0x59 1x2000"}
+      - {series: 'edged_relay_peer_stalled{instance="web-1", peer="archive"}', values: "0x2000"}
+      - {series: 'edged_relay_peer_denied{instance="web-2", peer="archive"}', values: "1x2 0x6 1x2000"}
+      - {series: 'edged_relay_inbox_low{instance="hub"}', values: "0x9 1x2000"}
       - {series: 'edged_relay_suspended{instance="web-1"}', values: "0x2000"}
       - {series: 'edged_relay_suspended{instance="web-2"}', values: "1x2000"}
       - {series: 'edged_relay_store_bytes{instance="web-1"}', values: "89x30 91x2000"}
@@ -34,10 +36,26 @@ tests:
       - eval_time: 61m
         alertname: EdgedRelayBehind
         exp_alerts:
-          - exp_labels: {severity: ticket, instance: web-1}
+          - exp_labels: {severity: ticket, instance: web-1, peer: hub}
             exp_annotations:
-              summary: "Files wait on web-1, and none has arrived for more than an hour"
-              action: "edgectl relay status names the peer that doesn't answer, and its reason. Nothing is lost meanwhile."
+              summary: "Files wait on web-1, and hub has taken none for too long"
+              action: "edgectl relay status there says why. Nothing is lost meanwhile."
+      - {eval_time: 12m, alertname: EdgedRelayDenied, exp_alerts: []}
+      - eval_time: 16m
+        alertname: EdgedRelayDenied
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: web-2, peer: archive}
+            exp_annotations:
+              summary: "archive doesn't take the token, password or key of web-2"
+              action: "Renew the file that relay.peers names for it; the agent needs no restart."
+      - {eval_time: 12m, alertname: EdgedRelayInboxNearlyFull, exp_alerts: []}
+      - eval_time: 16m
+        alertname: EdgedRelayInboxNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: page, instance: hub}
+            exp_annotations:
+              summary: "hub soon takes no more files of other hosts, or takes none already"
+              action: "Move files out of its inbox. The senders keep theirs until there is room."
       - {eval_time: 40m, alertname: EdgedRelayStoreNearlyFull, exp_alerts: []}
       - eval_time: 50m
         alertname: EdgedRelayStoreNearlyFull

@@ -31,6 +31,7 @@ struct apply;
 #define HOST_DETAIL_BYTES_MAX 1000u
 #define HOST_SAMPLE_BYTES_MAX 1024u
 #define HOST_LETTERS_MAX      16u /* dead letters of its relay that it names; the others are only counted */
+#define HOST_PEERS_MAX        16u /* of its relay */
 #define HOST_RELAY_ORDERS_MAX 16u /* for its relay, without an outcome */
 #define HOST_AGENT_BYTES      65u /* of an agent's incarnation or version, with its NUL */
 
@@ -64,15 +65,26 @@ struct host_order_end {
     bool failed;
     const char *detail;
 };
+/** A peer of its relay for which files have waited for a while, or which doesn't let it in. */
+struct host_peer {
+    const char *peer_id;
+    bool stalled, denied;
+    uint64_t files, bytes, oldest_ms, bytes_per_second, seconds_left;
+    const char *why;
+};
 /** What a host says of its relay: only what seldom changes. */
 struct host_relay {
     uint64_t deadletters;
     bool suspended;
-    bool behind; /* something waits, and nothing has been delivered for ten minutes */
+    bool behind; /* files wait for a peer, and it has taken nothing for ten minutes */
     struct host_letter *letters;
     size_t letter_count;
     struct host_order_end *ends; /* of the last orders; never in a record */
     size_t end_count;
+    struct host_peer *peers;
+    size_t peer_count;
+    bool inbox_low;
+    uint64_t figures_ms; /* by the host's clock */
 };
 
 struct host_report {
@@ -160,12 +172,19 @@ bool host_is_full(const struct host *host, const char *artifact);
  * @return false: no host has this name, and nothing happens */
 bool host_offer(struct apply *apply, const char *host_id, const char *artifact, const char *version,
                 const char *plan_id, enum host_action action);
-/** HOST/SEGMENT/PEER, taken apart. SEGMENT may be the beginning of an id. @return false: it isn't of that form */
+/** Leaves out what a cluster at this level doesn't know. */
+void host_relay_limit(struct host_relay *relay, uint32_t level);
+/** HOST/SEGMENT/PEER, taken apart; SEGMENT may be the beginning of an id. From level 3 on it may be many dead letters:
+ * HOST/all or HOST/stream=NAME, each with /PEER or without. */
 struct host_relay_target {
-    const char *host_id, *segment_id, *peer_id;
+    const char *host_id;
+    const char *segment_id;       /* NULL: many */
+    const char *peer_id, *stream; /* NULL: all */
 };
-bool host_relay_parse(const char *resource, struct arena *arena, struct host_relay_target *out);
-/** @return NULL: the host hasn't named such a dead letter */
+/** @return false: it isn't of that form */
+bool host_relay_parse(const char *resource, uint32_t level, struct arena *arena,
+                      struct host_relay_target *out);
+/** The first of those that the host has named. @return NULL: there is none */
 const struct host_letter *host_letter(const struct host *host, const struct host_relay_target *target);
 /** Orders something for the relay of a host, which gets it with its next sync; its outcome leaves
  * rollback.executed. @return false after a refusal */

@@ -15,7 +15,7 @@ bool host_told_same(const struct host_told *a, const struct host_told *b);
 /** @return NULL: the host says nothing of it */
 const struct host_told *host_told_of(const struct host_report *report, const char *artifact);
 
-extern const struct schema host_relay_order_schema;
+extern const struct schema host_relay_order_schema, host_peer_schema;
 /** But for the ends of orders. */
 bool host_relay_same(const struct host_relay *a, const struct host_relay *b);
 /** What became of the order; NULL: the host hasn't said. */
@@ -23,8 +23,17 @@ const struct host_order_end *host_order_end_of(const struct host_relay *told,
                                                const struct host_relay_order *order);
 /** Is there an order without an outcome among those that the host has ended? */
 bool host_relay_has_ended(const struct host *host, const struct host_relay *told);
+#define HOST_TROUBLES_NAMED_MAX 3u
+/** Troubles of relays that begin with one entry. A hub that fails is one for all its hosts, so they share a record. */
+struct host_relay_troubles {
+    uint64_t count;
+    char host_id[NAME_BYTES_MAX + 1]; /* of the first */
+    char named[HOST_TROUBLES_NAMED_MAX][2 * NAME_BYTES_MAX + 32];
+};
+void host_relay_record_troubles(struct apply *apply, const struct host_relay_troubles *troubles);
 /** What it says now; the outcomes of its orders are recorded. */
-void host_relay_take(struct apply *apply, struct host *host, const struct host_relay *told);
+void host_relay_take(struct apply *apply, struct host *host, const struct host_relay *told,
+                     struct host_relay_troubles *troubles);
 /** No order that it still had will be done. */
 void host_relay_drop(struct apply *apply, const struct host *host);
 /** It neither has a version of this artifact nor should have one. */

@@ -8,9 +8,12 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/plan.h"
 
 #define SEGMENT_DIGITS_MIN 8u
 #define SEGMENT_DIGITS_MAX 64u
+#define STREAM             "stream="
+#define MANY               "all" /* in an order, in the place of an id: an agent that knows no such order refuses it */
 #define WHY_BYTES_MAX      400u
 
 static const struct field letter_fields[] = {
@@ -29,16 +32,37 @@ static const struct field end_fields[] = {
 };
 static const struct schema end_schema = SCHEMA("host order end", struct host_order_end, end_fields);
 
+static const struct field peer_fields[] = {
+    ROW(host_peer, peer_id, FIELD_NAME, .required = true),
+    ROW(host_peer, stalled, FIELD_BOOL,
+        .help = "files wait for it, and it has taken nothing for relay.alert_seconds"),
+    ROW(host_peer, denied, FIELD_BOOL, .help = "it doesn't take the host's token, password or key"),
+    ROW(host_peer, files, FIELD_U64, .help = "that wait for it"),
+    ROW(host_peer, bytes, FIELD_U64),
+    ROW_AS(host_peer, oldest_ms, "oldest_at", FIELD_TIME, .help = "since when the oldest waits"),
+    ROW(host_peer, bytes_per_second, FIELD_U64),
+    ROW(host_peer, seconds_left, FIELD_U64, .help = "at that rate; 0: nothing moves"),
+    ROW(host_peer, why, FIELD_TEXT, .max = WHY_BYTES_MAX, .help = "nothing moves"),
+};
+const struct schema host_peer_schema = SCHEMA("host relay peer", struct host_peer, peer_fields);
+
 static const struct field relay_fields[] = {
     ROW(host_relay, deadletters, FIELD_U64, .help = "files that it couldn't deliver"),
     ROW(host_relay, suspended, FIELD_BOOL, .help = "an operator has stopped it"),
     ROW(host_relay, behind, FIELD_BOOL,
-        .help = "something waits, and nothing has been delivered for ten minutes"),
+        .help = "files wait for a peer, and it has taken nothing for ten minutes"),
     ROW(host_relay, letters, FIELD_LIST, .count_offset = offsetof(struct host_relay, letter_count),
         .schema = &letter_schema, .max = HOST_LETTERS_MAX, .help = "the first of these files"),
     ROW(host_relay, ends, FIELD_LIST, .count_offset = offsetof(struct host_relay, end_count),
         .schema = &end_schema, .max = HOST_RELAY_ORDERS_MAX, .omit_empty = true,
         .help = "what became of the last orders"),
+    ROW(host_relay, peers, FIELD_LIST, .count_offset = offsetof(struct host_relay, peer_count),
+        .schema = &host_peer_schema, .max = HOST_PEERS_MAX, .omit_empty = true, .level = LEVEL_WANTED,
+        .help = "for which files have waited for a minute, or which don't let the host in"),
+    ROW(host_relay, inbox_low, FIELD_BOOL, .omit_empty = true, .level = LEVEL_WANTED,
+        .help = "little room is left for files of other hosts"),
+    ROW_AS(host_relay, figures_ms, "figures_at", FIELD_TIME, .omit_empty = true, .level = LEVEL_WANTED,
+           .help = "when these two were taken"),
 };
 const struct schema host_relay_schema = SCHEMA("host relay", struct host_relay, relay_fields);
 
@@ -56,6 +80,14 @@ const struct schema host_relay_order_schema =
     SCHEMA("host relay order", struct host_relay_order, order_fields);
 
 /* --- what a host says --- */
+
+void host_relay_limit(struct host_relay *relay, uint32_t level)
+{
+    if (level >= LEVEL_WANTED)
+        return;
+    relay->peer_count = relay->figures_ms = 0;
+    relay->inbox_low = false;
+}
 
 bool host_relay_same(const struct host_relay *a, const struct host_relay *b)
 {
@@ -119,9 +151,65 @@ void host_relay_drop(struct apply *apply, const struct host *host)
         record_end(apply, &host->relay_orders[i], &end);
 }
 
-void host_relay_take(struct apply *apply, struct host *host, const struct host_relay *told)
+static void note_trouble(struct host_relay_troubles *troubles, const char *host_id, const char *peer_id,
+                         const char *what)
+{
+    if (troubles->count == 0)
+        snprintf(troubles->host_id, sizeof troubles->host_id, "%s", host_id);
+    if (troubles->count++ < HOST_TROUBLES_NAMED_MAX)
+        text_print(troubles->named[troubles->count - 1], sizeof troubles->named[0], "%s: %s %s", host_id,
+                   peer_id, what);
+}
+
+static const struct host_peer *find_peer(const struct host_relay *relay, const char *peer_id)
+{
+    static const struct host_peer well = {0};
+    for (size_t i = 0; i < relay->peer_count; i++)
+        if (strcmp(relay->peers[i].peer_id, peer_id) == 0)
+            return &relay->peers[i];
+    return &well;
+}
+
+static void note_troubles(const struct host *host, const struct host_relay *told,
+                          struct host_relay_troubles *troubles)
+{
+    if (told->inbox_low && !host->relay.inbox_low)
+        note_trouble(troubles, host->host_id, "its inbox", "is nearly full");
+    for (size_t i = 0; i < told->peer_count; i++) {
+        const struct host_peer *now = &told->peers[i], *before = find_peer(&host->relay, now->peer_id);
+        if (now->denied && !before->denied)
+            note_trouble(troubles, host->host_id, now->peer_id, "doesn't let it in");
+        else if (now->stalled && !before->stalled)
+            note_trouble(troubles, host->host_id, now->peer_id, "takes nothing");
+    }
+}
+
+void host_relay_record_troubles(struct apply *apply, const struct host_relay_troubles *troubles)
+{
+    const char *text = "";
+    if (troubles->count == 0)
+        return;
+    for (size_t i = 0; i < troubles->count && i < HOST_TROUBLES_NAMED_MAX; i++)
+        text = arena_printf(apply->arena, "%s%s%s", text, i == 0 ? "" : "; ", troubles->named[i]);
+    if (troubles->count > HOST_TROUBLES_NAMED_MAX)
+        text = arena_printf(apply->arena, "%s; and %" PRIu64 " more", text,
+                            troubles->count - HOST_TROUBLES_NAMED_MAX);
+    struct field_pair fields[] = {{"troubles", text}};
+    apply_record(apply, &(struct audit_record){.category = AUDIT_RELAY,
+                                               .outcome = AUDIT_SUCCESS,
+                                               .event_name = "relay.trouble.detected",
+                                               .action = "detect",
+                                               .resource_type = "host",
+                                               .resource = troubles->host_id,
+                                               .fields = fields,
+                                               .field_count = 1});
+}
+
+void host_relay_take(struct apply *apply, struct host *host, const struct host_relay *told,
+                     struct host_relay_troubles *troubles)
 {
     size_t kept = 0;
+    note_troubles(host, told, troubles);
     for (size_t i = 0; i < host->relay_order_count; i++) {
         const struct host_order_end *end = host_order_end_of(told, &host->relay_orders[i]);
         if (end == NULL)
@@ -137,27 +225,40 @@ void host_relay_take(struct apply *apply, struct host *host, const struct host_r
 
 /* --- what is ordered --- */
 
-bool host_relay_parse(const char *resource, struct arena *arena, struct host_relay_target *out)
+bool host_relay_parse(const char *resource, uint32_t level, struct arena *arena,
+                      struct host_relay_target *out)
 {
     const char *first = resource == NULL ? NULL : strchr(resource, '/');
-    const char *second = first == NULL ? NULL : strchr(first + 1, '/');
-    if (second == NULL)
+    if (first == NULL)
         return false;
-    out->host_id = arena_text(arena, resource, (size_t)(first - resource));
-    out->segment_id = arena_text(arena, first + 1, (size_t)(second - first - 1));
-    out->peer_id = arena_text(arena, second + 1, strlen(second + 1));
-    const size_t digits = strlen(out->segment_id);
-    return name_valid(out->host_id) && name_valid(out->peer_id) && digits >= SEGMENT_DIGITS_MIN &&
-           digits <= SEGMENT_DIGITS_MAX && strspn(out->segment_id, "0123456789abcdef") == digits;
+    const size_t length = strcspn(first + 1, "/");
+    const char *which = arena_text(arena, first + 1, length), *second = first + 1 + length;
+    *out = (struct host_relay_target){.host_id = arena_text(arena, resource, (size_t)(first - resource)),
+                                      .peer_id =
+                                          *second ? arena_text(arena, second + 1, strlen(second + 1)) : NULL};
+    if (!name_valid(out->host_id) || (out->peer_id != NULL && !name_valid(out->peer_id)))
+        return false;
+    if (level >= LEVEL_WANTED && strncmp(which, STREAM, strlen(STREAM)) == 0) {
+        out->stream = which + strlen(STREAM);
+        return name_valid(out->stream);
+    }
+    if (level >= LEVEL_WANTED && strcmp(which, MANY) == 0)
+        return true;
+    out->segment_id = which;
+    return out->peer_id != NULL && length >= SEGMENT_DIGITS_MIN && length <= SEGMENT_DIGITS_MAX &&
+           strspn(which, "0123456789abcdef") == length;
 }
 
 const struct host_letter *host_letter(const struct host *host, const struct host_relay_target *target)
 {
-    const struct host_relay *relay = &host->relay;
-    for (size_t i = 0; i < relay->letter_count; i++)
-        if (strcmp(relay->letters[i].peer_id, target->peer_id) == 0 &&
-            strncmp(relay->letters[i].segment_id, target->segment_id, strlen(target->segment_id)) == 0)
-            return &relay->letters[i];
+    for (size_t i = 0; i < host->relay.letter_count; i++) {
+        const struct host_letter *letter = &host->relay.letters[i];
+        if ((target->peer_id == NULL || strcmp(letter->peer_id, target->peer_id) == 0) &&
+            (target->stream == NULL || host_text_same(letter->stream, target->stream)) &&
+            (target->segment_id == NULL ||
+             strncmp(letter->segment_id, target->segment_id, strlen(target->segment_id)) == 0))
+            return letter;
+    }
     return NULL;
 }
 
@@ -177,12 +278,16 @@ bool host_relay_order(struct apply *apply, const char *resource, const char *str
 {
     struct host_relay_target target;
     struct host host = {0};
-    if (!host_relay_parse(resource, apply->arena, &target))
+    if (!host_relay_parse(resource, apply->level, apply->arena, &target))
         apply_refuse_with(
             apply, RESULT_INVALID, "path", "resource",
             "resource: \"%s\" is not of the form HOST/SEGMENT_ID/PEER_ID, with at least %u digits of the "
-            "segment's id",
-            resource == NULL ? "" : resource, SEGMENT_DIGITS_MIN);
+            "segment's id%s",
+            resource == NULL ? "" : resource, SEGMENT_DIGITS_MIN,
+            apply->level < LEVEL_WANTED ? "" : ", nor HOST/all[/PEER_ID] or HOST/stream=NAME[/PEER_ID]");
+    else if (target.segment_id == NULL && strcmp(strategy, "force") == 0)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "strategy",
+                          "strategy: force takes one segment; only retry and purge take many");
     else if (!host_read(apply_reader(apply), target.host_id, apply->arena, &host))
         apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", target.host_id);
     else if (host.relay_order_count == HOST_RELAY_ORDERS_MAX)
@@ -193,8 +298,8 @@ bool host_relay_order(struct apply *apply, const char *resource, const char *str
         return false;
     const struct host_relay_order order = {
         .order_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
-        .segment_id = target.segment_id,
-        .peer_id = target.peer_id,
+        .segment_id = target.segment_id == NULL ? MANY : target.segment_id,
+        .peer_id = target.peer_id == NULL ? MANY : target.peer_id,
         .strategy = strategy,
         .resource = resource,
         .principal = apply->principal,

@@ -1,10 +1,30 @@
 /* What is shown of hosts' relays, and what a host is told to do about its own. */
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/targets.h"
+
+#define TARGET_ARENA_BYTES 4096u
+
+/* Which dead letters an order for many is about stands in its resource, and its time in its id. */
+static void add_choice(const struct store_meta *meta, const struct host_relay_order *order, json_t *json)
+{
+    const char *time = strchr(order->order_id, '.');
+    struct host_relay_target target;
+    struct arena arena;
+    arena_init(&arena, TARGET_ARENA_BYTES);
+    if (time != NULL && host_relay_parse(order->resource, meta->level, &arena, &target) &&
+        target.segment_id == NULL)
+        json_object_update_new(json,
+                               json_pack("{s:o, s:s*, s:b}", "until",
+                                         json_of_time(store_wall_ms(meta, strtoull(time + 1, NULL, 10))),
+                                         "stream", target.stream, "every_peer", target.peer_id == NULL));
+    arena_done(&arena);
+}
 
 struct json_t *host_relay_orders_json(struct view *view, const struct host *host,
                                       const struct host_relay *told)
@@ -18,6 +38,7 @@ struct json_t *host_relay_orders_json(struct view *view, const struct host *host
             orders = json_array();
         json_t *json = json_pack("{s:s, s:s, s:s, s:s}", "order_id", order->order_id, "segment_id",
                                  order->segment_id, "peer_id", order->peer_id, "strategy", order->strategy);
+        add_choice(reader_meta(view_reader(view)), order, json);
         json_array_append_new(orders, view_shown(view, json, "order", order->order_id));
     }
     return orders;

@@ -223,6 +223,7 @@ static void record_endings(struct apply *apply, const struct endings *endings)
 struct noted { /* in the hosts' reports of one entry */
     struct changes changes;
     struct endings endings;
+    struct host_relay_troubles troubles;
 };
 
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
@@ -241,7 +242,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     host.agent_version = report->agent_version;
     host.labels = report->labels;
     host.label_count = report->label_count;
-    host_relay_take(apply, &host, &report->relay);
+    host_relay_take(apply, &host, &report->relay, &noted->troubles);
     add_rows(apply, &host, report);
     const size_t count = host.artifact_count;
     struct news *news = arena_new(apply->arena, (count + 1) * sizeof *news);
@@ -295,6 +296,7 @@ static void take_reports(struct apply *apply, const void *body)
     }
     record_other_changes(apply, &noted.changes);
     record_endings(apply, &noted.endings);
+    host_relay_record_troubles(apply, &noted.troubles);
     plan_errands_close(apply, errands);
     /* who isn't guided now differs from its record, and comes again with its next request */
     for (size_t i = 0; i < request->host_count && apply->level >= 3 && !plan_wrote_enough(apply); i++)

@@ -17,9 +17,11 @@
 static bool differs_from(const struct host *host, const struct host_report *report, uint32_t level)
 {
     const struct host_told nothing = {0};
+    struct host_relay relay = report->relay;
     size_t told = 0;
+    host_relay_limit(&relay, level);
     if (host->silent_ms != 0 || !host_text_same(host->agent_version, report->agent_version) ||
-        !host_labels_same(host, report) || !host_relay_same(&host->relay, &report->relay) ||
+        !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
@@ -274,8 +276,13 @@ static const struct schema letter_shape = SHAPE("host dead letter shown", letter
 static const struct field relay_fields[] = {
     SHAPE_COUNT("deadletters"),
     SHAPE_YES_NO("suspended"),
-    SHAPE_YES_NO("behind", .help = "something waits, and nothing has been delivered for ten minutes"),
+    SHAPE_YES_NO("behind", .help = "files wait for a peer, and it has taken nothing for ten minutes"),
     SHAPE_LIST("letters", letter_shape),
+    SHAPE_LIST("peers", host_peer_schema,
+               .help = "for which files have waited for a minute, or which don't let the host in",
+               OR_LEFT_OUT),
+    SHAPE_YES_NO("inbox_low", .help = "little room is left for files of other hosts", OR_LEFT_OUT),
+    SHAPE_TIME("figures_at", .help = "when the host took these two", OR_LEFT_OUT),
     SHAPE_COUNT("open_orders", .help = "of `rollback execute`, that the host hasn't done yet"),
 };
 static const struct schema relay_shape = SHAPE("host relay shown", relay_fields);
@@ -313,9 +320,12 @@ static const struct schema offer_shape = SHAPE("host offer", offer_fields);
 static const char *const strategies[] = {"retry", "force", "purge"};
 static const struct field relay_order_fields[] = {
     SHAPE_TEXT("order_id"),
-    SHAPE_TEXT("segment_id", .help = "or its first digits"),
+    SHAPE_TEXT("segment_id", .help = "or its first digits; all: many dead letters"),
     SHAPE_TEXT("peer_id"),
     SHAPE_WORD("strategy", strategies),
+    SHAPE_TIME("until", .help = "of many: when it was ordered; later ones aren't purged", OR_LEFT_OUT),
+    SHAPE_TEXT("stream", .help = "of many: only these", OR_LEFT_OUT),
+    SHAPE_YES_NO("every_peer", .help = "of many: peer_id doesn't count", OR_LEFT_OUT),
 };
 static const struct schema relay_order_shape = SHAPE("host relay order shown", relay_order_fields);
 static const struct field orders_fields[] = {

@@ -139,6 +139,16 @@ enum error_code rollback_preview_resignation(struct view *view, const struct rol
     return ERROR_OK;
 }
 
+static const char *describe_many(const struct host *host, const struct host_relay_target *target,
+                                 const struct rollback_choice *choice, struct arena *arena)
+{
+    return arena_printf(arena, "for %s of the host's %llu dead letters%s%s%s%s: %s",
+                        target->stream || target->peer_id ? "those" : "each",
+                        (unsigned long long)host->relay.deadletters, target->stream ? " in the stream " : "",
+                        target->stream ? target->stream : "", target->peer_id ? " for the peer " : "",
+                        target->peer_id ? target->peer_id : "", choice->strategy->effect);
+}
+
 /* The entry as the host last reported it. */
 enum error_code rollback_preview_deadletter(struct view *view, const struct rollback_choice *choice,
                                             struct arena *arena, struct json_t **out, struct error *error)
@@ -147,7 +157,7 @@ enum error_code rollback_preview_deadletter(struct view *view, const struct roll
     struct host host;
     if (strchr(choice->resource, '/') == NULL) /* a segment alone: its host isn't known */
         return rollback_targets(choice->target->target, out, error);
-    if (!host_relay_parse(choice->resource, arena, &parsed))
+    if (!host_relay_parse(choice->resource, reader_meta(view_reader(view))->level, arena, &parsed))
         return wrong_form(choice, error);
     if (!host_read(view_reader(view), parsed.host_id, arena, &host)) {
         const enum error_code code = view_result(view, error);
@@ -155,9 +165,13 @@ enum error_code rollback_preview_deadletter(struct view *view, const struct roll
                    ? code
                    : error_set(error, ERROR_NOT_FOUND, "there is no host \"%s\"", parsed.host_id);
     }
+    if (parsed.segment_id == NULL && strcmp(choice->strategy->name, "force") == 0)
+        return error_set(error, ERROR_INVALID,
+                         "strategy: force takes one segment; only retry and purge take many");
     const struct host_letter *letter = host_letter(&host, &parsed);
     const char *message =
-        letter != NULL ? choice->strategy->effect
+        parsed.segment_id == NULL ? describe_many(&host, &parsed, choice, arena)
+        : letter != NULL          ? choice->strategy->effect
         : host.relay.deadletters > host.relay.letter_count
             ? "the host has more dead letters than it names; this one may be among them"
             : "the host names no such dead letter; force is for segments that are still being delivered";

@@ -75,7 +75,8 @@ static const struct rollback_target targets[] = {
                             "the cause of a dead letter is gone (retry)"},
      .limitations = {"the host does it with its next sync: one that is away does it when it is back",
                      "on the host itself, edgectl relay deadletter does the same at once",
-                     "it needs level 2 of the cluster's behaviour"}},
+                     "it needs level 2 of the cluster's behaviour; HOST/all[/PEER_ID] and "
+                     "HOST/stream=NAME[/PEER_ID] need level 3"}},
 };
 
 #define TARGET_COUNT (sizeof targets / sizeof targets[0])

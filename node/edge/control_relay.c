@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/schema/schema.h"
+#include "node/relay/ledger.h"
 #include "node/relay/relay.h"
 
 #define RELAY_PATH    "/v1/relay/"
@@ -62,14 +63,29 @@ static enum error_code post_resume(struct serve_request *request)
     return relay_resume(request->context, &request->json, &request->error);
 }
 
+/** One that is given and empty would mean all. */
+static enum error_code read_choice(struct serve_request *request, struct ledger_choice *out)
+{
+    *out =
+        (struct ledger_choice){.peer = argument(request, "peer_id") ? serve_text(request, "peer_id") : NULL,
+                               .stream = argument(request, "stream") ? serve_text(request, "stream") : NULL};
+    return (out->peer && !name_valid(out->peer)) || (out->stream && !name_valid(out->stream))
+               ? error_set(&request->error, ERROR_INVALID,
+                           "peer_id and stream take names; leave them out for all")
+               : ERROR_OK;
+}
+
 static enum error_code get_deadletters(struct serve_request *request)
 {
     uint64_t limit = LIST_STANDARD;
+    struct ledger_choice choice;
+    if (read_choice(request, &choice) != ERROR_OK)
+        return request->error.code;
     if (argument(request, "limit") && !read_number(request, "limit", &limit))
         return error_set(&request->error, ERROR_INVALID, "limit takes a whole number");
     return relay_list(request->context,
-                      argument(request, "state") ? serve_text(request, "state") : "deadletter", limit,
-                      &request->json, &request->error);
+                      argument(request, "state") ? serve_text(request, "state") : "deadletter", &choice,
+                      limit, &request->json, &request->error);
 }
 
 static enum error_code get_deadletter(struct serve_request *request)
@@ -80,6 +96,15 @@ static enum error_code get_deadletter(struct serve_request *request)
 
 static enum error_code give_order(struct serve_request *request, enum relay_order order, bool really)
 {
+    struct ledger_choice choice;
+    if (json_is_true(argument(request, "all"))) {
+        if (argument(request, "segment_id"))
+            return error_set(&request->error, ERROR_INVALID, "name a segment_id, or say all; not both");
+        return read_choice(request, &choice) == ERROR_OK
+                   ? relay_order_all(request->context, order, &choice, really, &request->json,
+                                     &request->error)
+                   : request->error.code;
+    }
     return relay_order(request->context, order, serve_text(request, "segment_id"),
                        serve_text(request, "peer_id"), really, &request->json, &request->error);
 }

@@ -46,17 +46,21 @@ static const char usage[] =
     "\n"
     "Files that leave this host:\n"
     "  edgectl relay status\n"
-    "      how many segments wait, and which peers answer\n"
+    "      what waits for each peer, how long it will take, and why nothing moves\n"
     "  edgectl relay config get | set-bandwidth --bytes-per-second N [--daily-quota-bytes N]\n"
     "      0: without bound; 1 suspends\n"
     "  edgectl relay suspend [--drain] | resume\n"
     "      send nothing until `resume`, over restarts; --drain: what is under way may end\n"
-    "  edgectl relay deadletter list [--limit 50] [--state failed] | inspect SEGMENT PEER\n"
+    "  edgectl relay deadletter list [--limit 50] [--state failed] [--peer-id P] [--stream S]\n"
     "      what wasn't delivered, and why\n"
+    "  edgectl relay deadletter inspect SEGMENT PEER\n"
+    "      each attempt, and how it ended\n"
     "  edgectl relay deadletter retry SEGMENT PEER [--anyway] | force SEGMENT PEER\n"
     "      send it again, with --anyway even if the peer has had it; give it up\n"
     "  edgectl relay deadletter purge --segment-id S --peer-id P [--force]\n"
     "      say what would be forgotten; --force: forget it, and its content\n"
+    "  edgectl relay deadletter retry | purge --all [--peer-id P] [--stream S] [--force]\n"
+    "      the same for all dead letters, or for those of a peer or a stream\n"
     "  edgectl relay invite HOST\n"
     "      a token for a host that shall send to this one, and what both write into edged.yaml\n"
     "\n"
@@ -318,8 +322,9 @@ static enum exit run(const struct edgectl *self)
             "run takes a name, `--` and a program: edgectl run checkout -- bin/checkout");
     if (self->repair + self->manifest > (checks ? 1 : 0))
         return edgectl_wrong_usage("--repair and --manifest go with doctor, one at a time");
-    if (self->all && (strcmp(self->words[0], "uninstall") != 0 || self->words[1]))
-        return edgectl_wrong_usage("--all goes with uninstall, and without a name");
+    if (self->all && strcmp(self->words[0], "relay") != 0 &&
+        (strcmp(self->words[0], "uninstall") != 0 || self->words[1]))
+        return edgectl_wrong_usage("--all goes with dead letters, or with uninstall and no name");
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
         if (strcmp(commands[i].word, self->words[0]) == 0)
             return self->word_count - 1 >= commands[i].least && self->word_count - 1 <= commands[i].most
@@ -373,6 +378,9 @@ static const char *take_flag(struct edgectl *self, int option, const char *value
     case 'P':
         self->peer = value;
         return NULL;
+    case 'M':
+        self->stream = value;
+        return NULL;
     case 'T':
         self->state = value;
         return NULL;
@@ -386,11 +394,11 @@ static const char *take_flag(struct edgectl *self, int option, const char *value
         self->drain = true;
         return NULL;
     case 'B':
-        self->has_rate = parse_u64(value, INT64_MAX, &self->rate);
-        return self->has_rate ? NULL : "--bytes-per-second takes a whole number";
+        self->has_rate = parse_size(value, &self->rate) && self->rate <= INT64_MAX;
+        return self->has_rate ? NULL : "--bytes-per-second takes a size, such as 100000 or 500kB";
     case 'Q':
-        self->has_quota = parse_u64(value, INT64_MAX, &self->quota);
-        return self->has_quota ? NULL : "--daily-quota-bytes takes a whole number";
+        self->has_quota = parse_size(value, &self->quota) && self->quota <= INT64_MAX;
+        return self->has_quota ? NULL : "--daily-quota-bytes takes a size, such as 2GB";
     case 'L':
         return parse_u64(value, INT64_MAX, &self->limit) ? NULL : "--limit takes a whole number";
     default:
@@ -409,6 +417,7 @@ int main(int argc, char **argv)
                                             {"manifest", no_argument, NULL, 'm'},
                                             {"segment-id", required_argument, NULL, 'S'},
                                             {"peer-id", required_argument, NULL, 'P'},
+                                            {"stream", required_argument, NULL, 'M'},
                                             {"state", required_argument, NULL, 'T'},
                                             {"force", no_argument, NULL, 'F'},
                                             {"anyway", no_argument, NULL, 'A'},

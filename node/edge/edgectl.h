@@ -22,9 +22,9 @@ struct edgectl {
     bool json;
     const char *reason; /* of unlock */
     uint64_t seconds;
-    bool all;                           /* of uninstall */
-    bool repair, manifest;              /* of doctor */
-    const char *segment, *peer, *state; /* of relay ... */
+    bool all;                                    /* of uninstall, and of dead letters */
+    bool repair, manifest;                       /* of doctor */
+    const char *segment, *peer, *stream, *state; /* of relay ... */
     bool force, anyway, drain, has_rate, has_quota;
     uint64_t rate, quota, limit;
     const char *words[6]; /* the command, and what it is about; NULL behind them */

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "node/edge/edgectl.h"
 
 #define PATH "/v1/relay/"
@@ -47,8 +48,40 @@ static void print_general(const char *heading, const json_t *json)
 static void print_bandwidth(const json_t *bandwidth)
 {
     puts("\nBandwidth");
-    print_bound("Rate Limit:", number(bandwidth, "bytes_per_second"), "bytes/s");
+    if (json_is_true(json_object_get(bandwidth, "paused")))
+        print_text("Rate Limit:", "paused at this hour");
+    else
+        print_bound("Rate Limit:", number(bandwidth, "bytes_per_second"), "bytes/s");
     print_bound("Daily Quota:", number(bandwidth, "daily_quota_bytes"), "bytes");
+}
+
+static void print_peer(const json_t *peer)
+{
+    char size[SIZE_TEXT_BYTES], time[DURATION_TEXT_BYTES];
+    const char *why = json_string_value(json_object_get(peer, "why"));
+    const uint64_t files = number(peer, "files"), now_ms = clock_utc_ms();
+    uint64_t oldest_ms;
+    printf("  %-18s %s%s%s\n", edgectl_text(peer, "peer_id"),
+           json_is_true(json_object_get(peer, "reachable")) ? "answers" : "doesn't answer", why ? ": " : "",
+           why ? why : "");
+    if (files == 0)
+        return;
+    printf("  %-18s %" PRIu64 " %s, %s", "", files, files == 1 ? "file waits" : "files wait",
+           size_format(number(peer, "bytes"), size));
+    if (time_parse(edgectl_text(peer, "oldest_at"), &oldest_ms) == 0 && oldest_ms <= now_ms)
+        printf(", the oldest for %s", duration_about((now_ms - oldest_ms) / 1000, time));
+    if (number(peer, "seconds_left") > 0)
+        printf("; at %s/s about %s are left", size_format(number(peer, "bytes_per_second"), size),
+               duration_about(number(peer, "seconds_left"), time));
+    putchar('\n');
+}
+
+static void print_inbox(const json_t *inbox)
+{
+    char size[SIZE_TEXT_BYTES];
+    if (json_is_object(inbox))
+        printf("\nInbox\n  %-19s%s%s\n", "Room:", size_format(number(inbox, "room_bytes"), size),
+               json_is_true(json_object_get(inbox, "low")) ? "; that is little: move files out of it" : "");
 }
 
 static void print_status(const json_t *status)
@@ -64,13 +97,9 @@ static void print_status(const json_t *status)
     print_bandwidth(json_object_get(status, "bandwidth"));
     if (json_array_size(peers) > 0)
         puts("\nPeers");
-    for (size_t i = 0; i < json_array_size(peers); i++) {
-        const json_t *peer = json_array_get(peers, i);
-        const char *why = json_string_value(json_object_get(peer, "why"));
-        const bool reachable = json_is_true(json_object_get(peer, "reachable"));
-        printf("  %-18s %s%s%s\n", edgectl_text(peer, "peer_id"), reachable ? "answers" : "doesn't answer",
-               why ? ": " : "", why ? why : "");
-    }
+    for (size_t i = 0; i < json_array_size(peers); i++)
+        print_peer(json_array_get(peers, i));
+    print_inbox(json_object_get(status, "inbox"));
     if (json_is_string(json_object_get(status, "outbox_trouble")))
         printf("\n%s\n", edgectl_text(status, "outbox_trouble"));
 }
@@ -87,6 +116,7 @@ static void print_config(const json_t *config)
     print_bandwidth(bandwidth);
     print_number("Available Tokens:", number(bandwidth, "available_tokens"));
     print_number("Daily Used:", number(bandwidth, "daily_used_bytes"));
+    print_number("Daily Wasted:", number(bandwidth, "daily_wasted_bytes"));
     print_number("Throttle Count:", number(bandwidth, "throttle_count"));
     print_number("Quota Drops:", number(bandwidth, "quota_drop_count"));
 }
@@ -105,13 +135,15 @@ static void print_applied(const json_t *applied)
 static void print_deadletters(const json_t *answer)
 {
     const json_t *entries = json_object_get(answer, "entries");
-    printf("%-18s %-18s %-9s %-25s %s\n", "SEGMENT-ID", "PEER-ID", "ATTEMPTS", "FIRST-QUEUED",
-           "LAST-UPDATED");
+    printf("%-18s %-18s %-9s %-25s %-25s %s\n", "SEGMENT-ID", "PEER-ID", "ATTEMPTS", "FIRST-QUEUED",
+           "LAST-UPDATED", "FILE");
     for (size_t i = 0; i < json_array_size(entries); i++) {
         const json_t *entry = json_array_get(entries, i);
-        printf("%-18.16s %-18s %-9" PRIu64 " %-25s %s\n", edgectl_text(entry, "segment_id"),
+        const char *why = json_string_value(json_object_get(entry, "why"));
+        printf("%-18.16s %-18s %-9" PRIu64 " %-25s %-25s %s/%s%s%s\n", edgectl_text(entry, "segment_id"),
                edgectl_text(entry, "peer_id"), number(entry, "attempt_count"),
-               edgectl_text(entry, "first_queued"), edgectl_text(entry, "last_updated"));
+               edgectl_text(entry, "first_queued"), edgectl_text(entry, "last_updated"),
+               edgectl_text(entry, "stream"), edgectl_text(entry, "name"), why ? ": " : "", why ? why : "");
     }
     printf("%" PRIu64 " %s entries (showing %zu of %" PRIu64 ")\n", number(answer, "total"),
            edgectl_text(answer, "state"), json_array_size(entries), number(answer, "total"));
@@ -209,11 +241,14 @@ static enum exit run_resume(const struct edgectl *self)
 
 static enum exit run_list(const struct edgectl *self)
 {
-    char path[128];
+    char path[EDGECTL_PATH_BYTES];
     if (self->state && !name_valid(self->state))
         return edgectl_wrong_usage("--state takes scheduled, inflight, acked, failed or deadletter");
-    snprintf(path, sizeof path, PATH "deadletters?limit=%" PRIu64 "&state=%.40s", self->limit,
-             self->state ? self->state : "deadletter");
+    if ((self->peer && !name_valid(self->peer)) || (self->stream && !name_valid(self->stream)))
+        return edgectl_wrong_usage("--peer-id and --stream take a name");
+    snprintf(path, sizeof path, PATH "deadletters?limit=%" PRIu64 "&state=%.40s%s%s%s%s", self->limit,
+             self->state ? self->state : "deadletter", self->peer ? "&peer_id=" : "",
+             self->peer ? self->peer : "", self->stream ? "&stream=" : "", self->stream ? self->stream : "");
     return ask(self, path, NULL, print_deadletters);
 }
 
@@ -244,10 +279,32 @@ static enum exit run_inspect(const struct edgectl *self)
     return ask(self, path, NULL, print_entry);
 }
 
+static void print_swept(const json_t *answer)
+{
+    printf("%s%s\n", edgectl_text(answer, "note"),
+           json_is_true(json_object_get(answer, "applied")) ? "" : "; nothing was changed, --force does it");
+}
+
+static enum exit order_all(const struct edgectl *self, const char *path)
+{
+    if (self->segment || self->words[3] || self->anyway)
+        return edgectl_wrong_usage("--all goes with --peer-id and --stream, not with a segment or --anyway");
+    if ((self->peer && !name_valid(self->peer)) || (self->stream && !name_valid(self->stream)))
+        return edgectl_wrong_usage("--peer-id and --stream take a name");
+    return ask(self, path,
+               json_pack("{s:b, s:s*, s:s*, s:b}", "all", true, "peer_id", self->peer, "stream", self->stream,
+                         "force", self->force),
+               print_swept);
+}
+
 static enum exit order(const struct edgectl *self, const char *path, void (*print)(const json_t *answer))
 {
-    if (!segment_of(self)[0] || !peer_of(self)[0])
-        return edgectl_wrong_usage("say which segment and which peer: --segment-id S --peer-id P");
+    if (self->all)
+        return order_all(self, path);
+    if (!segment_of(self)[0] || !peer_of(self)[0] || self->stream)
+        return edgectl_wrong_usage(
+            "say which segment and which peer: --segment-id S --peer-id P; or for many "
+            "dead letters: --all [--peer-id P] [--stream S]");
     return ask(self, path,
                json_pack("{s:s, s:s, s:b, s:b}", "segment_id", segment_of(self), "peer_id", peer_of(self),
                          "force", self->force, "anyway", self->anyway),

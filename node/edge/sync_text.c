@@ -148,7 +148,9 @@ struct offer_record {
     uint32_t action;
 };
 struct relay_order_record {
-    const char *order_id, *segment_id, *peer_id, *strategy;
+    const char *order_id, *segment_id, *peer_id, *strategy, *stream;
+    uint64_t until_ms;
+    bool every_peer;
 };
 struct answer_record {
     struct seen seen;
@@ -180,6 +182,9 @@ static const struct field relay_order_fields[] = {
     ROW(relay_order_record, segment_id, FIELD_NAME, .required = true),
     ROW(relay_order_record, peer_id, FIELD_NAME, .required = true),
     ROW(relay_order_record, strategy, FIELD_TEXT, .required = true, .max = 15),
+    ROW_AS(relay_order_record, until_ms, "until", FIELD_TIME),
+    ROW(relay_order_record, stream, FIELD_NAME),
+    ROW(relay_order_record, every_peer, FIELD_BOOL),
 };
 static const struct schema relay_order_schema =
     SCHEMA("relay order", struct relay_order_record, relay_order_fields);
@@ -290,7 +295,10 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     for (size_t i = 0; i < record.relay_order_count; i++) {
         COPY(out->relay_orders[i].order_id, record.relay_orders[i].order_id);
         COPY(out->relay_orders[i].segment_id, record.relay_orders[i].segment_id);
-        COPY(out->relay_orders[i].peer_id, record.relay_orders[i].peer_id);
+        COPY(out->relay_orders[i].peer_id,
+             record.relay_orders[i].every_peer ? NULL : record.relay_orders[i].peer_id);
+        COPY(out->relay_orders[i].stream, record.relay_orders[i].stream);
+        out->relay_orders[i].until_ms = record.relay_orders[i].until_ms;
         COPY(out->relay_orders[i].strategy, record.relay_orders[i].strategy);
     }
     return ERROR_OK;

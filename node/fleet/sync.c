@@ -118,6 +118,8 @@ static void fit_report(struct host_report *report, struct arena *arena)
             cut_text(arena, &report->labels[i].value, bytes_max);
         for (size_t i = 0; i < report->relay.letter_count; i++)
             cut_text(arena, &report->relay.letters[i].why, bytes_max);
+        for (size_t i = 0; i < report->relay.peer_count; i++)
+            cut_text(arena, &report->relay.peers[i].why, bytes_max);
         for (size_t i = 0; i < report->relay.end_count; i++)
             cut_text(arena, &report->relay.ends[i].detail, bytes_max);
     }

@@ -1,5 +1,7 @@
 #include "node/relay/courier.h"
 
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -7,13 +9,15 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/relay/agent_identity.h"
+#include "node/relay/endpoint.h"
 #include "node/relay/frame.h"
 
 #define ANSWER_BYTES_MAX (256u * 1024u)
 #define CONNECTION_S     600L /* a new one shows who the peer is by now */
 #define IDLE_S           60L  /* less than the receiver waits */
 #define NAP_MS           50u
-#define SEND_BUFFER      (256L * 1024)
+#define UNSENT_BYTES_MAX (32 * 1024)
+#define SEND_BUFFER      (32L * 1024) /* what is in it counts as sent */
 
 void courier_init(struct courier *self, struct pace *pace)
 {
@@ -34,18 +38,47 @@ static uint64_t now_ms(const struct courier *self)
 
 size_t courier_allow(struct courier_request *request, size_t wanted)
 {
-    const struct courier *self = request->courier;
+    struct courier *self = request->courier;
+    struct throttle *throttle = self->pace->throttle;
     uint64_t wait_ms = 0;
+    if (self->charged < wanted)
+        self->charged += throttle_charge(throttle, wanted - self->charged, false);
     for (;;) {
-        if (atomic_load(&self->pace->break_off))
+        self->held = self->charged == 0 || throttle_rate(throttle, self->peer) == RELAY_PAUSED;
+        if (self->held || atomic_load(&self->pace->break_off))
             return 0;
-        const uint64_t granted = bucket_take(self->pace->bucket, now_ms(self), wanted, &wait_ms);
+        const uint64_t granted =
+            throttle_take(throttle, self->peer, wanted < self->charged ? wanted : self->charged, &wait_ms);
         request->moved_at_ms = now_ms(self); /* it is we who wait */
         if (granted > 0)
             return (size_t)granted;
         wait_ms = wait_ms < NAP_MS ? wait_ms : NAP_MS;
         clock_sleep(wait_ms + 1);
     }
+}
+
+void courier_count(struct courier_request *request, size_t allowed, size_t sent)
+{
+    struct courier *self = request->courier;
+    throttle_return(self->pace->throttle, self->peer, allowed - sent);
+    self->charged -= sent;
+    self->transfer.sent += sent;
+    meter_add(&self->pace->meters[self->peer], now_ms(self), sent, 0);
+}
+
+void courier_skip(struct courier *self, uint64_t bytes)
+{
+    self->transfer.skipped += bytes;
+    meter_add(&self->pace->meters[self->peer], now_ms(self), 0, bytes);
+}
+
+/** Else the kernel takes megabytes at once, and they would count as sent while they wait there. */
+static int keep_little_unsent(void *context, curl_socket_t socket, curlsocktype purpose)
+{
+    const int bytes = UNSENT_BYTES_MAX;
+    (void)context, (void)purpose;
+    (void)setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+    return CURL_SOCKOPT_OK;
 }
 
 /** libcurl calls it at least once a second. */
@@ -78,6 +111,7 @@ static bool read_token(struct courier_request *request, struct courier_result *o
                good = read && (!token.pin || agent_identity_pin_for_curl(token.pin, request->pin));
     if (!good) {
         out->contact = CONTACT_NONE;
+        out->denied = true;
         snprintf(out->why, sizeof out->why, "%.190s",
                  read ? "the second word in the token's file is no pin, \"sha256:...\"" : error.message);
     } else if (token.text) {
@@ -96,8 +130,9 @@ bool courier_begin(struct courier *self, size_t peer, uint32_t patience, const c
                                         .timeout_ms = settings->ack_timeout_seconds * 1000 * patience,
                                         .moved_at_ms = now_ms(self)};
     bytes_init(&request->answer, ANSWER_BYTES_MAX);
-    http_call_header(&request->headers, "Expect:"); /* a peer that refuses says so early anyway */
-    if (!read_token(request, out))
+    if (request->peer->type == RELAY_PEER_AGENT) /* one that refuses says so early anyway */
+        http_call_header(&request->headers, "Expect:");
+    if (endpoint_same_origin(request->peer->url, url) && !read_token(request, out))
         return false;
     self->curl =
         http_call_prepare(self->curl, &(struct http_call){.url = url,
@@ -114,6 +149,7 @@ bool courier_begin(struct courier *self, size_t peer, uint32_t patience, const c
     curl_easy_setopt(self->curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
     curl_easy_setopt(self->curl, CURLOPT_MAXAGE_CONN, IDLE_S);
     curl_easy_setopt(self->curl, CURLOPT_UPLOAD_BUFFERSIZE, SEND_BUFFER);
+    curl_easy_setopt(self->curl, CURLOPT_SOCKOPTFUNCTION, keep_little_unsent);
     return true;
 }
 
@@ -123,16 +159,18 @@ bool courier_perform(struct courier_request *request, struct courier_result *out
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, request->headers);
     request->code = curl_easy_perform(curl);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &request->status);
+    out->denied = request->status == 401 || request->status == 403;
     if (request->code == CURLE_OK)
         return true;
     out->timed_out = request->timed_out;
-    out->contact = atomic_load(&request->courier->pace->break_off) ? CONTACT_OURS
-                   : request->sent > 0                             ? CONTACT_BROKEN
-                                                                   : CONTACT_NONE;
+    out->contact = request->courier->held || atomic_load(&request->courier->pace->break_off) ? CONTACT_OURS
+                   : request->sent > 0                                                       ? CONTACT_BROKEN
+                                                                                             : CONTACT_NONE;
     snprintf(out->why, sizeof out->why, "%.190s",
-             request->timed_out  ? "it takes too long to answer"
-             : request->fault[0] ? request->fault
-                                 : curl_easy_strerror(request->code));
+             request->courier->held ? "it waits for the quota, or for its hours"
+             : request->timed_out   ? "it takes too long to answer"
+             : request->fault[0]    ? request->fault
+                                    : curl_easy_strerror(request->code));
     return false;
 }
 
@@ -151,31 +189,46 @@ static bool is_agent(const struct courier *self, size_t peer)
 
 void courier_probe(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out)
 {
-    struct courier_request request;
     *out = (struct courier_result){.contact = CONTACT_ANSWERS};
-    if (is_agent(self, peer)) {
-        courier_ask_nothing(self, peer, patience, out);
-        return;
+    (is_agent(self, peer) ? courier_ask_nothing : courier_probe_endpoint)(self, peer, patience, out);
+}
+
+/** What was sent counts where the peer keeps it: another agent does that with a transfer that broke off, too. */
+static void end_transfer(struct courier *self, const struct parcels *parcels,
+                         const struct courier_result *result)
+{
+    struct transfer *transfer = &self->transfer;
+    const bool broke =
+        (result->contact == CONTACT_BROKEN || result->contact == CONTACT_OURS) && !result->timed_out;
+    size_t delivered = 0;
+    for (size_t i = 0; i < parcels->count; i++) {
+        if (parcels->items[i].fate != PARCEL_DELIVERED)
+            continue;
+        delivered++;
+        transfer->useful += parcels->items[i].record.segment.bytes;
     }
-    if (courier_begin(self, peer, patience, self->pace->settings->peers[peer].url, &request, out)) {
-        curl_easy_setopt(self->curl, CURLOPT_NOBODY, 1L);
-        if (courier_perform(&request, out) && request.status >= 502 && request.status <= 504) {
-            out->contact = CONTACT_NONE;
-            snprintf(out->why, sizeof out->why, "it answers %ld", request.status);
-        }
-    }
-    courier_end(&request);
+    transfer->delivered = delivered > 0;
+    if (transfer->useful > transfer->sent ||
+        (is_agent(self, self->peer) && (broke || delivered == parcels->count)))
+        transfer->useful = transfer->sent;
+    throttle_refund(self->pace->throttle, self->charged, transfer->sent - transfer->useful);
+    meter_end(&self->pace->meters[self->peer], now_ms(self), transfer);
+    self->charged = 0;
+    self->held = false;
 }
 
 void courier_send(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
                   struct courier_result *out)
 {
     *out = (struct courier_result){.contact = CONTACT_GOOD};
+    self->peer = peer;
+    self->transfer = (struct transfer){.began_ms = now_ms(self)};
     for (size_t i = 0; i < parcels->count; i++) {
         parcels->items[i].fate = PARCEL_BROKEN_OFF;
         parcels->items[i].why = NULL;
     }
     (is_agent(self, peer) ? courier_to_agent : courier_to_endpoint)(self, peer, patience, parcels, out);
+    end_transfer(self, parcels, out);
     for (size_t i = 0; i < parcels->count; i++) /* why it was broken off stands in its history */
         if (parcels->items[i].fate == PARCEL_BROKEN_OFF && !parcels->items[i].why)
             parcels->items[i].why = out->why;

@@ -11,15 +11,17 @@
 #include <stdbool.h>
 
 #include "base/http_call.h"
-#include "node/relay/bucket.h"
 #include "node/relay/dispatch.h"
 #include "node/relay/ledger.h"
+#include "node/relay/meter.h"
+#include "node/relay/throttle.h"
 
 /** What all workers share. */
 struct pace {
     const struct relay_settings *settings;
     struct segment_store *store;
-    struct bucket *bucket;
+    struct throttle *throttle;
+    struct meter *meters;  /* one for each peer */
     struct clock clock;    /* the relay's own time */
     const char *agent;     /* which installation this is; see frame.h */
     atomic_bool break_off; /* no transfer goes on */
@@ -28,6 +30,11 @@ struct pace {
 struct courier {
     struct pace *pace;
     CURL *curl; /* keeps its connections from one request to the next */
+    /* Of the parcels that it is sending: */
+    size_t peer;
+    struct transfer transfer;
+    uint64_t charged; /* to the quota, and not sent yet */
+    bool held;        /* the quota or the hour has ended it */
 };
 void courier_init(struct courier *self, struct pace *pace);
 void courier_done(struct courier *self);
@@ -37,6 +44,8 @@ void courier_done(struct courier *self);
 struct courier_result {
     enum contact_result contact;
     bool timed_out;
+    bool denied;             /* the peer doesn't take this host's proof, or that can't be read */
+    uint64_t retry_after_ms; /* it asks for this pause; 0: it doesn't */
     char why[200];
 };
 
@@ -67,9 +76,14 @@ bool courier_perform(struct courier_request *request, struct courier_result *out
 void courier_end(struct courier_request *request);
 /** For what a read callback hands out: waits until some of it may go. @return 0: it is broken off */
 size_t courier_allow(struct courier_request *request, size_t wanted);
+/** So much of what was allowed has been handed out. */
+void courier_count(struct courier_request *request, size_t allowed, size_t sent);
+/** So much needn't be sent: the peer has it from an earlier transfer. */
+void courier_skip(struct courier *self, uint64_t bytes);
 
 void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
                       struct courier_result *out);
 void courier_ask_nothing(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out);
+void courier_probe_endpoint(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out);
 void courier_to_endpoint(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
                          struct courier_result *out);

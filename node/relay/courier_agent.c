@@ -103,7 +103,7 @@ static size_t give(char *out, size_t size, size_t count, void *context)
     const size_t allowed = courier_allow(&self->request, size * count);
     const ssize_t done = allowed > 0 ? fill(self, out, allowed) : -1;
     if (allowed > 0)
-        bucket_return(self->request.courier->pace->bucket, allowed - (done > 0 ? (size_t)done : 0));
+        courier_count(&self->request, allowed, done > 0 ? (size_t)done : 0);
     return done < 0 ? CURL_READFUNC_ABORT : (size_t)done;
 }
 
@@ -243,6 +243,7 @@ static bool ask_for_doubts(struct courier *self, size_t peer, uint32_t patience,
         const struct receipt *receipt = &receipts[place++];
         if (receipt->outcome == RECEIPT_WANTED && receipt->held <= parcel->record.segment.bytes) {
             held[i] = receipt->held;
+            courier_skip(self, receipt->held);
         } else {
             held[i] = UINT64_MAX;
             good = read_receipt(self->pace->store, parcel, receipt, UINT64_MAX, out);

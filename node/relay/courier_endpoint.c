@@ -3,12 +3,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
+#include "base/check.h"
+#include "base/file.h"
 #include "base/hash.h"
 #include "node/relay/courier.h"
+#include "node/relay/endpoint.h"
 
-#define URL_BYTES 2600u /* 1,024, and a stream and a name of which each byte may take three */
+#define ANSWER_KEPT_BYTES 4096u
+#define ASK_FIRST_BYTES                                                                                      \
+    (256ull * 1024) /* a file of this size waits until the endpoint has said that it wants it */
+#define REDIRECTS_MAX     3u
+#define RETRY_AFTER_S_MAX 3600
 
 /** The content of one segment. Its last bytes leave only when all of it is what was taken in: an endpoint can't know,
  * and must not get a damaged file whole. */
@@ -33,7 +41,7 @@ static size_t give(char *out, size_t size, size_t count, void *context)
         allowed > 0 ? pread(self->fd, out, allowed, (off_t)(SEGMENT_STORE_HEAD_BYTES + self->at)) : 0;
     if (allowed == 0)
         return CURL_READFUNC_ABORT;
-    bucket_return(self->request.courier->pace->bucket, allowed - (got > 0 ? (size_t)got : 0));
+    courier_count(&self->request, allowed, got > 0 ? (size_t)got : 0);
     if (got > 0) {
         hash_update(self->hash, out, (size_t)got);
         self->at += (uint64_t)got;
@@ -56,90 +64,280 @@ static int begin_anew(void *context, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
-static void add_escaped(char *url, size_t *length, struct span text)
+/* --- what each request has --- */
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
+static size_t keep_beginning(char *data, size_t size, size_t count, void *context)
 {
-    static const char plain[] = "-._~";
-    for (size_t i = 0; i < text.bytes; i++) {
-        const unsigned char c = ((const unsigned char *)text.data)[i];
-        const bool safe = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                          (c != '\0' && strchr(plain, c));
-        *length += (size_t)snprintf(url + *length, URL_BYTES - *length, safe ? "%c" : "%%%02X", c);
-    }
+    struct bytes *answer = context;
+    const size_t room = ANSWER_KEPT_BYTES - answer->length;
+    bytes_append(answer, data, size * count < room ? size * count : room);
+    return size * count;
 }
 
-/** What an answer means for this segment. @return false: the endpoint takes nothing now */
-static bool judge(long status, struct parcel *parcel, struct arena *arena, struct courier_result *out)
+static void add_header(void *context, const char *line)
 {
-    static const long never[] = {400, 405, 410, 411, 413, 414, 415, 422, 451},
-                      later[] = {401, 403, 408, 425, 429, 502, 503, 504, 507};
-    parcel->why = arena_printf(arena, "it answers %ld", status);
-    if (status >= 200 && status < 300) {
-        parcel->fate = PARCEL_DELIVERED;
-        return true;
+    struct courier_request *request = context;
+    http_call_header(&request->headers, "%s", line);
+}
+
+static enum error_code add_headers(struct courier_request *request, struct error *error)
+{
+    const char *path = request->peer->headers_file;
+    struct bytes text;
+    bytes_init(&text, 0);
+    enum error_code code = file_read(path, &text, error);
+    bytes_append(&text, "", 1);
+    if (code == ERROR_OK && endpoint_headers_parse((char *)text.data, add_header, request, error) != ERROR_OK)
+        code = error_prefix(error, "%s", path);
+    bytes_forget(&text);
+    return code;
+}
+
+static enum error_code add_password(struct courier_request *request, struct error *error)
+{
+    const struct relay_peer *peer = request->peer;
+    char provider[NAME_BYTES_MAX + sizeof "aws:amz::s3"];
+    struct bytes line;
+    bytes_init(&line, 0);
+    enum error_code code = endpoint_secret_read(peer->password_file, &line, error);
+    if (code == ERROR_OK && !strchr((const char *)line.data, ':'))
+        code = error_set(error, ERROR_INVALID, "%s must have %s", peer->password_file,
+                         peer->s3_region ? "KEY_ID:SECRET_KEY" : "USER:PASSWORD");
+    if (code == ERROR_OK)
+        curl_easy_setopt(request->courier->curl, CURLOPT_USERPWD, (const char *)line.data);
+    if (code == ERROR_OK && peer->s3_region) {
+        snprintf(provider, sizeof provider, "aws:amz:%s:s3", peer->s3_region);
+        curl_easy_setopt(request->courier->curl, CURLOPT_AWS_SIGV4, provider);
     }
-    parcel->fate = PARCEL_REFUSED;
-    for (size_t i = 0; i < sizeof never / sizeof never[0]; i++)
-        if (never[i] == status)
-            parcel->fate = PARCEL_NEVER;
-    for (size_t i = 0; i < sizeof later / sizeof later[0]; i++)
-        if (later[i] == status) {
-            parcel->fate = PARCEL_BROKEN_OFF;
-            out->contact = CONTACT_LATER;
-            snprintf(out->why, sizeof out->why, "%s", parcel->why);
-            return false;
-        }
+    bytes_forget(&line);
+    return code;
+}
+
+static bool lack_proof(const struct error *error, struct courier_result *out)
+{
+    out->contact = CONTACT_LATER;
+    out->denied = true;
+    text_print(out->why, sizeof out->why, "%s", error->message);
+    return false;
+}
+
+/** Secrets go to the origin in the settings only. A signature for S3 holds for one request to one host, and tells none. */
+static bool begin_request(struct courier *self, size_t peer, uint32_t patience, const char *url,
+                          struct courier_request *request, struct courier_result *out)
+{
+    const struct relay_peer *to = &self->pace->settings->peers[peer];
+    const bool is_own = endpoint_same_origin(to->url, url);
+    struct error error = {0};
+    if (!courier_begin(self, peer, patience, url, request, out))
+        return false;
+    curl_easy_setopt(self->curl, CURLOPT_WRITEFUNCTION, keep_beginning);
+    if ((to->headers_file && is_own && add_headers(request, &error) != ERROR_OK) ||
+        (to->password_file && (is_own || to->s3_region) && add_password(request, &error) != ERROR_OK))
+        return lack_proof(&error, out);
     return true;
 }
 
+/** Any answer will do: who may write there often may not read. */
+void courier_probe_endpoint(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out)
+{
+    struct courier_request request;
+    if (courier_begin(self, peer, patience, self->pace->settings->peers[peer].url, &request, out)) {
+        curl_easy_setopt(self->curl, CURLOPT_NOBODY, 1L);
+        if (courier_perform(&request, out) && request.status >= 502 && request.status <= 504) {
+            out->contact = CONTACT_NONE;
+            snprintf(out->why, sizeof out->why, "it answers %ld", request.status);
+        }
+        out->denied = false;
+    }
+    courier_end(&request);
+}
+
+/* --- one file --- */
+
+static void describe_file(struct courier_request *request, const struct segment *segment)
+{
+    char hex[SEGMENT_ID_TEXT_BYTES], date[40];
+    const time_t seconds = (time_t)(segment->modified_ms / 1000);
+    struct tm parts;
+    hex_encode(segment->id.data, segment->id.bytes, hex);
+    http_call_header(&request->headers, "Idempotency-Key: %s", hex);
+    if (seconds > 0 && gmtime_r(&seconds, &parts) &&
+        strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &parts) > 0)
+        http_call_header(&request->headers, "Last-Modified: %s", date);
+    hex_encode(segment->digest.data, segment->digest.bytes, hex);
+    if (request->peer->s3_region) /* libcurl would sign an empty `Expect` that it doesn't send */
+        http_call_header(&request->headers, "x-amz-content-sha256: %s", hex);
+    else
+        http_call_header(&request->headers, "Expect:%s",
+                         segment->bytes >= ASK_FIRST_BYTES ? " 100-continue" : "");
+}
+
+/** courier_end() has to follow. @return whether there is an answer: a refusal counts though the connection broke after it */
+static bool put_content(struct courier *self, uint32_t patience, const char *url, struct content *content,
+                        struct courier_result *out)
+{
+    (void)begin_anew(content, 0, SEEK_SET);
+    if (!begin_request(self, self->peer, patience, url, &content->request, out))
+        return false;
+    describe_file(&content->request, content->segment);
+    curl_easy_setopt(self->curl, CURLOPT_UPLOAD, 1L);
+    curl_easy_setopt(self->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)content->segment->bytes);
+    curl_easy_setopt(self->curl, CURLOPT_READFUNCTION, give);
+    curl_easy_setopt(self->curl, CURLOPT_READDATA, content);
+    curl_easy_setopt(self->curl, CURLOPT_SEEKFUNCTION, begin_anew);
+    curl_easy_setopt(self->curl, CURLOPT_SEEKDATA, content);
+    if (courier_perform(&content->request, out))
+        return true;
+    if (content->request.status < 300 || out->contact == CONTACT_OURS)
+        return false;
+    *out = (struct courier_result){.contact = CONTACT_GOOD, .denied = out->denied};
+    return true;
+}
+
+/** @return NULL: the answer points nowhere */
+static const char *find_location(const struct courier *self)
+{
+    const char *location = NULL;
+    (void)curl_easy_getinfo(self->curl, CURLINFO_REDIRECT_URL, &location);
+    return location;
+}
+
+/** Only 307 and 308 ask for the same request elsewhere; after the others a page of any kind would say 200.
+ * @param url  becomes where it goes next */
+static bool follow_redirect(const struct courier_request *request, struct bytes *url)
+{
+    const char *location = find_location(request->courier);
+    if ((request->status != 307 && request->status != 308) || !location ||
+        !endpoint_may_follow(request->peer, location))
+        return false;
+    bytes_clear(url);
+    bytes_append(url, location, strlen(location) + 1);
+    return true;
+}
+
+static const char *describe_answer(const struct courier_request *request, struct arena *arena)
+{
+    char reason[ENDPOINT_REASON_BYTES], shown[HTTP_CALL_SHOWN_BYTES];
+    const char *location = find_location(request->courier);
+    endpoint_reason(bytes_span(&request->answer), reason);
+    if (!location)
+        return arena_printf(arena, "it answers %ld%s%s", request->status, reason[0] ? ": " : "", reason);
+    http_call_show(location, shown);
+    text_disarm(shown);
+    return arena_printf(arena, "it answers %ld, a redirect that isn't followed: %s", request->status, shown);
+}
+
+/** What an answer means for this segment. @return false: the endpoint takes nothing now */
+static bool judge_answer(const struct courier_request *request, struct parcel *parcel, struct arena *arena,
+                         struct courier_result *out)
+{
+    static const long never[] = {400, 405, 410, 411, 413, 414, 415, 422, 451},
+                      later[] = {401, 403, 408, 425, 429, 502, 503, 504, 507};
+    const long status = request->status;
+    curl_off_t pause_s = 0;
+    if (status >= 200 && status < 300) {
+        parcel->fate = PARCEL_DELIVERED;
+        parcel->why = arena_printf(arena, "it answers %ld", status);
+        return true;
+    }
+    parcel->why = describe_answer(request, arena);
+    parcel->fate = PARCEL_REFUSED;
+    for (size_t i = 0; i < sizeof never / sizeof never[0]; i++)
+        if (never[i] == status &&
+            !(status == 400 && request->peer->s3_region)) /* S3's word for a wrong region, too */
+            parcel->fate = PARCEL_NEVER;
+    for (size_t i = 0; i < sizeof later / sizeof later[0]; i++)
+        if (later[i] == status)
+            parcel->fate = PARCEL_BROKEN_OFF;
+    if (parcel->fate != PARCEL_BROKEN_OFF)
+        return true;
+    (void)curl_easy_getinfo(request->courier->curl, CURLINFO_RETRY_AFTER, &pause_s);
+    out->retry_after_ms =
+        pause_s <= 0 ? 0 : (uint64_t)(pause_s < RETRY_AFTER_S_MAX ? pause_s : RETRY_AFTER_S_MAX) * 1000;
+    out->contact = CONTACT_LATER;
+    text_print(out->why, sizeof out->why, "%s", parcel->why);
+    return false;
+}
+
 /** @return false: no other one is worth a try now */
-static bool put(struct courier *self, size_t peer, uint32_t patience, struct parcel *parcel,
-                struct arena *arena, struct courier_result *out)
+static bool put_parcel(struct courier *self, uint32_t patience, struct bytes *url, struct content *content,
+                       struct parcel *parcel, struct arena *arena, struct courier_result *out)
+{
+    const struct courier_request *request = &content->request;
+    bool answered = put_content(self, patience, (const char *)url->data, content, out), go_on = true;
+    for (uint32_t i = 0; i < REDIRECTS_MAX && answered && follow_redirect(request, url); i++) {
+        courier_end(&content->request);
+        answered = put_content(self, patience, (const char *)url->data, content, out);
+    }
+    if (content->damaged) {
+        *out = (struct courier_result){.contact = CONTACT_GOOD};
+        parcel->fate = PARCEL_MISSING;
+        parcel->why = "the store's copy is damaged";
+    } else if (content->at < content->segment->bytes && request->status >= 200 && request->status < 300) {
+        *out = (struct courier_result){.contact = CONTACT_GOOD};
+        parcel->fate = PARCEL_REFUSED;
+        parcel->why = "the peer acknowledges what it hasn't got";
+    } else {
+        go_on = answered && judge_answer(request, parcel, arena, out);
+    }
+    courier_end(&content->request);
+    return go_on;
+}
+
+/** An endpoint takes no part of a file, so one begins only when the quota has room for all of it.
+ * @return false: it hasn't; the parcel or `out` say what follows */
+static bool charge_whole(struct courier *self, struct parcel *parcel, struct courier_result *out)
+{
+    struct throttle *throttle = self->pace->throttle;
+    const uint64_t bytes = parcel->record.segment.bytes;
+    struct throttle_view view;
+    if (self->charged < bytes)
+        self->charged += throttle_charge(throttle, bytes - self->charged, true);
+    if (self->charged >= bytes)
+        return true;
+    throttle_look(throttle, &view);
+    if (view.quota > 0 && bytes > view.quota) {
+        parcel->fate = PARCEL_NEVER;
+        parcel->why =
+            "it is larger than the daily quota, and an endpoint takes no parts; raise that, then retry";
+    } else {
+        out->contact = CONTACT_LATER;
+        if (!throttle_holds(throttle, self->peer, bytes, out->why))
+            snprintf(out->why, sizeof out->why, "the quota had no room for the next file");
+    }
+    return false;
+}
+
+/** @return as put_parcel() */
+static bool send_parcel(struct courier *self, uint32_t patience, struct parcel *parcel, struct arena *arena,
+                        struct courier_result *out)
 {
     const struct segment *segment = &parcel->record.segment;
-    char url[URL_BYTES], key[SEGMENT_ID_TEXT_BYTES];
+    struct error error = {0};
+    struct bytes url;
+    if (!charge_whole(self, parcel, out))
+        return parcel->fate == PARCEL_NEVER;
     const int fd = segment_store_read(self->pace->store, segment);
     if (fd < 0 && errno != ENOENT) { /* just now */
         out->contact = CONTACT_LATER;
         snprintf(out->why, sizeof out->why, COURIER_UNOPENED);
         return false;
     }
-    struct content content = {.segment = segment, .fd = fd, .hash = hash_new()};
-    size_t length =
-        (size_t)snprintf(url, sizeof url, "%s/%s/", self->pace->settings->peers[peer].url, segment->stream);
-    bool go_on = true;
     if (fd < 0) {
         parcel->fate = PARCEL_MISSING;
         parcel->why = "the store's copy is gone, or cut short";
-        hash_free(content.hash);
         return true;
     }
-    add_escaped(url, &length, segment->name);
-    hex_encode(segment->id.data, segment->id.bytes, key);
-    bool answered = courier_begin(self, peer, patience, url, &content.request, out);
-    if (answered) {
-        http_call_header(&content.request.headers, "Idempotency-Key: %s", key);
-        curl_easy_setopt(self->curl, CURLOPT_UPLOAD, 1L);
-        curl_easy_setopt(self->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)segment->bytes);
-        curl_easy_setopt(self->curl, CURLOPT_READFUNCTION, give);
-        curl_easy_setopt(self->curl, CURLOPT_READDATA, &content);
-        curl_easy_setopt(self->curl, CURLOPT_SEEKFUNCTION, begin_anew);
-        curl_easy_setopt(self->curl, CURLOPT_SEEKDATA, &content);
-        answered = courier_perform(&content.request, out);
-    }
-    if (content.damaged) {
-        *out = (struct courier_result){.contact = CONTACT_GOOD};
-        parcel->fate = PARCEL_MISSING;
-        parcel->why = "the store's copy is damaged";
-    } else if (content.at < segment->bytes && content.request.status >= 200 && content.request.status < 300) {
-        *out = (struct courier_result){.contact = CONTACT_GOOD};
-        parcel->fate = PARCEL_REFUSED;
-        parcel->why = "the peer acknowledges what it hasn't got";
-    } else {
-        go_on = answered && judge(content.request.status, parcel, arena, out);
-    }
-    courier_end(&content.request);
+    struct content content = {.segment = segment, .fd = fd, .hash = hash_new()};
+    bytes_init(&url, 0);
+    const bool go_on =
+        endpoint_url(&self->pace->settings->peers[self->peer], segment, &url, &error) == ERROR_OK
+            ? put_parcel(self, patience, &url, &content, parcel, arena, out)
+            : lack_proof(&error, out);
+    bytes_forget(&url);
     hash_free(content.hash);
-    close(content.fd);
+    close(fd);
     return go_on;
 }
 
@@ -156,9 +354,15 @@ static bool must_wait(const struct parcels *parcels, size_t place)
 void courier_to_endpoint(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
                          struct courier_result *out)
 {
-    for (size_t i = 0; i < parcels->count; i++)
+    bool go_on = true, delivered = false;
+    CHECK(peer == self->peer, "peer %zu in a transfer to %zu", peer, self->peer);
+    for (size_t i = 0; i < parcels->count && go_on; i++) {
         if (must_wait(parcels, i))
             parcels->items[i].why = "an older file with its name comes first";
-        else if (!put(self, peer, patience, &parcels->items[i], &parcels->arena, out))
-            return;
+        else
+            go_on = send_parcel(self, patience, &parcels->items[i], &parcels->arena, out);
+        delivered = delivered || parcels->items[i].fate == PARCEL_DELIVERED;
+    }
+    if (out->contact == CONTACT_BROKEN && !delivered) /* it keeps nothing of that: the pauses grow */
+        out->contact = CONTACT_NONE;
 }

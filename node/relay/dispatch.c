@@ -113,6 +113,16 @@ void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum c
     pthread_mutex_unlock(&self->lock);
 }
 
+void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool denied, uint64_t retry_after_ms)
+{
+    struct peer_state *state = &self->peers[peer];
+    pthread_mutex_lock(&self->lock);
+    state->denied = denied;
+    if (retry_after_ms > 0 && state->not_before_ms < now_ms + retry_after_ms)
+        state->not_before_ms = now_ms + retry_after_ms;
+    pthread_mutex_unlock(&self->lock);
+}
+
 void dispatch_idle(struct dispatch *self, uint64_t now_ms, size_t peer)
 {
     pthread_mutex_lock(&self->lock);

@@ -33,6 +33,7 @@ struct peer_state {
     uint32_t workers;              /* that are busy with it */
     uint64_t not_before_ms, waits; /* in a row */
     uint32_t patience;             /* times the acknowledgement's timeout: slow peers get more */
+    bool denied;                   /* it didn't take this host's proof last time */
     char why[200];                 /* it takes nothing; "": it does */
 };
 
@@ -58,6 +59,8 @@ enum dispatch_job dispatch_next(struct dispatch *self, uint64_t now_ms, size_t *
 /** What came of the job. @param timed_out  it took too long: next time it gets longer */
 void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum contact_result result,
                      bool timed_out, const char *why);
+/** Before the report: what the peer said besides. @param retry_after_ms  the pause that it asks for; 0: none */
+void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool denied, uint64_t retry_after_ms);
 /** There was nothing for it. The job ends. */
 void dispatch_idle(struct dispatch *self, uint64_t now_ms, size_t peer);
 /** There may be something for all of them; with `now`, those that didn't answer are asked at once. */

@@ -119,6 +119,8 @@ static void index_change(struct change *change, const struct record *record, boo
     else
         kv_batch_delete(change->batch, bytes_span(&key));
     change->counts[record->state] += there ? 1 : -1;
+    tally_count(tally_of(change->ledger, change->tallies, record->peer), (enum record_state)record->state,
+                record->segment.bytes, there);
     bytes_done(&key);
 }
 
@@ -176,6 +178,11 @@ enum error_code change_end(struct change *change, bool sync, struct error *error
         return ledger_mend(self, code, error);
     for (size_t i = 0; i < RECORD_STATES; i++)
         self->counts[i] += (uint64_t)change->counts[i];
+    for (size_t i = 0; i < self->settings->peer_count; i++) {
+        for (size_t j = 0; j < RECORD_STATES; j++)
+            self->tallies[i].counts[j] += change->tallies[i].counts[j];
+        self->tallies[i].bytes += change->tallies[i].bytes;
+    }
     self->delivered += change->delivered;
     return ERROR_OK;
 }
@@ -329,16 +336,18 @@ static void note_stranger(struct strangers *self, const char *name)
         snprintf(self->names[self->count++], sizeof self->names[0], "%s", name);
 }
 
-/** The index has those that were refused by when they are due. */
-static uint64_t read_order(struct ledger *self, struct span id, const char *peer)
+/** What the index doesn't say of one that waits: its size, and the order of one that was refused. */
+static void read_waiting(struct ledger *self, struct span id, const char *peer, uint64_t *order,
+                         uint64_t *bytes)
 {
-    struct record record = {.order = 0};
+    struct record record;
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, LEDGER_MEMORY);
     const bool read = record_read(self, id, peer, &arena, &record, &error) == ERROR_OK;
+    *order = read ? record.order : 0;
+    *bytes = read ? record.segment.bytes : 0;
     arena_done(&arena);
-    return read ? record.order : 0;
 }
 
 /** Counts the records by their index, and finds the highest order. */
@@ -349,16 +358,19 @@ static enum error_code count_all(struct ledger *self, struct strangers *stranger
     uint64_t order;
     struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("i"), span_text("j"), false);
     memset(self->counts, 0, sizeof self->counts);
+    memset(self->tallies, 0, sizeof self->tallies);
     while (kv_iterator_next(iterator, &key, &value)) {
         const uint8_t state = ((const uint8_t *)key.data)[1];
         if (state >= RECORD_STATES || !record_index_read(key, &peer, &id, &order))
             continue;
         self->counts[state]++;
-        if (state == RECORD_FAILED)
-            order = read_order(self, id, peer);
+        uint64_t bytes = 0;
+        if (record_waits(state))
+            read_waiting(self, id, peer, &order, &bytes);
+        tally_count(tally_of(self, self->tallies, peer), state, bytes, true);
         if (state != RECORD_ACKED && order > self->order)
             self->order = order;
-        if (state != RECORD_ACKED && state != RECORD_DEADLETTER && !is_peer(self, peer))
+        if (record_waits(state) && !is_peer(self, peer))
             note_stranger(strangers, peer);
     }
     return kv_iterator_close(iterator, error);

@@ -33,6 +33,16 @@ uint64_t ledger_now_ms(const struct ledger *self);
 /** How many records are in each state; of `acked` all that there ever were. */
 void ledger_counts(struct ledger *self, uint64_t out[RECORD_STATES]);
 
+/** The same of one peer; of `acked` those that are remembered. */
+struct tally {
+    uint64_t counts[RECORD_STATES];
+    uint64_t bytes; /* of those that wait */
+};
+/** @param peer  its place in the settings */
+void ledger_tally(struct ledger *self, size_t peer, struct tally *out);
+/** When the oldest segment that waits for it was taken in, since 1970; 0: there is none, or it can't be read. */
+uint64_t ledger_oldest_ms(struct ledger *self, size_t peer);
+
 /* --- intake --- */
 
 /** Schedules segments that the store has, for each peer that wants their stream. One that is known stays as it is;
@@ -98,6 +108,25 @@ enum error_code ledger_order(struct ledger *self, struct span id, const char *pe
  * @param really  false: only says whether it could @return as above */
 enum error_code ledger_purge(struct ledger *self, struct span id, const char *peer, bool really,
                              struct error *error) MUST_USE;
+
+/** Many records at once. */
+struct ledger_choice {
+    const char *peer, *stream; /* NULL: all */
+    uint64_t until_ms;         /* only those that were in their state by then, since 1970; 0: all */
+};
+/** Visits all that are in this state, with the ledger locked. The record is borrowed. */
+enum error_code ledger_each(struct ledger *self, enum record_state state, const struct ledger_choice *choice,
+                            void (*visit)(void *context, const struct record *record), void *context,
+                            struct error *error) MUST_USE;
+enum ledger_sweep { LEDGER_RETRY, LEDGER_PURGE };
+struct ledger_swept {
+    uint64_t count, bytes;
+    uint64_t left; /* not retried: the settings don't name their peer any more */
+};
+/** Retries or purges dead letters, a batch in each write. @param really  false: only counts them
+ * @param out  also after an error: what was done until then */
+enum error_code ledger_sweep(struct ledger *self, enum ledger_sweep what, const struct ledger_choice *choice,
+                             bool really, struct ledger_swept *out, struct error *error) MUST_USE;
 
 /* --- notes: small things that must outlive a restart --- */
 

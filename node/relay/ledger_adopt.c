@@ -226,6 +226,7 @@ enum error_code ledger_make_anew(struct ledger *self, struct error *error)
     self->whole = false;
     self->order = 0;
     memset(self->counts, 0, sizeof self->counts);
+    memset(self->tallies, 0, sizeof self->tallies);
     snprintf(aside, sizeof aside, "%s.damaged", self->path);
     if (disk_remove(aside, error) != ERROR_OK || disk_move(self->path, aside, error) != ERROR_OK ||
         ledger_open_store(self, error) != ERROR_OK)

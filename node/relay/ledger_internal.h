@@ -2,6 +2,8 @@
  *
  *   ledger.c            life, one write, reading
  *   ledger_operators.c  what people ask and say
+ *   ledger_letters.c    the same about many records at once
+ *   ledger_backlog.c    what waits for each peer
  *   ledger_adopt.c      segments get into it: from programs, after a crash, after damage
  *   ledger_send.c       what goes next, and what became of it */
 #pragma once
@@ -27,6 +29,7 @@ struct ledger {
     char path[PATH_TEXT_BYTES];
     struct kv *kv;
     uint64_t counts[RECORD_STATES], delivered, order;
+    struct tally tallies[RELAY_PEERS_MAX];
     uint64_t under_way[LEDGER_NAMES_MAX]; /* names that are on their way to an endpoint; see ledger_send.c */
     size_t under_way_count;
     bool mending; /* it is made anew of what the store has, or opened anew */
@@ -38,6 +41,7 @@ struct change {
     struct ledger *ledger;
     struct kv_batch *batch;
     int64_t counts[RECORD_STATES];
+    struct tally tallies[RELAY_PEERS_MAX];
     uint64_t delivered;
 };
 struct change change_begin(struct ledger *self);
@@ -77,6 +81,13 @@ enum error_code places_read(struct ledger *self, enum record_state state, const 
                             struct place *out, size_t *count, struct error *error) MUST_USE;
 /** Does a peer still wait for it, or an operator decide? @param but  this peer doesn't count; NULL: all do */
 bool content_needed(struct ledger *self, struct span id, const char *but);
+/** Forgets dead letters of one peer, and content that no other needs. */
+enum error_code records_purge(struct ledger *self, const struct record *records, size_t count,
+                              struct error *error) MUST_USE;
+/** @return NULL: the settings don't name this peer */
+struct tally *tally_of(const struct ledger *self, struct tally tallies[RELAY_PEERS_MAX], const char *peer);
+/** A record comes, or goes. @param self  may be NULL */
+void tally_count(struct tally *self, enum record_state state, uint64_t bytes, bool there);
 /** Do the settings name it? */
 bool is_peer(const struct ledger *self, const char *name);
 

@@ -106,6 +106,21 @@ enum error_code ledger_order(struct ledger *self, struct span id, const char *pe
     return code;
 }
 
+enum error_code records_purge(struct ledger *self, const struct record *records, size_t count,
+                              struct error *error)
+{
+    /* The content first: the next start would send what is here without a record. */
+    for (size_t i = 0; i < count; i++)
+        if (!content_needed(self, records[i].segment.id, records[i].peer))
+            segment_store_remove(self->store, records[i].segment.id);
+    if (segment_store_sync(self->store, NULL, error) != ERROR_OK)
+        return error->code;
+    struct change change = change_begin(self);
+    for (size_t i = 0; i < count; i++)
+        record_forget(&change, &records[i]);
+    return change_end(&change, true, error);
+}
+
 static enum error_code purge(struct ledger *self, const struct record *record, bool really,
                              struct error *error)
 {
@@ -114,17 +129,7 @@ static enum error_code purge(struct ledger *self, const struct record *record, b
             error, ERROR_CONFLICT,
             "this segment is %s, not a dead letter; `edgectl relay deadletter force` makes it one",
             record_states[record->state]);
-    if (!really)
-        return ERROR_OK;
-    /* The content first: the next start would send what is here without a record. */
-    if (!content_needed(self, record->segment.id, record->peer)) {
-        segment_store_remove(self->store, record->segment.id);
-        if (segment_store_sync(self->store, NULL, error) != ERROR_OK)
-            return error->code;
-    }
-    struct change change = change_begin(self);
-    record_forget(&change, record);
-    return change_end(&change, true, error);
+    return really ? records_purge(self, record, 1, error) : ERROR_OK;
 }
 
 enum error_code ledger_purge(struct ledger *self, struct span id, const char *peer, bool really,

@@ -25,6 +25,12 @@ enum record_state {
 };
 extern const char *const record_states[RECORD_STATES];
 
+/** Whether a segment in this state will go to its peer without an operator. */
+static inline bool record_waits(enum record_state state)
+{
+    return state != RECORD_ACKED && state != RECORD_DEADLETTER;
+}
+
 enum record_event {
     RECORD_TAKE,      /* an attempt begins */
     RECORD_DELIVER,   /* the peer has it, and has proven that */

@@ -1,6 +1,7 @@
 #include "node/relay/relay.h"
 
 #include <errno.h>
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,10 +11,10 @@
 #include "base/disk.h"
 #include "base/logger.h"
 #include "base/path.h"
+#include "node/relay/outlook.h"
 #include "node/relay/relay_fleet.h"
 #include "node/relay/relay_internal.h"
 
-#define BATCH_BYTES     (4ull * 1024 * 1024)
 #define BATCH_BYTES_MIN 65536u
 #define BATCH_S         10u /* what goes at a time takes about so long at most, when there is a rate */
 #define ENDPOINT_BATCH  16u
@@ -22,7 +23,7 @@
 #define BEHIND_MS       600000u
 #define LISTEN_MS       5000u /* between two tries */
 #define SETTLE_MS       1000u
-#define BUCKET_NOTE     "bucket"
+#define THROTTLE_NOTE   "bucket"
 #define ORDERS_FILE     "orders" /* beside the ledger, which may have to be made anew */
 
 /* --- what operators have said --- */
@@ -51,7 +52,7 @@ static void follow(struct relay *self, const struct relay_orders *orders)
     self->orders = *orders;
     atomic_store(&self->pace.break_off, self->stopping || orders->suspended == 2);
     pthread_mutex_unlock(&self->lock);
-    bucket_set(&self->bucket, orders->rate, orders->quota);
+    throttle_set(&self->throttle, orders->rate, orders->quota);
     relay_wake(self, false);
 }
 
@@ -94,20 +95,20 @@ static void recall(struct relay *self)
         orders.quota = orders.settings_quota = settings->daily_quota_bytes;
     }
     bytes_clear(&text);
-    if (ledger_recall(self->ledger, BUCKET_NOTE, &text, &error) == ERROR_OK)
-        bucket_read(&self->bucket, bytes_span(&text));
+    if (ledger_recall(self->ledger, THROTTLE_NOTE, &text, &error) == ERROR_OK)
+        throttle_read(&self->throttle, bytes_span(&text));
     bytes_done(&text);
     arena_done(&arena);
     follow(self, &orders);
 }
 
-static void note_bucket(struct relay *self)
+static void note_throttle(struct relay *self)
 {
     struct error error = {0};
     struct bytes text;
     bytes_init(&text, 0);
-    bucket_write(&self->bucket, &text);
-    if (ledger_note(self->ledger, BUCKET_NOTE, bytes_span(&text), &error) != ERROR_OK)
+    throttle_write(&self->throttle, &text);
+    if (ledger_note(self->ledger, THROTTLE_NOTE, bytes_span(&text), &error) != ERROR_OK)
         log_error("relay", "the counts can't be kept", "why=\"%s\"", error.message);
     bytes_done(&text);
 }
@@ -136,19 +137,30 @@ static void settle(struct relay *self, const struct parcels *parcels)
     }
 }
 
+static uint64_t batch_bytes(struct relay *self, size_t peer)
+{
+    const uint64_t rate = throttle_rate(&self->throttle, peer);
+    struct meter_view meter;
+    meter_look(&self->meters[peer], ledger_now_ms(self->ledger), &meter);
+    if (rate == 0 || rate >= meter.batch_bytes / BATCH_S)
+        return meter.batch_bytes;
+    return rate * BATCH_S > BATCH_BYTES_MIN ? rate * BATCH_S : BATCH_BYTES_MIN;
+}
+
 static void send_some(struct relay *self, struct courier *courier, struct parcels *parcels, size_t peer)
 {
     const struct relay_peer *to = &self->settings->peers[peer];
+    char why[THROTTLE_WHY_BYTES];
     struct courier_result result;
-    struct bucket_view pace;
     struct peer_state state;
     struct error error = {0};
-    bucket_look(&self->bucket, ledger_now_ms(self->ledger), &pace);
-    uint64_t bytes = pace.rate > 0 && pace.rate * BATCH_S < BATCH_BYTES ? pace.rate * BATCH_S : BATCH_BYTES;
-    bytes = bytes < BATCH_BYTES_MIN ? BATCH_BYTES_MIN : bytes;
+    if (throttle_holds(&self->throttle, peer, 1, why)) {
+        dispatch_idle(&self->dispatch, ledger_now_ms(self->ledger), peer);
+        return;
+    }
     const enum error_code code =
         ledger_take(self->ledger, to->name, to->type == RELAY_PEER_AGENT ? LEDGER_BATCH_MAX : ENDPOINT_BATCH,
-                    bytes, parcels, &error);
+                    batch_bytes(self, peer), parcels, &error);
     if (code != ERROR_OK)
         log_error("relay", "the ledger can't be read or written", "why=\"%s\"", error.message);
     if (code != ERROR_OK || parcels->count == 0) {
@@ -158,6 +170,7 @@ static void send_some(struct relay *self, struct courier *courier, struct parcel
     dispatch_look(&self->dispatch, peer, &state);
     courier_send(courier, peer, state.patience, parcels, &result);
     settle(self, parcels);
+    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied, result.retry_after_ms);
     dispatch_report(&self->dispatch, ledger_now_ms(self->ledger), peer, result.contact, result.timed_out,
                     result.why);
 }
@@ -168,6 +181,7 @@ static void probe(struct relay *self, struct courier *courier, size_t peer)
     struct peer_state state, after;
     dispatch_look(&self->dispatch, peer, &state);
     courier_probe(courier, peer, state.patience, &result);
+    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied, 0);
     dispatch_report(&self->dispatch, ledger_now_ms(self->ledger), peer, result.contact, result.timed_out,
                     result.why);
     dispatch_look(&self->dispatch, peer, &after);
@@ -211,21 +225,11 @@ static void *work(void *context)
     return NULL;
 }
 
-/** When something was last delivered, or nothing waited. */
-struct progress {
-    uint64_t delivered, at_ms;
-};
-
-static void watch(struct relay *self, struct progress *progress)
+static void watch(struct relay *self)
 {
-    uint64_t counts[RECORD_STATES];
-    const uint64_t now_ms = ledger_now_ms(self->ledger);
-    ledger_counts(self->ledger, counts);
-    if (counts[RECORD_ACKED] != progress->delivered ||
-        counts[RECORD_SCHEDULED] + counts[RECORD_INFLIGHT] + counts[RECORD_FAILED] == 0)
-        *progress = (struct progress){counts[RECORD_ACKED], now_ms};
+    const bool behind = outlook_turn(self) > BEHIND_MS;
     pthread_mutex_lock(&self->lock);
-    self->behind = now_ms > progress->at_ms + BEHIND_MS;
+    self->behind = behind;
     pthread_mutex_unlock(&self->lock);
     if (relay_fleet_changed(self))
         self->changed(self->context);
@@ -254,20 +258,19 @@ static void *keep(void *context)
     struct relay *self = context;
     uint64_t tidied_ms = ledger_now_ms(self->ledger);
     uint64_t listened_ms = tidied_ms;
-    struct progress progress = {0, tidied_ms};
     bool more = true;
     while (more) {
         const size_t taken = self->settings->peer_count > 0 ? intake_look(self->intake) : 0;
         if (taken > 0)
             relay_wake(self, false);
-        watch(self, &progress);
+        watch(self);
         if (ledger_now_ms(self->ledger) >= listened_ms + LISTEN_MS) {
             listened_ms = ledger_now_ms(self->ledger);
             listen_for_others(self);
         }
         if (ledger_now_ms(self->ledger) >= tidied_ms + TIDY_MS) {
             tidied_ms = ledger_now_ms(self->ledger);
-            note_bucket(self);
+            note_throttle(self);
             inbox_tidy(self->inbox);
         }
         pthread_mutex_lock(&self->lock);
@@ -319,9 +322,13 @@ static enum error_code open_parts(struct relay *self, struct error *error)
         return error->code;
     self->pace = (struct pace){.settings = settings,
                                .store = self->store,
-                               .bucket = &self->bucket,
+                               .throttle = &self->throttle,
+                               .meters = self->meters,
                                .clock = {own_ms, wall_ms, self->ledger},
                                .agent = self->identity.agent};
+    throttle_init(&self->throttle, settings, &self->pace.clock);
+    for (size_t i = 0; i < settings->peer_count; i++)
+        meter_init(&self->meters[i], ledger_now_ms(self->ledger));
     return inbox_open(settings, &self->pace.clock, &self->inbox, error);
 }
 
@@ -346,7 +353,6 @@ enum error_code relay_open(const struct relay_settings *settings, relay_changed_
     pthread_mutex_init(&self->ordering, NULL);
     pthread_cond_init(&self->wake, NULL);
     dispatch_init(&self->dispatch, settings);
-    bucket_init(&self->bucket, 0);
     if (open_parts(self, error) != ERROR_OK) {
         relay_close(self);
         return error->code;
@@ -374,7 +380,7 @@ void relay_close(struct relay *self)
         pthread_join(self->workers[i], NULL);
     if (self->intake) {
         pthread_join(self->keeper, NULL);
-        note_bucket(self);
+        note_throttle(self);
     }
     receiver_close(self->receiver);
     intake_close(self->intake);
@@ -382,7 +388,11 @@ void relay_close(struct relay *self)
     ledger_close(self->ledger);
     segment_store_close(self->store);
     agent_identity_done(&self->identity);
-    bucket_done(&self->bucket);
+    if (self->pace.throttle)
+        throttle_done(&self->throttle);
+    for (size_t i = 0; self->pace.meters && i < self->settings->peer_count; i++)
+        meter_done(&self->meters[i]);
+    json_decref(self->told.figures);
     dispatch_done(&self->dispatch);
     pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);

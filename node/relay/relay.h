@@ -1,6 +1,6 @@
 /* The room of the relay: files that programs drop here arrive whole at another agent or an HTTP endpoint.
  *
- *     outbox --> intake --> store + ledger --> workers (dispatch, courier, bucket) --> peers
+ *     outbox --> intake --> store + ledger --> workers (dispatch, courier, throttle) --> peers
  *     other agents --> receive --> inbox
  *
  * It belongs to edged, and calls base/ and node/serve/ only.
@@ -16,6 +16,7 @@
 #include "node/relay/settings.h"
 
 struct json_t;
+struct ledger_choice;
 struct relay;
 struct segment_draft;
 
@@ -45,8 +46,8 @@ enum error_code relay_suspend(struct relay *self, bool drain, struct json_t **ou
 enum error_code relay_resume(struct relay *self, struct json_t **out, struct error *error) MUST_USE;
 
 /** @param state  "deadletter", or another one: what is being tried, too, may have to be given up */
-enum error_code relay_list(struct relay *self, const char *state, uint64_t limit, struct json_t **out,
-                           struct error *error) MUST_USE;
+enum error_code relay_list(struct relay *self, const char *state, const struct ledger_choice *choice,
+                           uint64_t limit, struct json_t **out, struct error *error) MUST_USE;
 /** @param segment  its id, or the beginning of one that fits no other dead letter */
 enum error_code relay_inspect(struct relay *self, const char *segment, const char *peer, struct json_t **out,
                               struct error *error) MUST_USE;
@@ -54,6 +55,11 @@ enum relay_order { RELAY_RETRY, RELAY_FORCE, RELAY_PURGE, RELAY_REPEAT /* also w
 /** @param really  false: say only what would happen */
 enum error_code relay_order(struct relay *self, enum relay_order order, const char *segment, const char *peer,
                             bool really, struct json_t **out, struct error *error) MUST_USE;
+/** The same for many dead letters. @param order  RELAY_RETRY or RELAY_PURGE
+ * @param out  {applied, count, bytes, left, note} */
+enum error_code relay_order_all(struct relay *self, enum relay_order order,
+                                const struct ledger_choice *choice, bool really, struct json_t **out,
+                                struct error *error) MUST_USE;
 /** A token for a host that shall send to this one, and what both sides write down. */
 enum error_code relay_invite(struct relay *self, const char *host, struct json_t **out,
                              struct error *error) MUST_USE;

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "node/relay/outlook.h"
 #include "node/relay/relay_internal.h"
 
 #define LETTERS_MAX    16u /* the control plane takes no more */
@@ -13,6 +14,9 @@
 #define ENDS_NOTE      "ends"
 #define BEGUN_NOTE     "begun" /* the order that was under way last */
 #define LETTERS_MEMORY (LETTERS_MAX * 32u * 1024u)
+#define LOOK_MS        1000u
+#define NOTABLE_MS     60000u /* what has waited less isn't worth a word in the cluster's log */
+#define FIGURES_MS_MAX 3600000u
 #define DETAIL_BYTES   400u
 
 /* --- what was done --- */
@@ -89,6 +93,17 @@ static enum error_code begin(struct relay *self, const char *order_id, bool *aga
     return *again ? ERROR_OK : ledger_note(self->ledger, BEGUN_NOTE, span_text(order_id), error);
 }
 
+static enum error_code carry_out(struct relay *self, enum relay_order what, const struct relay_remote *order,
+                                 json_t **answer, struct error *error)
+{
+    const struct ledger_choice choice = {.peer = order->peer_id[0] ? order->peer_id : NULL,
+                                         .stream = order->stream[0] ? order->stream : NULL,
+                                         .until_ms = what == RELAY_PURGE ? order->until_ms : 0};
+    return order->until_ms != 0
+               ? relay_order_all(self, what, &choice, true, answer, error)
+               : relay_order(self, what, order->segment_id, order->peer_id, true, answer, error);
+}
+
 void relay_fleet_do(struct relay *self, const struct relay_remote *order)
 {
     static const char *const strategies[] = {
@@ -109,19 +124,19 @@ void relay_fleet_do(struct relay *self, const struct relay_remote *order)
     if (!done && what == 3)
         code = error_set(&error, ERROR_INVALID, "this agent is too old for \"%s\"", order->strategy);
     else if (!done && (code = begin(self, order->order_id, &again, &error)) == ERROR_OK)
-        code = relay_order(self, (enum relay_order)what, order->segment_id, order->peer_id, true, &answer,
-                           &error);
-    json_decref(answer);
+        code = carry_out(self, (enum relay_order)what, order, &answer, &error);
     if (!done && code != ERROR_BUSY &&
         code != ERROR_NO_SPACE) { /* these are tried again with the next sync */
         const struct end end = {
             .order_id = order->order_id,
             .failed = code != ERROR_OK && !is_so_already((enum relay_order)what, code, again),
-            .detail = code == ERROR_OK ? NULL : arena_printf(&arena, "%.390s", error.message)};
+            .detail = code == ERROR_OK ? json_string_value(json_object_get(answer, "note"))
+                                       : arena_printf(&arena, "%.390s", error.message)};
         log_info("relay", "ordered by the control plane", "strategy=%s segment=%s peer=%s why=\"%s\"",
                  order->strategy, order->segment_id, order->peer_id, error.message);
         ends_add(self, &before, &end);
     }
+    json_decref(answer);
     arena_done(&arena);
 }
 
@@ -180,18 +195,95 @@ json_t *relay_fleet_report(struct relay *self)
                                (json_int_t)counts[RECORD_DEADLETTER], "suspended", suspended, "behind",
                                behind, "letters", letters_json(self), "ends", ends_json(self));
     CHECK(report, "the relay's report has no JSON form");
+    pthread_mutex_lock(&self->lock);
+    json_t *figures = json_deep_copy(self->told.figures);
+    pthread_mutex_unlock(&self->lock);
+    if (figures)
+        (void)json_object_update_new(report, figures);
     return report;
+}
+
+/* --- when it changes ---
+ *
+ * Each change is an entry in the cluster's log, and figures change all the time. So they are told with each new trouble,
+ * and else more seldom the longer files have waited. */
+
+static json_t *time_text(uint64_t wall_ms)
+{
+    char text[TIME_TEXT_BYTES];
+    time_format(wall_ms, text);
+    return json_string(text);
+}
+
+static json_t *peer_json(const char *name, const struct outlook *peer)
+{
+    json_t *json = json_pack(
+        "{s:s, s:b, s:b, s:I, s:I, s:I, s:I, s:o*, s:s*}", "peer_id", name, "stalled", peer->stalled,
+        "denied", peer->denied, "files", (json_int_t)peer->files, "bytes", (json_int_t)peer->bytes,
+        "bytes_per_second", (json_int_t)peer->bytes_per_second, "seconds_left",
+        (json_int_t)(peer->seconds_left == OUTLOOK_UNKNOWN ? 0 : peer->seconds_left), "oldest_at",
+        peer->oldest_ms > 0 ? time_text(peer->oldest_ms) : NULL, "why", peer->why[0] ? peer->why : NULL);
+    CHECK(json, "a peer's figures have no JSON form");
+    return json;
+}
+
+/** @param flags  gets a bit more for each thing that is told at once @param lasts_ms  how long the figures will do
+ * @return NULL: there is nothing to say */
+static json_t *gather_figures(struct relay *self, uint64_t *flags, uint64_t *lasts_ms)
+{
+    const uint64_t wall_ms = clock_utc_ms(), alert_ms = self->settings->alert_seconds * 1000;
+    const uint64_t notable_ms = alert_ms < NOTABLE_MS ? alert_ms : NOTABLE_MS;
+    json_t *peers = json_array();
+    struct inbox_room room;
+    *lasts_ms = FIGURES_MS_MAX;
+    for (size_t i = 0; i < self->settings->peer_count; i++) {
+        struct outlook peer;
+        outlook_of(self, i, &peer);
+        const uint64_t age_ms = peer.oldest_ms > 0 && peer.oldest_ms < wall_ms ? wall_ms - peer.oldest_ms : 0;
+        const bool notable = peer.stalled || peer.denied || age_ms >= notable_ms;
+        const uint64_t wanted_ms = peer.bytes_per_second > 0 ? peer.seconds_left * 1000 / 8 : age_ms / 4;
+        *flags = *flags << 3 | (uint64_t)notable << 2 | (uint64_t)peer.stalled << 1 | peer.denied;
+        if (!notable)
+            continue;
+        (void)json_array_append_new(peers, peer_json(self->settings->peers[i].name, &peer));
+        if (peer.files > 0 && wanted_ms < *lasts_ms)
+            *lasts_ms = wanted_ms > notable_ms ? wanted_ms : notable_ms;
+    }
+    outlook_of_inbox(self->settings, &room);
+    *flags = *flags << 1 | room.low;
+    json_t *figures = json_array_size(peers) == 0 && !room.low
+                          ? NULL
+                          : json_pack("{s:O, s:b, s:o}", "peers", peers, "inbox_low", room.low, "figures_at",
+                                      time_text(wall_ms));
+    json_decref(peers);
+    return figures;
 }
 
 bool relay_fleet_changed(struct relay *self)
 {
-    uint64_t counts[RECORD_STATES];
+    struct relay_told *told = &self->told;
+    const uint64_t now_ms = ledger_now_ms(self->ledger);
+    uint64_t counts[RECORD_STATES], lasts_ms;
+    if (now_ms < told->look_ms)
+        return false;
+    told->look_ms = now_ms + LOOK_MS;
     ledger_counts(self->ledger, counts);
     pthread_mutex_lock(&self->lock);
-    const uint64_t now =
-        counts[RECORD_DEADLETTER] << 2 | (uint64_t)(self->orders.suspended != 0) << 1 | self->behind;
-    const bool changed = now != self->reported;
-    self->reported = now;
+    uint64_t flags = (uint64_t)(self->orders.suspended != 0) << 1 | self->behind;
     pthread_mutex_unlock(&self->lock);
+    json_t *figures = gather_figures(self, &flags, &lasts_ms);
+    const bool renewed = flags != told->flags || (figures && now_ms >= told->at_ms + lasts_ms);
+    const bool changed = renewed || counts[RECORD_DEADLETTER] != told->deadletters;
+    told->deadletters = counts[RECORD_DEADLETTER];
+    if (renewed) {
+        told->flags = flags;
+        told->at_ms = now_ms;
+        pthread_mutex_lock(&self->lock);
+        json_t *older = told->figures;
+        told->figures = figures;
+        figures = older;
+        pthread_mutex_unlock(&self->lock);
+    }
+    json_decref(figures);
     return changed;
 }

@@ -1,4 +1,4 @@
-/* What relay.c and relay_operators.c share. */
+/* What the files named relay*.c and outlook.c share. */
 #pragma once
 
 #include <pthread.h>
@@ -19,6 +19,13 @@ struct relay_orders {
     uint64_t settings_rate, settings_quota; /* ... while the settings said this: a change there counts more */
 };
 
+/** What the control plane is told; see relay_fleet_changed(). */
+struct relay_told {
+    uint64_t flags, deadletters; /* what it hears of at once */
+    struct json_t *figures;      /* of peers and inbox; NULL: there is nothing to say */
+    uint64_t at_ms, look_ms;     /* when they were taken; the next look */
+};
+
 struct relay {
     const struct relay_settings *settings;
     struct agent_identity identity;
@@ -27,7 +34,8 @@ struct relay {
     struct inbox *inbox;
     struct receiver *receiver; /* NULL: nobody may send here, or not yet */
     struct intake *intake;
-    struct bucket bucket;
+    struct throttle throttle;
+    struct meter meters[RELAY_PEERS_MAX];
     struct dispatch dispatch;
     struct pace pace;
 
@@ -36,8 +44,8 @@ struct relay {
     pthread_cond_t wake;
     bool stopping;
     struct relay_orders orders;
-    bool behind;                    /* something waits, and nothing has been delivered for ten minutes */
-    uint64_t reported;              /* see relay_fleet_changed() */
+    bool behind; /* a peer has taken nothing for ten minutes of what waits for it */
+    struct relay_told told;
     char deaf[ERROR_MESSAGE_BYTES]; /* why it can't listen, though it should; "": it can */
     relay_changed_fn *changed;
     void *context;

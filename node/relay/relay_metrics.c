@@ -1,7 +1,9 @@
 #include "node/relay/relay_metrics.h"
 
 #include <inttypes.h>
+#include <string.h>
 
+#include "node/relay/outlook.h"
 #include "node/relay/relay_internal.h"
 
 static void head(struct bytes *out, const char *name, const char *type, const char *help)
@@ -28,22 +30,57 @@ static void put_segments(struct relay *self, struct bytes *out)
         counts[RECORD_ACKED]);
 }
 
+static const struct {
+    const char *name, *help;
+} peer_gauges[] = {
+    {"edged_relay_peer_reachable", "1: the peer answered last time."},
+    {"edged_relay_peer_denied", "1: it doesn't take this host's token, password or key."},
+    {"edged_relay_peer_stalled", "1: files wait for it, and it has taken nothing for relay.alert_seconds."},
+    {"edged_relay_peer_waiting_files", "Files that wait for it."},
+    {"edged_relay_peer_waiting_bytes", "Their bytes."},
+    {"edged_relay_peer_oldest_age_seconds", "How long the oldest of them has waited."},
+};
+#define PEER_GAUGES (sizeof peer_gauges / sizeof peer_gauges[0])
+
 static void put_peers(struct relay *self, struct bytes *out)
 {
-    struct peer_state state;
-    head(out, "edged_relay_peer_reachable", "gauge", "1: the peer answered last time.");
-    for (size_t i = 0; i < self->settings->peer_count; i++) {
-        dispatch_look(&self->dispatch, i, &state);
-        bytes_printf(out, "edged_relay_peer_reachable{peer=\"%s\"} %d\n", self->settings->peers[i].name,
-                     state.reached);
+    uint64_t values[RELAY_PEERS_MAX][PEER_GAUGES];
+    const size_t count = self->settings->peer_count;
+    const uint64_t now_ms = clock_utc_ms();
+    for (size_t i = 0; i < count; i++) {
+        struct outlook peer;
+        outlook_of(self, i, &peer);
+        const uint64_t age_s =
+            peer.oldest_ms > 0 && peer.oldest_ms < now_ms ? (now_ms - peer.oldest_ms) / 1000 : 0;
+        const uint64_t row[PEER_GAUGES] = {peer.reached, peer.denied, peer.stalled,
+                                           peer.files,   peer.bytes,  age_s};
+        memcpy(values[i], row, sizeof row);
     }
+    for (size_t gauge = 0; gauge < PEER_GAUGES; gauge++) {
+        head(out, peer_gauges[gauge].name, "gauge", peer_gauges[gauge].help);
+        for (size_t i = 0; i < count; i++)
+            bytes_printf(out, "%s{peer=\"%s\"} %" PRIu64 "\n", peer_gauges[gauge].name,
+                         self->settings->peers[i].name, values[i][gauge]);
+    }
+}
+
+/** What isn't known has no sample. */
+static void put_inbox(const struct relay *self, struct bytes *out)
+{
+    struct inbox_room room;
+    outlook_of_inbox(self->settings, &room);
+    head(out, "edged_relay_inbox_room_bytes", "gauge", "What may still arrive from other hosts.");
+    if (room.known)
+        bytes_printf(out, "edged_relay_inbox_room_bytes %" PRIu64 "\n", room.bytes);
+    put(out, "edged_relay_inbox_low", "gauge", "1: that is less than a tenth of the disk, and than 10 GiB.",
+        room.low);
 }
 
 void relay_metrics(struct relay *self, struct bytes *out)
 {
     char trouble[ERROR_MESSAGE_BYTES];
     uint64_t segments, bytes;
-    struct bucket_view pace;
+    struct throttle_view pace;
     if (!self)
         return;
     pthread_mutex_lock(&self->lock);
@@ -51,12 +88,13 @@ void relay_metrics(struct relay *self, struct bytes *out)
     pthread_mutex_unlock(&self->lock);
     inbox_counts(self->inbox, &segments, &bytes);
     intake_trouble(self->intake, trouble);
-    bucket_look(&self->bucket, ledger_now_ms(self->ledger), &pace);
+    throttle_look(&self->throttle, &pace);
     put_segments(self, out);
     put_peers(self, out);
+    put_inbox(self, out);
     put(out, "edged_relay_suspended", "gauge", "1: an operator has stopped the relay.", suspended);
     put(out, "edged_relay_behind", "gauge",
-        "1: something waits, and nothing has been delivered for ten minutes.", behind);
+        "1: files wait for a peer, and it has taken nothing for ten minutes.", behind);
     put(out, "edged_relay_outbox_blocked", "gauge",
         "1: a file stays in the outbox; edgectl relay status says why.", trouble[0] != '\0');
     put(out, "edged_relay_store_bytes", "gauge", "What waits on this host for its peers.",
@@ -65,6 +103,8 @@ void relay_metrics(struct relay *self, struct bytes *out)
         self->settings->store_bytes);
     put(out, "edged_relay_throttled_total", "counter", "How often a transfer waited for bandwidth or quota.",
         pace.throttled);
+    put(out, "edged_relay_quota_used_bytes", "gauge", "What peers have taken within 24 hours.", pace.used);
+    put(out, "edged_relay_wasted_bytes", "gauge", "What was sent in vain within 24 hours.", pace.wasted);
     put(out, "edged_relay_received_total", "counter", "Segments of other hosts since the start.", segments);
     put(out, "edged_relay_received_bytes_total", "counter", "Their bytes.", bytes);
 }

@@ -1,3 +1,4 @@
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -5,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "node/relay/outlook.h"
 #include "node/relay/relay_internal.h"
 
 #define LIST_MAX      LEDGER_BATCH_MAX
@@ -50,16 +52,19 @@ static json_t *queue_json(struct relay *self)
 
 static json_t *bandwidth_json(struct relay *self, bool all)
 {
-    struct bucket_view view;
+    struct throttle_view view;
     json_t *json = json_object();
-    bucket_look(&self->bucket, ledger_now_ms(self->ledger), &view);
+    throttle_look(&self->throttle, &view);
     put(json, "unlimited", json_boolean(view.rate == 0));
-    put(json, "bytes_per_second", number(view.rate));
+    put(json, "bytes_per_second", number(view.rate == RELAY_PAUSED ? 0 : view.rate));
+    if (view.rate == RELAY_PAUSED)
+        put(json, "paused", json_true());
     put(json, "daily_quota_bytes", number(view.quota));
     if (!all)
         return json;
     put(json, "available_tokens", number(view.available));
     put(json, "daily_used_bytes", number(view.used));
+    put(json, "daily_wasted_bytes", number(view.wasted));
     put(json, "throttle_count", number(view.throttled));
     put(json, "quota_drop_count", number(0)); /* what is over the quota waits */
     return json;
@@ -69,13 +74,22 @@ static json_t *peers_json(struct relay *self)
 {
     json_t *peers = json_array();
     for (size_t i = 0; i < self->settings->peer_count; i++) {
-        struct peer_state state;
+        struct outlook outlook;
         json_t *peer = json_object();
-        dispatch_look(&self->dispatch, i, &state);
+        outlook_of(self, i, &outlook);
         put(peer, "peer_id", json_string(self->settings->peers[i].name));
         put(peer, "url", json_string(self->settings->peers[i].url));
-        put(peer, "reachable", json_boolean(state.reached));
-        put(peer, "why", state.why[0] ? json_string(state.why) : json_null());
+        put(peer, "reachable", json_boolean(outlook.reached));
+        put(peer, "why", outlook.why[0] ? json_string(outlook.why) : json_null());
+        put(peer, "files", number(outlook.files));
+        put(peer, "bytes", number(outlook.bytes));
+        put(peer, "oldest_at", time_json(outlook.oldest_ms));
+        put(peer, "bytes_per_second", number(outlook.bytes_per_second));
+        put(peer, "seconds_left",
+            outlook.seconds_left == OUTLOOK_UNKNOWN ? json_null() : number(outlook.seconds_left));
+        put(peer, "stalled", json_boolean(outlook.stalled));
+        put(peer, "denied", json_boolean(outlook.denied));
+        put(peer, "deadletters", number(outlook.deadletters));
         (void)json_array_append_new(peers, peer);
     }
     return peers;
@@ -89,6 +103,36 @@ static struct relay_orders orders_of(struct relay *self)
     return orders;
 }
 
+static json_t *inbox_json(const struct relay *self)
+{
+    struct inbox_room room;
+    outlook_of_inbox(self->settings, &room);
+    return room.known ? json_pack("{s:o, s:b}", "room_bytes", number(room.bytes), "low", room.low)
+                      : json_null();
+}
+
+/** @param why  stays as it is if there is no fault */
+static void find_fault_of_way(struct relay *self, char why[ERROR_MESSAGE_BYTES])
+{
+    char text[SIZE_TEXT_BYTES + DURATION_TEXT_BYTES];
+    struct inbox_room room;
+    struct outlook outlook;
+    outlook_of_inbox(self->settings, &room);
+    if (room.low)
+        text_print(why, ERROR_MESSAGE_BYTES, "the inbox has room for %s more; move files out of %s",
+                   size_format(room.bytes, text), self->settings->inbox);
+    for (size_t i = 0; i < self->settings->peer_count && !why[0]; i++) {
+        const char *name = self->settings->peers[i].name;
+        outlook_of(self, i, &outlook);
+        if (outlook.denied)
+            text_print(why, ERROR_MESSAGE_BYTES, "%s doesn't let this host in: %s", name, outlook.why);
+        else if (outlook.stalled)
+            text_print(why, ERROR_MESSAGE_BYTES, "%s has taken nothing for %s%s%s", name,
+                       duration_about(outlook.stalled_ms / 1000, text), outlook.why[0] ? ": " : "",
+                       outlook.why);
+    }
+}
+
 bool relay_is_well(struct relay *self, char why[ERROR_MESSAGE_BYTES])
 {
     uint64_t counts[RECORD_STATES];
@@ -98,6 +142,8 @@ bool relay_is_well(struct relay *self, char why[ERROR_MESSAGE_BYTES])
     if (self->deaf[0])
         memcpy(why, self->deaf, sizeof self->deaf);
     pthread_mutex_unlock(&self->lock);
+    if (!why[0])
+        find_fault_of_way(self, why);
     if (!why[0] && counts[RECORD_DEADLETTER] > 0)
         snprintf(why, ERROR_MESSAGE_BYTES, "%llu files couldn't be delivered",
                  (unsigned long long)counts[RECORD_DEADLETTER]);
@@ -122,6 +168,7 @@ json_t *relay_status(struct relay *self)
         json_pack("{s:o, s:o}", "bytes", number(segment_store_bytes(self->store)), "bytes_max",
                   number(self->settings->store_bytes)));
     put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
+    put(json, "inbox", inbox_json(self));
     put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
     put(json, "queried_at", now_json());
     return json;
@@ -232,6 +279,7 @@ enum error_code relay_resume(struct relay *self, json_t **out, struct error *err
 static json_t *record_json(const struct record *record)
 {
     char id[SEGMENT_ID_TEXT_BYTES], name[SEGMENT_NAME_BYTES_MAX + 1];
+    const char *why = record->history_count > 0 ? record->history[record->history_count - 1].why : NULL;
     json_t *json = json_object();
     hex_encode(record->segment.id.data, record->segment.id.bytes, id);
     segment_name_show(record->segment.name, name, sizeof name);
@@ -244,6 +292,7 @@ static json_t *record_json(const struct record *record)
     put(json, "attempt_count", number(record->attempts));
     put(json, "first_queued", time_json(record->segment.queued_ms));
     put(json, "last_updated", time_json(record->updated_ms));
+    put(json, "why", why ? json_string(why) : json_null());
     return json;
 }
 
@@ -258,34 +307,54 @@ static json_t *attempt_json(const struct attempt *attempt)
     return json;
 }
 
-enum error_code relay_list(struct relay *self, const char *state, uint64_t limit, json_t **out,
-                           struct error *error)
+struct listing {
+    json_t *entries;
+    uint64_t limit, total;
+};
+
+static void list_record(void *context, const struct record *record)
 {
-    size_t which = 0;
+    struct listing *listing = context;
+    if (listing->total++ < listing->limit)
+        (void)json_array_append_new(listing->entries, record_json(record));
+}
+
+/** Without a choice the counts say how many there are, and only the first ones are read. */
+static enum error_code list_first(struct relay *self, enum record_state state, struct listing *listing,
+                                  struct error *error)
+{
     uint64_t counts[RECORD_STATES];
     struct record *records;
     struct arena arena;
     size_t count;
+    arena_init(&arena, RECORD_MEMORY);
+    const enum error_code code =
+        ledger_list(self->ledger, state, (size_t)listing->limit, &arena, &records, &count, error);
+    for (size_t i = 0; i < count && code == ERROR_OK; i++)
+        list_record(listing, &records[i]);
+    ledger_counts(self->ledger, counts);
+    listing->total = counts[state];
+    arena_done(&arena);
+    return code;
+}
+
+enum error_code relay_list(struct relay *self, const char *state, const struct ledger_choice *choice,
+                           uint64_t limit, json_t **out, struct error *error)
+{
+    enum record_state which = 0;
     while (which < RECORD_STATES && strcmp(record_states[which], state) != 0)
         which++;
     if (which == RECORD_STATES)
         return error_set(error, ERROR_INVALID,
                          "state: \"%.40s\" is none of scheduled, inflight, acked, failed, deadletter", state);
-    arena_init(&arena, RECORD_MEMORY);
-    limit = limit < LIST_MAX ? limit : LIST_MAX;
-    const enum error_code code =
-        ledger_list(self->ledger, (enum record_state)which, (size_t)limit, &arena, &records, &count, error);
-    if (code == ERROR_OK) {
-        json_t *json = json_object(), *entries = json_array();
-        ledger_counts(self->ledger, counts);
-        for (size_t i = 0; i < count; i++)
-            (void)json_array_append_new(entries, record_json(&records[i]));
-        put(json, "entries", entries);
-        put(json, "total", number(counts[which]));
-        put(json, "state", json_string(state));
-        *out = json;
-    }
-    arena_done(&arena);
+    struct listing listing = {.entries = json_array(), .limit = limit < LIST_MAX ? limit : LIST_MAX};
+    const enum error_code code = choice->peer || choice->stream
+                                     ? ledger_each(self->ledger, which, choice, list_record, &listing, error)
+                                     : list_first(self, which, &listing, error);
+    if (code == ERROR_OK)
+        *out = json_pack("{s:O, s:o, s:s}", "entries", listing.entries, "total", number(listing.total),
+                         "state", state);
+    json_decref(listing.entries);
     return code;
 }
 
@@ -337,6 +406,40 @@ enum error_code relay_order(struct relay *self, enum relay_order order, const ch
     if (really && (order == RELAY_RETRY || order == RELAY_REPEAT))
         relay_wake(self, true);
     *out = before;
+    return ERROR_OK;
+}
+
+static json_t *describe_sweep(enum relay_order order, bool really, const struct ledger_swept *swept)
+{
+    static const char *const verbs[2][2] = {{"would retry", "retried"}, {"would purge", "purged"}};
+    char size[SIZE_TEXT_BYTES], left[96] = "";
+    if (swept->left > 0)
+        snprintf(left, sizeof left, "; %" PRIu64 " stay: relay.peers doesn't name their peer any more",
+                 swept->left);
+    return json_sprintf("%s %" PRIu64 " dead letter%s, %s%s", verbs[order == RELAY_PURGE][really],
+                        swept->count, swept->count == 1 ? "" : "s", size_format(swept->bytes, size), left);
+}
+
+enum error_code relay_order_all(struct relay *self, enum relay_order order,
+                                const struct ledger_choice *choice, bool really, json_t **out,
+                                struct error *error)
+{
+    struct ledger_swept swept;
+    if (order != RELAY_RETRY && order != RELAY_PURGE)
+        return error_set(error, ERROR_INVALID, "only retry and purge take many segments at once; name one");
+    const enum error_code code = ledger_sweep(
+        self->ledger, order == RELAY_RETRY ? LEDGER_RETRY : LEDGER_PURGE, choice, really, &swept, error);
+    if (really && swept.count > 0) {
+        log_info("relay", order == RELAY_RETRY ? "relay.deadletter.retried" : "relay.deadletter.purged",
+                 "count=%" PRIu64 " peer=%s stream=%s", swept.count, choice->peer ? choice->peer : "*",
+                 choice->stream ? choice->stream : "*");
+        relay_wake(self, order == RELAY_RETRY);
+    }
+    if (code != ERROR_OK)
+        return error_prefix(error, "stopped after %" PRIu64 " dead letters", swept.count);
+    *out = json_pack("{s:b, s:o, s:o, s:o, s:o}", "applied", really, "count", number(swept.count), "bytes",
+                     number(swept.bytes), "left", number(swept.left), "note",
+                     describe_sweep(order, really, &swept));
     return ERROR_OK;
 }
 

@@ -1,6 +1,7 @@
 #include "node/relay/settings.h"
 
 #include <arpa/inet.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -9,12 +10,27 @@
 #define PATH_BYTES    512u
 #define GIB           (1024ull * 1024 * 1024)
 #define DIGEST        "sha256:"
+#define RATE_MAX      (1ull << 40)
 #define SETTLE_MS     2000u
 #define SETTLE_MS_MAX 3600000u
 
 static const char *const types[] = {"agent", "http"};
 
 #define COUNT_OF(record, member) .count_offset = offsetof(struct record, member)
+
+static const struct field bandwidth_fields[] = {
+    ROW_AS(relay_bandwidth, hours.from, "from", FIELD_TEXT, .required = true, .max = 16,
+           .help = "time of day, such as 22:00"),
+    ROW_AS(relay_bandwidth, hours.to, "to", FIELD_TEXT, .required = true, .max = 16,
+           .help = "time of day, such as 06:00"),
+    ROW(relay_bandwidth, rate, FIELD_TEXT, .required = true, .max = 24,
+        .help = "500kB/s, unlimited or paused"),
+};
+static const struct schema bandwidth_schema =
+    SCHEMA("relay bandwidth", struct relay_bandwidth, bandwidth_fields);
+#define BANDWIDTH(record)                                                                                    \
+    ROW(record, bandwidth, FIELD_LIST, COUNT_OF(record, bandwidth_count), .max = 24,                         \
+        .schema = &bandwidth_schema, .help = "other rates for some hours of the day")
 
 static const struct field peer_fields[] = {
     ROW(relay_peer, name, FIELD_NAME, .required = true, .help = "what it is called here"),
@@ -24,6 +40,12 @@ static const struct field peer_fields[] = {
     ROW(relay_peer, token_file, FIELD_TEXT, .max = PATH_BYTES, .help = "who this host is to it"),
     ROW(relay_peer, ca_file, FIELD_TEXT, .max = PATH_BYTES, .help = "whom to believe that it is the peer"),
     ROW(relay_peer, plain, FIELD_BOOL, .help = "http:// is fine beyond this host"),
+    ROW(relay_peer, bytes_per_second, FIELD_U64, .max = RATE_MAX, .help = "0: only the host's bound"),
+    BANDWIDTH(relay_peer),
+    ROW(relay_peer, query_file, FIELD_TEXT, .max = PATH_BYTES, .help = "with the query of a signed URL"),
+    ROW(relay_peer, headers_file, FIELD_TEXT, .max = PATH_BYTES, .help = "with `Name: value` in each line"),
+    ROW(relay_peer, password_file, FIELD_TEXT, .max = PATH_BYTES, .help = "with USER:PASSWORD"),
+    ROW(relay_peer, s3_region, FIELD_NAME, .help = "requests are signed for S3, by the key in password_file"),
     ROW(relay_peer, streams, FIELD_TEXTS, COUNT_OF(relay_peer, stream_count), .max = RELAY_STREAMS_MAX,
         .help = "that go there; all"),
 };
@@ -49,7 +71,9 @@ static const struct field fields[] = {
         .schema = &peer_schema, .help = "who gets the files"),
     ROW(relay_settings, accept, FIELD_STRUCT, .schema = &accept_schema, .help = "whose files are taken"),
     LIMIT(workers, 1, RELAY_WORKERS_MAX, "transfers at a time"),
-    LIMIT(bytes_per_second, 0, 1ull << 40, "0: as fast as the link is"),
+    LIMIT(bytes_per_second, 0, RATE_MAX, "0: as fast as the link is"),
+    BANDWIDTH(relay_settings),
+    LIMIT(alert_seconds, 1, 30 * 86400, "how long a peer may take nothing of what waits for it"),
     LIMIT(daily_quota_bytes, 0, 1ull << 50, "0: none"),
     LIMIT(store_bytes, 1, 1ull << 50, "what may wait here"),
     LIMIT(retries, 1, 1000, "so often a peer may refuse a segment"),
@@ -81,25 +105,82 @@ bool relay_is_loopback(const char *address)
     return inet_pton(AF_INET, host, &parsed) == 1 && (ntohl(parsed.s_addr) >> 24) == 127;
 }
 
-static enum error_code check_peer(struct relay_peer *peer, size_t place, struct arena *arena,
-                                  struct error *error)
+/** 0 would mean "nothing" to some, and "no bound" to others. */
+static bool parse_rate(const char *text, uint64_t *out)
 {
-    size_t length = strlen(peer->url);
+    char size[32];
+    const size_t length = strcspn(text, "/");
+    *out = strcmp(text, "paused") == 0 ? RELAY_PAUSED : 0;
+    if (*out == RELAY_PAUSED || strcmp(text, "unlimited") == 0)
+        return true;
+    snprintf(size, sizeof size, "%.*s", (int)length, text);
+    return (text[length] == '\0' || strcmp(text + length, "/s") == 0) && parse_size(size, out) && *out > 0 &&
+           *out <= RATE_MAX;
+}
+
+/** @param owner  what they belong to, for messages: "relay" */
+static enum error_code check_bandwidth(struct relay_bandwidth *rows, size_t count, const char *owner,
+                                       struct arena *arena, struct error *error)
+{
+    for (size_t i = 0; i < count; i++) {
+        const char *setting = arena_printf(arena, "%s.bandwidth[%zu]", owner, i);
+        if (hours_complete(&rows[i].hours, setting, error) != ERROR_OK)
+            return error->code;
+        if (!parse_rate(rows[i].rate, &rows[i].bytes_per_second))
+            return error_set(error, ERROR_INVALID,
+                             "%s.rate: \"%.24s\" isn't a rate, such as 500kB/s, unlimited or paused", setting,
+                             rows[i].rate);
+    }
+    return ERROR_OK;
+}
+
+static enum error_code check_url(struct relay_peer *peer, const char *setting, struct arena *arena,
+                                 struct error *error)
+{
+    size_t length = strcspn(peer->url, "?");
     const bool plain = strncmp(peer->url, "http://", 7) == 0;
-    if ((!plain && strncmp(peer->url, "https://", 8) != 0) || strcspn(peer->url, " \"'<>?#\\@") != length)
+    if (memchr(peer->url, '@', length))
         return error_set(error, ERROR_INVALID,
-                         "relay.peers[%zu].url: \"%.80s\" isn't where a peer listens, such as "
-                         "https://hub.example:7443",
-                         place, peer->url);
-    if (plain && !peer->plain && !relay_is_loopback(peer->url + 7))
+                         "%s.url: it has no place for a password; write USER:PASSWORD into a file, and name "
+                         "that as password_file",
+                         setting);
+    if ((!plain && strncmp(peer->url, "https://", 8) != 0) || strpbrk(peer->url, " \"'<>#\\"))
         return error_set(error, ERROR_INVALID,
-                         "relay.peers[%zu].url: over http:// everybody on the way can read and change the "
-                         "files; use https://, or write `plain: true`",
-                         place);
+                         "%s.url: \"%.*s\" isn't where a peer listens, such as https://hub.example:7443",
+                         setting, length < 80 ? (int)length : 80, peer->url);
+    peer->query = peer->url[length] ? peer->url + length + 1 : NULL;
     while (peer->url[length - 1] == '/')
         length--;
     peer->url = arena_text(arena, peer->url, length);
+    if (plain && !peer->plain && (length <= 7 || !relay_is_loopback(peer->url + 7)))
+        return error_set(error, ERROR_INVALID,
+                         "%s.url: over http:// everybody on the way can read and change the files; use "
+                         "https://, or write `plain: true`",
+                         setting);
     return ERROR_OK;
+}
+
+static enum error_code check_proofs(const struct relay_peer *peer, const char *setting, struct error *error)
+{
+    const bool has_proofs =
+        peer->query || peer->query_file || peer->headers_file || peer->password_file || peer->s3_region;
+    const char *fault =
+        has_proofs && peer->type != RELAY_PEER_ENDPOINT
+            ? "a query in its URL, query_file, headers_file, password_file and s3_region need `type: http`"
+        : peer->query && peer->query_file         ? "it has a query in its URL and a query_file; choose one"
+        : peer->token_file && peer->password_file ? "it has a token_file and a password_file; choose one"
+        : peer->s3_region && !peer->password_file ? "s3_region needs a password_file with KEY_ID:SECRET_KEY"
+                                                  : NULL;
+    return fault ? error_set(error, ERROR_INVALID, "%s: %s", setting, fault) : ERROR_OK;
+}
+
+static enum error_code check_peer(struct relay_peer *peer, size_t place, struct arena *arena,
+                                  struct error *error)
+{
+    const char *setting = arena_printf(arena, "relay.peers[%zu]", place);
+    if (check_url(peer, setting, arena, error) != ERROR_OK || check_proofs(peer, setting, error) != ERROR_OK)
+        return error->code;
+    return check_bandwidth(peer->bandwidth, peer->bandwidth_count, setting, arena, error);
 }
 
 static enum error_code check_peers(struct relay_settings *self, struct arena *arena, struct error *error)
@@ -157,6 +238,7 @@ enum error_code relay_settings_complete(struct relay_settings *self, const char 
 {
     fill(&self->workers, 4);
     fill(&self->store_bytes, 10 * GIB);
+    fill(&self->alert_seconds, 3600);
     fill(&self->retries, 16);
     fill(&self->retry_seconds, 30);
     fill(&self->dial_timeout_seconds, 10);
@@ -168,6 +250,7 @@ enum error_code relay_settings_complete(struct relay_settings *self, const char 
         self->inbox = arena_printf(arena, "%s/inbox", folder);
     if (check_path("outbox", self->outbox, error) != ERROR_OK ||
         check_path("inbox", self->inbox, error) != ERROR_OK || check_settle(self, error) != ERROR_OK ||
+        check_bandwidth(self->bandwidth, self->bandwidth_count, "relay", arena, error) != ERROR_OK ||
         check_peers(self, arena, error) != ERROR_OK)
         return error->code;
     return check_accept(&self->accept, error);

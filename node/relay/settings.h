@@ -8,6 +8,7 @@
 
 #include "base/arena.h"
 #include "base/error.h"
+#include "base/hours.h"
 #include "base/schema/schema.h"
 
 #define RELAY_PEERS_MAX   16u
@@ -20,14 +21,31 @@ enum relay_peer_type {
     RELAY_PEER_ENDPOINT /* anything that takes PUT */
 };
 
+#define RELAY_PAUSED UINT64_MAX /* as a rate: nothing is sent */
+
+/** Another rate for some hours of each day. */
+struct relay_bandwidth {
+    struct hours hours;
+    const char *rate;          /* as written */
+    uint64_t bytes_per_second; /* 0: no bound; may be RELAY_PAUSED */
+};
+
 struct relay_peer {
     const char *name;
-    const char *url;
-    uint32_t type;          /* enum relay_peer_type */
-    const char *token_file; /* NULL: none. The token, and behind it the pin of the peer's key */
-    const char *ca_file;    /* NULL: whom this system believes, or the pin */
-    bool plain;             /* http:// is fine beyond this host */
-    const char **streams;   /* that go there; none: all */
+    const char *url;           /* without its query, which may be a secret */
+    uint32_t type;             /* enum relay_peer_type */
+    const char *token_file;    /* NULL: none. The token, and behind it the pin of the peer's key */
+    const char *ca_file;       /* NULL: whom this system believes, or the pin */
+    bool plain;                /* http:// is fine beyond this host */
+    uint64_t bytes_per_second; /* 0: only the host's bound */
+    struct relay_bandwidth *bandwidth;
+    size_t bandwidth_count;
+    /* Of endpoints; NULL: none. */
+    const char *query, *query_file; /* of a signed URL */
+    const char *headers_file;       /* "Name: value" in each line */
+    const char *password_file;      /* "USER:PASSWORD" */
+    const char *s3_region;          /* then that is "KEY_ID:SECRET_KEY", and requests are signed */
+    const char **streams;           /* that go there; none: all */
     size_t stream_count;
 };
 
@@ -45,8 +63,11 @@ struct relay_settings {
     struct relay_peer *peers;
     size_t peer_count;
     struct relay_accept accept;
-    uint64_t workers;           /* transfers at a time */
-    uint64_t bytes_per_second;  /* 0: as fast as the link is */
+    uint64_t workers;                  /* transfers at a time */
+    uint64_t bytes_per_second;         /* 0: as fast as the link is */
+    struct relay_bandwidth *bandwidth; /* the first that has the hour counts */
+    size_t bandwidth_count;
+    uint64_t alert_seconds;     /* a peer that has taken nothing for so long is stalled */
     uint64_t daily_quota_bytes; /* 0: none */
     uint64_t store_bytes;       /* what may lie here, waiting for a peer */
     uint64_t retries;           /* so often a peer may refuse a segment */

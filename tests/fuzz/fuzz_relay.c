@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "fuzz/fuzz.h"
+#include "node/relay/endpoint.h"
 #include "node/relay/frame.h"
 #include "node/relay/record.h"
 
@@ -110,6 +111,29 @@ static void check_record(struct span text, struct arena *arena)
     bytes_done(&again);
 }
 
+static void check_header(void *context, const char *line)
+{
+    (void)context;
+    CHECK(strchr(line, ':') && !strchr(line, '\n'), "a header of %zu bytes", strlen(line));
+}
+
+/* As an endpoint's refusal, as where it redirects to, and as a file of headers. */
+static void check_endpoint_text(struct span text, struct arena *arena)
+{
+    static const struct relay_peer peer = {.url = "https://hub.example"};
+    char reason[ENDPOINT_REASON_BYTES], *copy = arena_new(arena, text.bytes + 1);
+    struct error error = {0};
+    endpoint_reason(text, reason);
+    CHECK(utf8_valid(reason, strlen(reason)) && !strpbrk(reason, "\n\x1b"), "a reason of %zu bytes",
+          strlen(reason));
+    memcpy(copy, text.data, text.bytes);
+    copy[text.bytes] = '\0';
+    CHECK(!endpoint_may_follow(&peer, copy) || strncmp(copy, "https://", 8) == 0, "a way from https to http");
+    const enum error_code code = endpoint_headers_parse(copy, check_header, NULL, &error);
+    if (code != ERROR_OK)
+        check_error(&error, code);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
 {
     struct arena arena;
@@ -119,6 +143,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     arena_init(&arena, MEMORY);
     if (data[0] == 'f')
         check_frames(rest, data[1]);
+    else if (data[0] == 'e')
+        check_endpoint_text(rest, &arena);
     else if (data[0] == 'a')
         check_receipts(rest, data[1], &arena);
     else

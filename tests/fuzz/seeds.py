@@ -342,6 +342,8 @@ TEXTS["edge"] = {
                 'check: [bin/x]\nlinks: [{from: ./a//b, to: /c/d}]\n', "manifest-files": "mname: app\nversion: 1\n", "manifest-odd": "mname: app\nversion: 1\nworker: {}\n",
     "settings-relay": "cname: h\nrelay: {priority: [a], peers: [{name: hub, url: 'https://h:1/', streams: [a]}], accept: {listen: 'h:1', hosts: "
                       "{w: 'sha256:" + "ab" * 32 + "'}}, workers: 2}\n",
+    "settings-hours": "cname: h\nwindow: [{from: '2:00', to: '04:00'}]\nrelay: {bandwidth: [{from: '22:00', to: '06:00', rate: 1.5MB/s}], "
+                      "store_bytes: 2GiB, peers: [{name: s, type: http, url: 'https://h/?a', s3_region: r, password_file: /p}]}\n",
     "settings": "cname: h\nlabels: {site: lab}\nurls: [http://h:1/]\nstate_dir: /s\nlog: file\nlimits: {versions: 2, check_seconds: 1m}\n"
                 f"trusted_keys: [{'A' * 43}=]\n", "settings-flags": "cname: h\nflags: {listen: '127.0.0.1:1', lease_seconds: 60}\n",
         "settings-odd": "cname: h\nurls: [h]\n", "settings-path": "cname: h\nstate_dir: ~/x\n",
@@ -414,6 +416,7 @@ BINARY = {
     "redact": {}, "http": {},
     "relay": {"frames": b"f\x02" + frame(5, 0) + b"hello" + frame(9, 9), "frame-cut": b"f\x00" + frame(5, 0) + b"hel", "frame-behind": b"f\x00" + frame(1, 2),
               "frame-long": b"f\x00\xff\xff", "receipts": b"a\x02\x91\x92\x94\x01" + blob(bytes(8)) + b"\x00\xc0\x94\x02\xc4\x00\x07" + text("full"),
+              "refusal": b"e\0<?xml?>\n<Error><Code>Denied\xff</Code>\n", "headers": b"e\0# a\r\nX-Key: 1\nExpect: no\n",
               "record": b"r\0\x9b" + SEGMENT + text("hub") + b"\x03\x01\x07\x08\x09\x02\x01\xc3\x91\x95\x02\x05\x06\x02" + text("gone")},
 }
 

@@ -373,10 +373,13 @@ const struct command command_table[] = {
      .run = run_relay_status,
      .sets = {with_relay, with_server_read, with_watched, with_output_text},
      .detail =
-         "Lists hosts whose relay has something to tell. BEHIND: something waits, and nothing was delivered "
-         "for ten "
-         "minutes. A dead letter is sent again with autonomy rollback execute --target relay_deadletter "
-         "--resource HOST/SEGMENT/PEER.",
+         "Lists hosts whose relay has something to tell, the worst first: for each peer what waits, about "
+         "how long it "
+         "will take, and why nothing moves. DENIED: a peer doesn't take the host's token. BEHIND, STALLED: "
+         "it has "
+         "taken nothing for ten minutes, or for relay.alert_seconds. Dead letters are sent again with "
+         "autonomy rollback "
+         "execute --target relay_deadletter --resource HOST/SEGMENT/PEER, HOST/all or HOST/stream=NAME.",
      .example = "autonomy relay status --host edge-17"},
     {.path = "flags list",
      .summary = "All flags and their current values",

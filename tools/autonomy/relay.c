@@ -1,7 +1,10 @@
 /* `autonomy relay status`: files that hosts bring elsewhere, as the fleet has told it; or what one agent on this machine says. */
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
+#include "base/clock.h"
 #include "base/http_call.h"
 #include "base/schema/schema.h"
 #include "tools/autonomy/cluster_client.h"
@@ -60,53 +63,166 @@ static enum cli_exit local_status(struct cli *cli, const char *socket)
 
 /* --- the fleet --- */
 
-/* One row a host that has said something of its relay. */
-static json_t *row_of(const json_t *host)
+/* From the best to the worst. */
+enum state { RUNNING, WAITING, SUSPENDED, BEHIND, INBOX_LOW, STALLED, DENIED, SILENT };
+static const char *const state_names[] = {"running",   "waiting", "suspended", "behind",
+                                          "inbox low", "stalled", "denied",    "silent"};
+
+static uint64_t number_of(const json_t *json, const char *name)
 {
-    const json_t *relay = json_object_get(host, "relay");
-    if (!json_is_object(relay))
-        return NULL;
-    json_t *row = json_pack("{s:O}", "host_id", json_object_get(host, "host_id"));
-    const char *state = json_is_string(json_object_get(host, "silent_since")) ? "silent"
-                        : json_is_true(json_object_get(relay, "suspended"))   ? "suspended"
-                        : json_is_true(json_object_get(relay, "behind"))      ? "behind"
-                                                                              : "running";
-    json_object_set_new(row, "state", json_string(state));
-    json_object_update(row, (json_t *)(uintptr_t)relay);
+    return (uint64_t)json_integer_value(json_object_get(json, name));
+}
+
+static enum state state_of_peer(const json_t *peer)
+{
+    return json_is_true(json_object_get(peer, "denied"))    ? DENIED
+           : json_is_true(json_object_get(peer, "stalled")) ? STALLED
+           : number_of(peer, "bytes_per_second") == 0       ? WAITING
+                                                            : RUNNING;
+}
+
+struct row {
+    json_t *json;
+    enum state worst;
+    uint64_t waiting_ms; /* the oldest file, when the host looked */
+};
+
+static uint64_t waited_ms(const json_t *relay, const json_t *peer)
+{
+    const char *oldest = json_string_value(json_object_get(peer, "oldest_at")),
+               *taken = json_string_value(json_object_get(relay, "figures_at"));
+    uint64_t oldest_ms, taken_ms;
+    if (oldest == NULL || taken == NULL || time_parse(oldest, &oldest_ms) != 0 ||
+        time_parse(taken, &taken_ms) != 0)
+        return 0;
+    return taken_ms > oldest_ms ? taken_ms - oldest_ms : 0;
+}
+
+/* `state` keeps the four words that scripts know; `worst` has the others, too. */
+static struct row row_of(const json_t *host, json_t *relay)
+{
+    const json_t *peer;
+    size_t i;
+    const enum state state = json_is_string(json_object_get(host, "silent_since")) ? SILENT
+                             : json_is_true(json_object_get(relay, "suspended"))   ? SUSPENDED
+                             : json_is_true(json_object_get(relay, "behind"))      ? BEHIND
+                                                                                   : RUNNING;
+    struct row row = {.worst = state};
+    if (json_is_true(json_object_get(relay, "inbox_low")) && row.worst < INBOX_LOW)
+        row.worst = INBOX_LOW;
+    json_array_foreach(json_object_get(relay, "peers"), i, peer)
+    {
+        row.worst = state_of_peer(peer) > row.worst ? state_of_peer(peer) : row.worst;
+        row.waiting_ms = waited_ms(relay, peer) > row.waiting_ms ? waited_ms(relay, peer) : row.waiting_ms;
+    }
+    row.json = json_pack("{s:O, s:s, s:s}", "host_id", json_object_get(host, "host_id"), "state",
+                         state_names[state], "worst", state_names[row.worst]);
+    json_object_update(row.json, relay);
     return row;
+}
+
+static int compare_rows(const void *left, const void *right)
+{
+    const struct row *a = left, *b = right;
+    const uint64_t keys[][2] = {{a->worst, b->worst},
+                                {number_of(a->json, "deadletters"), number_of(b->json, "deadletters")},
+                                {a->waiting_ms, b->waiting_ms}};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        if (keys[i][0] != keys[i][1])
+            return keys[i][0] > keys[i][1] ? -1 : 1;
+    return strcmp(json_string_value(json_object_get(a->json, "host_id")),
+                  json_string_value(json_object_get(b->json, "host_id")));
+}
+
+/* One for each host that has said something of its relay, the worst first. @param only  NULL: all */
+static json_t *rows_of(const json_t *hosts, const char *only)
+{
+    struct row *rows = memory_zero(json_array_size(hosts) + 1, sizeof *rows);
+    json_t *list = json_array();
+    const json_t *host;
+    size_t i, count = 0;
+    json_array_foreach(hosts, i, host)
+    {
+        const char *name = json_string_value(json_object_get(host, "host_id"));
+        json_t *relay = json_object_get(host, "relay");
+        if (name != NULL && json_is_object(relay) && (only == NULL || strcmp(name, only) == 0))
+            rows[count++] = row_of(host, relay);
+    }
+    qsort(rows, count, sizeof *rows, compare_rows);
+    for (i = 0; i < count; i++)
+        json_array_append_new(list, rows[i].json);
+    free(rows);
+    return list;
+}
+
+/* @param peer  NULL: the host names none */
+static void add_line(struct table *table, const json_t *row, const json_t *peer)
+{
+    struct cli *cli = table->cli;
+    char size[SIZE_TEXT_BYTES], time[DURATION_TEXT_BYTES];
+    const bool waits = number_of(peer, "files") > 0, moves = number_of(peer, "seconds_left") > 0;
+    table_cell(table, member_text(cli, row, "host_id"));
+    table_cell(table, member_text(cli, row, "worst"));
+    table_cell(table, member_text(cli, row, "deadletters"));
+    table_cell(table, member_text(cli, row, "open_orders"));
+    table_cell(table, member_text(cli, peer, "peer_id"));
+    table_cell(table, !waits ? NULL
+                             : arena_printf(&cli->arena, "%s, %s", member_text(cli, peer, "files"),
+                                            size_format(number_of(peer, "bytes"), size)));
+    table_cell(table, member_text(cli, peer, "oldest_at"));
+    table_cell(table, !moves ? NULL
+                             : arena_printf(&cli->arena, "%s at %s/s",
+                                            duration_about(number_of(peer, "seconds_left"), time),
+                                            size_format(number_of(peer, "bytes_per_second"), size)));
+    table_cell(table, member_text(cli, row, "figures_at"));
+    table_cell(table, member_text(cli, peer, "why"));
+}
+
+static void print_table(struct cli *cli, const json_t *rows)
+{
+    static const char *const names[] = {"HOST",   "STATE", "DEADLETTERS", "OPEN ORDERS", "PEER", "FILES",
+                                        "OLDEST", "LEFT",  "AS OF",       "WHY",         NULL};
+    struct table table;
+    const json_t *row;
+    size_t i;
+    table_begin(&table, cli, names);
+    table.sentence = true;
+    json_array_foreach(rows, i, row)
+    {
+        const json_t *peers = json_object_get(row, "peers");
+        for (size_t j = 0; j == 0 || j < json_array_size(peers); j++)
+            add_line(&table, row, json_array_get(peers, j));
+    }
+    table_print(
+        &table,
+        "no host has said anything of a relay, such as files that wait, a dead letter or a suspension");
+}
+
+static void print_letters(struct cli *cli, const json_t *row)
+{
+    static const char *const names[] = {"DEAD LETTER", "PEER", "STREAM", "ATTEMPTS", "WHY", NULL};
+    static const char *const members[] = {"segment_id", "peer_id", "stream", "attempts", "why", NULL};
+    if (json_array_size(json_object_get(row, "letters")) == 0)
+        return;
+    fputc('\n', cli->out);
+    sentences_print(cli, json_object_get(row, "letters"), names, members, "");
 }
 
 enum cli_exit run_relay_status(struct cli *cli)
 {
-    static const char *const names[] = {"HOST", "STATE", "DEADLETTERS", "OPEN ORDERS", NULL};
-    static const char *const members[] = {"host_id", "state", "deadletters", "open_orders", NULL};
     const char *only = cli_value(cli, "host");
-    json_t *hosts = NULL, *host, *rows = json_array();
-    size_t i;
-    if (cli_value(cli, "socket") != NULL) {
-        json_decref(rows);
+    json_t *hosts = NULL;
+    if (cli_value(cli, "socket") != NULL)
         return local_status(cli, cli_value(cli, "socket"));
-    }
     const enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/hosts"), 0, &hosts);
-    json_array_foreach(hosts, i, host)
-    {
-        json_t *row =
-            only == NULL || strcmp(member_text(cli, host, "host_id"), only) == 0 ? row_of(host) : NULL;
-        if (row != NULL)
-            json_array_append_new(rows, row);
-    }
+    json_t *rows = rows_of(hosts, only);
     json_decref(hosts);
-    if (exit != CLI_DONE) {
-        json_decref(rows);
-        return exit;
-    }
-    if (cli->json) {
+    if (exit == CLI_DONE && cli->json) {
         json_print(cli, rows);
-    } else if (only != NULL && json_array_size(rows) == 1) {
-        object_print(cli, json_array_get(rows, 0));
-    } else {
-        rows_print(cli, rows, names, members,
-                   "no host has said anything of a relay, such as a dead letter or a suspension");
+    } else if (exit == CLI_DONE) {
+        print_table(cli, rows);
+        if (only != NULL)
+            print_letters(cli, json_array_get(rows, 0));
     }
     json_decref(rows);
     return exit;

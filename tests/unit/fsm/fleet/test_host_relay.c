@@ -139,6 +139,46 @@ static void preview_shows_the_entry_as_the_host_said_it(void **state)
     view_close(view);
 }
 
+#define STALLED "\"peers\": [{\"peer_id\": \"hub\", \"stalled\": true, \"files\": %d}]"
+
+static void level_2_knows_neither_figures_nor_orders_for_many(void **state)
+{
+    char relay[256];
+    bool differs;
+    snprintf(relay, sizeof relay, STALLED, 1);
+    assert_result(say(*state, ""), RESULT_OK);
+    json_decref(orders_for(*state, relay, &differs));
+    assert_false(differs); /* else each request would be committed */
+    assert_result(execute(*state, "web-1/all/hub", "retry"), RESULT_INVALID);
+}
+
+static void trouble_is_on_record_once_and_orders_for_many_say_which(void **state)
+{
+    struct fixture *fixture = *state;
+    char relay[256];
+    bool differs;
+    fixture_found(fixture, 3);
+    for (int files = 1; files <= 3; files++) {
+        snprintf(relay, sizeof relay, STALLED, files);
+        assert_result(say(fixture, relay), RESULT_OK);
+    }
+    assert_int_equal(fixture_count(fixture, "relay.trouble.detected", AUDIT_SUCCESS), 1);
+    static const char *const wrong[] = {"web-1/all/", "web-1/stream=", "web-1/stream=/hub", "web-1/",
+                                        "web-1//hub"};
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_result(execute(fixture, wrong[i], "purge"), RESULT_INVALID);
+    assert_result(execute(fixture, "web-1/all", "force"), RESULT_INVALID);
+    assert_result(execute(fixture, "web-1/stream=logs", "purge"), RESULT_OK);
+    assert_result(execute(fixture, "web-1/all/all", "purge"), RESULT_OK); /* a peer of that name */
+    json_t *orders = orders_for(fixture, relay, &differs);
+    assert_false(differs);
+    assert_string_equal(json_string_value(json_object_get(json_array_get(orders, 0), "stream")), "logs");
+    assert_true(json_is_true(json_object_get(json_array_get(orders, 0), "every_peer")));
+    assert_null(json_object_get(json_array_get(orders, 1), "stream"));
+    assert_true(json_is_false(json_object_get(json_array_get(orders, 1), "every_peer")));
+    json_decref(orders);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -146,6 +186,8 @@ int main(void)
         plan_test_level_2(failure_of_the_host_is_the_outcome),
         plan_test_level_2(what_cannot_be_ordered_is_refused),
         plan_test_level_2(preview_shows_the_entry_as_the_host_said_it),
+        plan_test_level_2(level_2_knows_neither_figures_nor_orders_for_many),
+        plan_test(trouble_is_on_record_once_and_orders_for_many_say_which),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

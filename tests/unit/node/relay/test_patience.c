@@ -1,5 +1,5 @@
 /* Goal: time alone makes no dead letter: no link for ten days, then a day of throttling, clocks that are a year off.
- * Method: ledger, dispatch and bucket as the workers use them, on a clock of the test; the peer is two functions. */
+ * Method: ledger, dispatch and throttle as the workers use them, on a clock of the test; the peer is two functions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,9 +12,9 @@
 #include <cmocka.h>
 
 #include "base/disk.h"
-#include "node/relay/bucket.h"
 #include "node/relay/dispatch.h"
 #include "node/relay/ledger.h"
+#include "node/relay/throttle.h"
 
 #define DAY_MS   86400000ull
 #define SEGMENTS 50u
@@ -27,7 +27,7 @@ struct site {
     struct segment_store *store;
     struct ledger *ledger;
     struct dispatch dispatch;
-    struct bucket bucket;
+    struct throttle throttle;
     uint64_t touched; /* parcels that were taken */
 };
 
@@ -49,12 +49,12 @@ static void start(struct site *self)
     assert_int_equal(segment_store_open(self->folder, &limits, &self->store, &error), ERROR_OK);
     assert_int_equal(ledger_open(&self->settings, self->store, &clock, &self->ledger, &error), ERROR_OK);
     dispatch_init(&self->dispatch, &self->settings);
-    bucket_init(&self->bucket, ledger_now_ms(self->ledger));
+    throttle_init(&self->throttle, &self->settings, &clock);
 }
 
 static void stop(struct site *self)
 {
-    bucket_done(&self->bucket);
+    throttle_done(&self->throttle);
     dispatch_done(&self->dispatch);
     ledger_close(self->ledger);
     segment_store_close(self->store);
@@ -180,39 +180,17 @@ static void day_of_throttling_is_a_day_of_waiting(void **state)
     struct site *self = *state;
     const uint64_t end = self->now_ms + DAY_MS;
     uint64_t sent = 0, wait_ms = 0;
-    struct bucket_view view;
-    bucket_set(&self->bucket, 7, 0);
+    struct throttle_view view;
+    throttle_set(&self->throttle, 7, 0);
     while (self->now_ms < end) {
-        const uint64_t granted = bucket_take(&self->bucket, ledger_now_ms(self->ledger), 65536, &wait_ms);
+        const uint64_t granted = throttle_take(&self->throttle, 0, 65536, &wait_ms);
         sent += granted;
         if (granted == 0)
             self->now_ms += wait_ms;
     }
     assert_in_range(sent, 7 * 86400 * 99 / 100, 7 * 86400 + 7);
-    bucket_look(&self->bucket, ledger_now_ms(self->ledger), &view);
+    throttle_look(&self->throttle, &view);
     assert_true(view.throttled > 1000);
-}
-
-/* Goal: a quota is for any 24 hours; what was used longer ago counts no more, also after a restart. */
-static void quota_comes_back_after_a_day(void **state)
-{
-    struct site *self = *state;
-    uint64_t wait_ms;
-    struct bytes kept;
-    bucket_set(&self->bucket, 0, 1000);
-    assert_int_equal(bucket_take(&self->bucket, ledger_now_ms(self->ledger), 5000, &wait_ms), 1000);
-    assert_int_equal(bucket_take(&self->bucket, ledger_now_ms(self->ledger), 5000, &wait_ms), 0);
-    bytes_init(&kept, 0);
-    bucket_write(&self->bucket, &kept);
-    bucket_done(&self->bucket);
-    bucket_init(&self->bucket, ledger_now_ms(self->ledger));
-    bucket_read(&self->bucket, bytes_span(&kept));
-    bytes_done(&kept);
-    bucket_set(&self->bucket, 0, 1000);
-    self->now_ms += DAY_MS / 2;
-    assert_int_equal(bucket_take(&self->bucket, ledger_now_ms(self->ledger), 5000, &wait_ms), 0);
-    self->now_ms += DAY_MS / 2 + 3600000;
-    assert_int_equal(bucket_take(&self->bucket, ledger_now_ms(self->ledger), 5000, &wait_ms), 1000);
 }
 
 /* Goal: a peer that refuses a segment is asked 16 times, over hours; then it is a dead letter, until somebody retries. */
@@ -271,7 +249,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(ten_days_without_a_link_make_no_dead_letter),
         TEST(day_of_throttling_is_a_day_of_waiting),
-        TEST(quota_comes_back_after_a_day),
         TEST(refusals_have_a_budget_and_pauses_between),
         TEST(forced_while_under_way_stays_a_dead_letter),
     };

@@ -1,8 +1,8 @@
 # base: what two folders share. kv/, disk.c, worker.c, and resolver.c are libraries of their own, so that a test can link another disk
-# or another thread under the same headers; tarball.c is one for the sake of libarchive, and http_call.c
-# for that of libcurl, which not every program needs.
+# or another thread under the same headers; tarball.c with its readers is one for the sake of libarchive, and
+# http_call.c for that of libcurl, which not every program needs.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/schema/*.c)
-list(FILTER sources EXCLUDE REGEX "/(disk|worker|resolver|tarball|http_call)\\.c$")
+list(FILTER sources EXCLUDE REGEX "/(disk|worker|resolver|tarball|tarball_reader|tarball_unpack|http_call)\\.c$")
 add_library(autonomy_base STATIC ${sources})
 target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML)
 target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERSION}")
@@ -10,7 +10,7 @@ target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERS
 add_library(autonomy_disk STATIC disk.c)
 target_link_libraries(autonomy_disk PUBLIC autonomy_base)
 
-add_library(autonomy_tarball STATIC tarball.c)
+add_library(autonomy_tarball STATIC tarball.c tarball_reader.c tarball_unpack.c)
 target_link_libraries(autonomy_tarball PUBLIC autonomy_base PkgConfig::ARCHIVE)
 
 add_library(autonomy_http_call STATIC http_call.c)

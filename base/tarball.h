@@ -3,7 +3,9 @@
  *
  * An archive grows as FILE.partial and takes its name when it is whole and synced, so nobody finds half of one.
  *
- * Reading takes every compression that libarchive does by itself; it never runs a program for one.
+ * Reading takes tar with every compression that libarchive does by itself (it never runs a program for one), zip, and a single
+ * program (tarball_artifact.h). Where one top folder holds everything, its content is unpacked. No error of reading names the
+ * archive: the caller knows what its user calls it.
  * What may be unpacked is decided in tarball_rules.h. Owners, times and special modes of an archive are left
  * aside, and nobody but the owner may write to a file: so a checkout gives the same archive whatever its umask lets others
  * write.
@@ -21,12 +23,16 @@
 /** An archive may grow to so many times its size; up to TARBALL_SMALL_BYTES nobody counts. */
 #define TARBALL_GROWTH_MAX  100u
 #define TARBALL_SMALL_BYTES (16u * 1024u * 1024u)
+#define TARBALL_FILES_MAX   10000000u /* that any host's limits.files allows */
+
+enum tarball_kind { TARBALL_TAR, TARBALL_ZIP, TARBALL_PROGRAM };
 
 struct tarball_bounds {
     uint64_t bytes, files;       /* of what is unpacked, folders and links included */
     uint64_t free_bytes;         /* what the disk must keep free */
     const char *const *links_to; /* folders of this host to which links may lead by absolute paths */
     size_t links_to_count;
+    const char *name, *version; /* of the artifact that a single program becomes; NULL: one is refused */
     /** Asked about every megabyte; false ends it with ERROR_CLOSED. May be NULL. */
     bool (*go_on)(void *context);
     void *context;
@@ -49,11 +55,19 @@ void tarball_abandon(struct tarball *self);
 /** Packs all that is in the folder, but for the archive itself and its signature. Links may lead to absolute paths: whoever
  * unpacks it decides about them. @return ERROR_CONFLICT: a file changed meanwhile @param file  replaced whole, and durable on return */
 enum error_code tarball_pack(const char *folder, const char *file, struct error *error) MUST_USE;
+/** Packs a single program with its artifact.yaml, likewise. @param name  of the artifact */
+enum error_code tarball_pack_program(const char *program, const char *name, struct span manifest,
+                                     const char *file, struct error *error) MUST_USE;
+
+/** What a file is, by its first bytes. What is neither zip nor a program counts as tar. @return ERROR_NOT_FOUND, ERROR_IO */
+enum error_code tarball_kind(const char *file, enum tarball_kind *out, struct error *error) MUST_USE;
 /** Unpacks into an empty folder. On failure the caller removes what is there.
  * @return ERROR_DENIED: the archive wants what it may not; ERROR_TOO_BIG; ERROR_CORRUPT; ERROR_NO_SPACE;
  *         ERROR_CLOSED; ERROR_IO */
 enum error_code tarball_unpack(const char *file, const char *folder, const struct tarball_bounds *bounds,
                                struct error *error) MUST_USE;
+/** Says that the disk has no more than `free_bytes` left. @return ERROR_NO_SPACE */
+enum error_code tarball_disk_full(uint64_t free_bytes, struct error *error);
 /** What the archive's files would take on a disk, however full that is.
  * @return ERROR_TOO_BIG, ERROR_CORRUPT, ERROR_CLOSED, ERROR_IO */
 enum error_code tarball_measure(const char *file, const struct tarball_bounds *bounds, uint64_t *out,

@@ -55,7 +55,9 @@ static uint32_t mend(struct unit *self, const char *version, char *changed, stru
                                           .files = limits->files,
                                           .free_bytes = limits->free_bytes,
                                           .links_to = self->owner.settings->links_to,
-                                          .links_to_count = self->owner.settings->links_to_count};
+                                          .links_to_count = self->owner.settings->links_to_count,
+                                          .name = self->name,
+                                          .version = self->journal.now.version};
     char archive[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES], *rest = NULL;
     struct error ignored = {0};
     uint32_t count = 0;
@@ -65,6 +67,8 @@ static uint32_t mend(struct unit *self, const char *version, char *changed, stru
         tarball_unpack(archive, fresh, &bounds, error) == ERROR_OK)
         for (const char *name = strtok_r(changed, "\n", &rest); name; name = strtok_r(NULL, "\n", &rest))
             count += put_back(fresh, version, name);
+    if (error->code != ERROR_OK)
+        (void)error_prefix(error, "%s", archive); /* for the log */
     (void)!disk_remove(fresh, &ignored);
     return count;
 }

@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/http_call.h"
 #include "base/path.h"
+#include "base/tarball.h"
 
 #define PAUSE_MIN_MS    500u
 #define PAUSE_MAX_MS    15000u
@@ -30,6 +31,23 @@ struct download {
     struct error *error;
 };
 
+void fetch_show(const char *url, char out[FETCH_SHOWN_BYTES])
+{
+    static const CURLUPart secrets[] = {CURLUPART_USER, CURLUPART_PASSWORD, CURLUPART_OPTIONS,
+                                        CURLUPART_QUERY, CURLUPART_FRAGMENT};
+    char *shown = NULL;
+    CURLU *parts = curl_url(); /* as the download reads it, which also takes `https:/user:password@host` */
+    bool known = parts && curl_url_set(parts, CURLUPART_URL, url,
+                                       CURLU_GUESS_SCHEME | CURLU_NON_SUPPORT_SCHEME) == CURLUE_OK;
+    for (size_t i = 0; known && i < sizeof secrets / sizeof secrets[0]; i++)
+        known = curl_url_set(parts, secrets[i], NULL, 0) == CURLUE_OK;
+    known = known && curl_url_get(parts, CURLUPART_URL, &shown, 0) == CURLUE_OK;
+    /* Nobody knows where in a wrong one a password is. */
+    (void)text_print(out, FETCH_SHOWN_BYTES, "%s", known ? shown : "a URL");
+    curl_free(shown);
+    curl_url_cleanup(parts);
+}
+
 static bool has_room(const struct fetch *fetch)
 {
     uint64_t free_bytes;
@@ -40,17 +58,15 @@ static size_t take(char *data, size_t size, size_t count, void *context)
 {
     struct download *self = context;
     const size_t length = size * count;
+    char largest[SIZE_TEXT_BYTES];
     if (self->bytes + length > self->fetch->bytes_max)
-        self->code = error_set(self->error, ERROR_TOO_BIG,
-                               "the archive is larger than %" PRIu64 " MiB (limits.archive_bytes)",
-                               self->fetch->bytes_max >> 20);
+        self->code =
+            error_set(self->error, ERROR_TOO_BIG, "the archive is larger than %s (limits.archive_bytes)",
+                      size_format(self->fetch->bytes_max, largest));
     if (self->bytes - self->looked_at >= LOOK_BYTES) {
         self->looked_at = self->bytes;
         if (!has_room(self->fetch))
-            self->code = error_set(self->error, ERROR_NO_SPACE,
-                                   "the disk is full: %" PRIu64 " MiB are to stay free; make room, or lower "
-                                   "limits.free_bytes",
-                                   self->fetch->free_bytes >> 20);
+            self->code = tarball_disk_full(self->fetch->free_bytes, self->error);
     }
     if (self->code == ERROR_OK && !file_write(self->file, data, length))
         self->code = path_error(self->error, self->fetch->path);
@@ -111,11 +127,9 @@ static enum error_code judge(CURLcode result, long status, const char *reason, c
         code = ERROR_INVALID;
     else if (status >= 400 && status < 500 && status != 408 && status != 429)
         code = ERROR_DENIED;
-    char url[HTTP_CALL_SHOWN_BYTES] = "a URL"; /* nobody knows where in a wrong one a password is */
-    if (result != CURLE_URL_MALFORMAT)
-        http_call_show(fetch->url, url);
-    return error_set(error, code, "download of %.200s: %s", url,
-                     reason[0] ? reason : curl_easy_strerror(result));
+    char url[FETCH_SHOWN_BYTES];
+    fetch_show(fetch->url, url);
+    return error_set(error, code, "download of %s: %s", url, reason[0] ? reason : curl_easy_strerror(result));
 }
 
 /** One try, from where the file ends. */

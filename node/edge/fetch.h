@@ -25,6 +25,10 @@ struct fetch {
 enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BYTES], uint64_t *whole_bytes,
                            struct error *error) MUST_USE;
 
+#define FETCH_SHOWN_BYTES 201u
+/** A URL for messages: without user, password and query. */
+void fetch_show(const char *url, char out[FETCH_SHOWN_BYTES]);
+
 /** Whether the URL answers 2xx within two seconds. @param why  gets the reason if not */
 bool fetch_probe(const char *url, char why[KEEPER_REASON_BYTES]);
 /** The same, with what it answers. */

@@ -10,6 +10,7 @@
 #include "base/disk.h"
 #include "base/logger.h"
 #include "base/tarball.h"
+#include "base/tarball_artifact.h"
 #include "node/edge/current.h"
 #include "node/edge/fetch.h"
 #include "node/edge/links.h"
@@ -31,24 +32,28 @@ static enum error_code check_signature(const struct unit *self, const struct rel
             return ERROR_OK;
     if (settings->trusted_key_count == 0)
         return ERROR_OK;
-    return error_set(error, ERROR_DENIED, "%s %s %s; sign it with `autonomy artifact build --sign KEYFILE`",
-                     self->name, release->version,
-                     release->signature[0] ? "isn't signed by any of this host's trusted_keys"
-                                           : "isn't signed");
+    return error_set(
+        error, ERROR_DENIED, "%s %s %s; sign it with `autonomy artifact sign FILE --key KEYFILE`", self->name,
+        release->version,
+        release->signature[0] ? "isn't signed by any of this host's trusted_keys" : "isn't signed");
 }
 
 /* --- unpacking --- */
 
+/** @param is_known  the folder is a version already */
 static enum error_code check_manifest(struct unit *self, const char *folder, const struct release *release,
-                                      struct error *error)
+                                      bool is_known, struct error *error)
 {
     struct artifact artifact;
     struct arena arena;
     arena_init(&arena, ARTIFACT_MEMORY);
-    enum error_code code = artifact_read(folder, &arena, &artifact, error);
+    enum error_code code = tarball_manifest(folder, &arena, &artifact, error);
     if (code == ERROR_OK &&
         (strcmp(artifact.name, self->name) != 0 || strcmp(artifact.version, release->version) != 0))
-        code = error_set(error, ERROR_INVALID, "the archive holds %s %.100s, but %s %.100s was offered",
+        code = error_set(error, ERROR_INVALID,
+                         is_known ? "this host has the same file as %s %.100s, but %s %.100s was offered; "
+                                    "`autonomy artifact build` makes a file for each version"
+                                  : "the archive holds %s %.100s, but %s %.100s was offered",
                          artifact.name, artifact.version, self->name, release->version);
     if (code == ERROR_OK)
         code = artifact_fill(&artifact, &arena, error);
@@ -81,7 +86,7 @@ static enum error_code unpack(struct unit *self, const char *archive, const stru
     if (code == ERROR_OK)
         code = tarball_unpack(archive, fresh, bounds, error);
     if (code == ERROR_OK)
-        code = check_manifest(self, fresh, release, error);
+        code = check_manifest(self, fresh, release, false, error);
     if (code == ERROR_OK)
         code = seal_make(fresh, seal, error);
     if (code == ERROR_OK)
@@ -227,6 +232,8 @@ static enum error_code unpack_with_room(struct unit *self, const char *archive, 
                                           .free_bytes = limits->free_bytes,
                                           .links_to = self->owner.settings->links_to,
                                           .links_to_count = self->owner.settings->links_to_count,
+                                          .name = self->name,
+                                          .version = release->version,
                                           .go_on = unit_still_wants,
                                           .context = self};
     struct error unmeasured = {0};
@@ -252,24 +259,39 @@ static void keep_archive(const struct unit *self, const char *archive, const str
         (void)unlink(archive);
 }
 
-static enum error_code bring(struct unit *self, const struct offer *offer, struct release *release,
-                             struct error *error)
+static bool is_unpacked(const struct unit *self, const struct release *release, char version[PATH_TEXT_BYTES])
 {
-    char archive[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
     path_join(version, self->versions, release->sha256);
-    archive_path(self, offer, release, archive);
-    if (release->sha256[0] && disk_exists(version)) { /* unpacked before a crash */
-        keep_archive(self, archive, release);
-        return check_manifest(self, version, release, error);
-    }
+    return release->sha256[0] && disk_exists(version);
+}
+
+static enum error_code fetch_with_room(struct unit *self, const struct offer *offer, struct release *release,
+                                       const char *archive, struct error *error)
+{
     enum error_code code;
     uint64_t whole_bytes = 0;
     do
         code = fetch(self, offer, release, archive, &whole_bytes, error);
     while (code == ERROR_NO_SPACE && whole_bytes <= self->owner.settings->limits.archive_bytes &&
            make_room(self, bytes_to_come(archive, whole_bytes)));
+    return code;
+}
+
+static enum error_code bring(struct unit *self, const struct offer *offer, struct release *release,
+                             struct error *error)
+{
+    char archive[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    archive_path(self, offer, release, archive);
+    enum error_code code = is_unpacked(self, release, version)
+                               ? ERROR_OK
+                               : fetch_with_room(self, offer, release, archive, error);
     if (code == ERROR_CLOSED)
         return code; /* the next time it goes on from here */
+    /* Before a crash, or as another version. An offer without a digest has one only now. */
+    if (code == ERROR_OK && is_unpacked(self, release, version)) {
+        keep_archive(self, archive, release);
+        return check_manifest(self, version, release, true, error);
+    }
     if (code == ERROR_OK) {
         unit_say(self, UNIT_UNPACKING);
         code = unpack_with_room(self, archive, release, error);
@@ -289,7 +311,7 @@ static enum error_code check(struct unit *self, const struct release *release, s
     struct arena arena;
     path_join(version, self->versions, release->sha256);
     arena_init(&arena, ARTIFACT_MEMORY);
-    enum error_code code = artifact_read(version, &arena, &artifact, error);
+    enum error_code code = tarball_manifest(version, &arena, &artifact, error);
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     arena_done(&arena);
@@ -298,6 +320,22 @@ static enum error_code check(struct unit *self, const struct release *release, s
     unit_say(self, UNIT_CHECKING);
     return keepers_check(&self->keepers, release->sha256, self->owner.settings->limits.check_seconds,
                          unit_still_wants, self, error);
+}
+
+/** Whoever reads a refusal knows the URL that they gave, and no path of the agent's: that goes to the log. */
+static enum error_code name_source(const struct unit *self, const struct offer *offer, struct error *error)
+{
+    char url[FETCH_SHOWN_BYTES];
+    const char *cause = strrchr(error->message, ':');
+    if (cause && strstr(error->message, self->folder)) {
+        log_warn("unit", "a version can't be stored", "artifact=%s why=\"%s\"", self->name, error->message);
+        (void)error_set(error, error->code,
+                        "this host can't store it in its state_dir%s; see `edgectl doctor`", cause);
+    }
+    if (!offer->url[0])
+        return error->code;
+    fetch_show(offer->url, url);
+    return strstr(error->message, url) ? error->code : error_prefix(error, "%s", url);
 }
 
 enum error_code prepare(struct unit *self, const struct offer *offer, struct release *out,
@@ -310,10 +348,11 @@ enum error_code prepare(struct unit *self, const struct offer *offer, struct rel
         memcpy(release.signature, offer->release.signature, sizeof release.signature);
     if (check_signature(self, &release, error) != ERROR_OK ||
         (!kept && bring(self, offer, &release, error) != ERROR_OK))
-        return error->code;
+        return name_source(self, offer, error);
     *out = release;
-    return offer->revert && kept ? ERROR_OK /* it has run before, and time counts */
-                                 : check(self, &release, error);
+    if (offer->revert && kept)
+        return ERROR_OK; /* it has run before, and time counts */
+    return check(self, &release, error) == ERROR_OK ? ERROR_OK : name_source(self, offer, error);
 }
 
 /* --- what may go --- */

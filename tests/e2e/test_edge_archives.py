@@ -172,7 +172,7 @@ def test_failed_download_shows_no_password() -> None:
     """What is told of it goes to the agent's log, to the control plane, and from there to everybody who may look at hosts."""
     with fleet(limits={"fetch_seconds": 1}) as (plane, host):
         url = plane.url.replace("://", "://deploy:s3cret@")
-        for number, wrong in enumerate((f"{url}/none.tgz?proof=s3cret", url.replace("s3cret", "s3cret/"))):
+        for number, wrong in enumerate((f"{url}/none.tgz?proof=s3cret", url.replace("s3cret", "s3cret/"), url.replace("://", ":/"))):
             offer = Archive(host.folder, manifest("tools", "1")).offer(str(number), url=wrong)
             plane.want(offer)
             said = plane.wait_dealt(offer)

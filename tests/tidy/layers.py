@@ -65,7 +65,7 @@ OWNERS = {
     r"curl/.*|base/http_call\.h": ["base/http_call.[ch]", "node/client/*", "node/state/transfer_http.c", "node/edge/*", "node/relay/courier*", "tools/autonomy/*", "tools/autonomy/mcp/*"],
     r"yaml\.h": ["base/document*.c"],
     r"systemd/.*": ["node/supervisor.c"],
-    r"archive(_entry)?\.h": ["base/tarball.c"],
+    r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
     r"gnutls/.*": ["base/hash.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "tools/load/channel.c"],
     r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "node/*.c", "node/*/*.c", "node/http/*",
                             "node/edge/unit_internal.h", "node/relay/*.h"],

@@ -17,6 +17,7 @@ import sys
 import tempfile
 
 from corpus import pack, unpack
+from seeds_archive import ARCHIVES
 
 PLAN = ('{"plan_id":"p1","artifact":{"name":"app","version":"2","previous_version":"1"},"stages":[{"stage_id":"s1","target":{"percent":5},'
         '"gates":[{"kind":"manual"}]},{"stage_id":"s2"}],"reason":"r"}')
@@ -449,6 +450,8 @@ def write_all(build, corpus):
     for target, files in BINARY.items():
         for name, content in files.items():
             write(corpus / target, name, content)
+    for name, content in ARCHIVES.items():
+        write(corpus / "archive", name, content)
     for i, row in enumerate(ROUTES):
         write(corpus / "route", f"{i:02}-{row[0].split()[0].lower()}", request(*row))
     for name, row in NAMED_ROUTES.items():

@@ -2,9 +2,8 @@
 """Every command in the documents is run: each ```sh block of a file, in order, in one shell, against a fresh cluster.
 
 A comment `<!-- test: COMMAND -->` before a block prepares what a reader would have at that point. A block after `<!-- on: HOSTS -->` needs
-hosts of its own: test_package.py runs it. Blocks of another kind hold no commands: a line there that begins with one of the project's commands is an
-error. docs/reference/cli.md is generated, and checked by its
-own test.
+hosts of its own: test_package.py runs it. One after `<!-- file: PATH -->` is written there. Blocks of another kind hold no commands:
+a line there that begins with one of the project's commands is an error. docs/reference/cli.md is generated, and checked by its own test.
 """
 import os
 import pathlib
@@ -23,7 +22,7 @@ COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/exam
 
 
 # With encryption a node is invited instead (test_security.py), and a host needs a token of its own (test_hosts.py).
-PLAIN = {"docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
+PLAIN = {"docs/artifacts.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
 
 
 def documents():
@@ -32,20 +31,23 @@ def documents():
 
 
 def blocks(text):
-    """(kind, first line number, lines) of each fenced block, and of each test comment as kind "test"."""
-    kind, start, lines, hosts = None, 0, [], False
+    """(kind, first line number, lines) of each fenced block, and of each test comment and each file as kind "test"."""
+    kind, start, lines, hosts, file = None, 0, [], False, None
     for number, line in enumerate(text.splitlines(), 1):
         comment = re.match(r"<!-- test: (.*) -->$", line)
         fence = re.match(r"\s*```(\w*)\s*$", line)
         hosts = hosts or line.startswith("<!-- on: ")
+        file = file or re.match(r"<!-- file: (.*) -->$", line)
         if kind is None and comment:
             yield "test", number, [comment[1]]
         elif fence and kind is None:
             kind, start, lines = fence[1] or "text", number + 1, []
         elif fence:
-            if not hosts:
+            if file:
+                yield "test", start, [f"cat >{file[1]} <<'END'", *lines, "END"]
+            elif not hosts:
                 yield kind, start, lines
-            kind, hosts = None, False
+            kind, hosts, file = None, False, None
         elif kind is not None:
             lines.append(line)
 

@@ -178,6 +178,8 @@ static enum error_code post_unlock(struct serve_request *request)
 
 /* --- archives --- */
 
+#define UNSTORED "this host can't store it in its state_dir"
+
 struct upload {
     int file;
     char path[PATH_TEXT_BYTES]; /* "": the unit has it */
@@ -196,7 +198,7 @@ static bool begin_archive(struct serve_request *request)
     path_join(upload->path, self->incoming, name);
     upload->file = open(upload->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (upload->file < 0)
-        (void)path_error(&request->error, upload->path);
+        (void)path_error(&request->error, UNSTORED);
     return true;
 }
 
@@ -217,14 +219,16 @@ static bool add_to_archive(struct serve_request *request, struct span data)
 {
     const struct edge_limits *limits = &agent_settings(agent_of(request))->limits;
     struct upload *upload = request->upload;
+    char largest[SIZE_TEXT_BYTES];
     upload->bytes += data.bytes;
     if (upload->bytes > limits->archive_bytes || upload->whole_bytes > limits->archive_bytes)
-        (void)error_set(&request->error, ERROR_TOO_BIG, "the archive is larger than limits.archive_bytes");
+        (void)error_set(&request->error, ERROR_TOO_BIG,
+                        "the archive is larger than %s (limits.archive_bytes)",
+                        size_format(limits->archive_bytes, largest));
     else if (!has_room(agent_of(request), upload, data.bytes))
-        (void)error_set(&request->error, ERROR_NO_SPACE,
-                        "the disk is full; make room, or lower limits.free_bytes");
+        (void)tarball_disk_full(limits->free_bytes, &request->error);
     else if (!file_write(upload->file, data.data, data.bytes))
-        (void)path_error(&request->error, upload->path);
+        (void)path_error(&request->error, UNSTORED);
     return true;
 }
 

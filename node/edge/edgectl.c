@@ -150,7 +150,7 @@ static enum exit tell_end(const struct edgectl *self, const json_t *artifact)
     if (edgectl_printed_as_json(self, artifact))
         return failed ? EXIT_FAILED : EXIT_DONE;
     if (failed)
-        fprintf(stderr, "edgectl: %s\n", edgectl_text(artifact, "answer"));
+        edgectl_print_refusal(self, edgectl_text(artifact, "answer"));
     else if (runs)
         printf("%s %s %s\n", edgectl_text(artifact, "name"), edgectl_text(artifact, "version"),
                strcmp(self->words[0], "restart") == 0 ? "was restarted, and is well" : "is active");
@@ -451,5 +451,6 @@ int main(int argc, char **argv)
     }
     if (self.word_count == 0)
         return edgectl_wrong_usage("say what to do");
+    self.file = strcmp(self.words[0], "activate") == 0 ? self.words[1] : NULL;
     return run(&self);
 }

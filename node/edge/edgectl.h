@@ -20,6 +20,7 @@ enum exit { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_WRONG = 2, EXIT_SILENT = 3 };
 struct edgectl {
     const char *socket;
     bool json;
+    const char *file;   /* of activate: refusals name it, since the agent doesn't know its name */
     const char *reason; /* of unlock */
     uint64_t seconds;
     bool all;                                    /* of uninstall, and of dead letters */
@@ -46,6 +47,8 @@ enum exit edgectl_ask_question(const struct edgectl *self, const struct edgectl_
 enum exit edgectl_ask(const struct edgectl *self, const char *path, struct json_t *body, struct json_t **out);
 /** @return a text of this object, "-" if it has none */
 const char *edgectl_text(const struct json_t *json, const char *name);
+/** Prints why the agent didn't do it. */
+void edgectl_print_refusal(const struct edgectl *self, const char *why);
 /** Prints it as JSON if that was asked for. @param json  not taken over */
 bool edgectl_printed_as_json(const struct edgectl *self, const struct json_t *json);
 

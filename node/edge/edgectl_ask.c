@@ -56,6 +56,11 @@ static long perform(const struct edgectl *self, const struct edgectl_question *q
     return result == CURLE_OK ? status : 0;
 }
 
+void edgectl_print_refusal(const struct edgectl *self, const char *why)
+{
+    fprintf(stderr, "edgectl: %s%s%s\n", self->file ? self->file : "", self->file ? ": " : "", why);
+}
+
 enum exit edgectl_ask_question(const struct edgectl *self, const struct edgectl_question *question,
                                json_t **out)
 {
@@ -67,7 +72,7 @@ enum exit edgectl_ask_question(const struct edgectl *self, const struct edgectl_
     enum exit exit = status == 0 ? EXIT_SILENT : EXIT_DONE;
     if (exit == EXIT_DONE && (json_parse(bytes_span(&text), &answer, &error) != ERROR_OK || status >= 300)) {
         const char *detail = json_string_value(json_object_get(answer, "detail"));
-        fprintf(stderr, "edgectl: %s\n", detail ? detail : "the agent's answer can't be read");
+        edgectl_print_refusal(self, detail ? detail : "the agent's answer can't be read");
         json_decref(answer);
         exit = EXIT_FAILED;
     }

@@ -161,16 +161,31 @@ static enum cli_exit build_program(struct cli *cli)
     return sign_and_print(cli, &artifact, path, cli_value(cli, "sign"));
 }
 
+static bool is_within(const char *path, const char *folder)
+{
+    char *whole = realpath(path, NULL), *root = realpath(folder, NULL);
+    const bool within =
+        whole && root && strncmp(whole, root, strlen(root)) == 0 && whole[strlen(root)] == '/';
+    free(whole);
+    free(root);
+    return within;
+}
+
 static enum cli_exit build_folder(struct cli *cli)
 {
     struct artifact artifact;
     struct error error = {0};
+    const char *key = cli_value(cli, "sign");
+    if (key && is_within(key, cli->positional[0]))
+        return cli_fail(cli, CLI_FAILED,
+                        "%s is in %s, so every host would get the secret key; move it elsewhere", key,
+                        cli->positional[0]);
     if (artifact_read(cli->positional[0], &cli->arena, &artifact, &error) != ERROR_OK)
         return refuse_file(cli, &error);
     const char *path = archive_path(cli, &artifact);
     if (tarball_pack(cli->positional[0], path, &error) != ERROR_OK)
         return error.code == ERROR_DENIED ? refuse_file(cli, &error) : refuse(cli, &error);
-    return sign_and_print(cli, &artifact, path, cli_value(cli, "sign"));
+    return sign_and_print(cli, &artifact, path, key);
 }
 
 static bool is_folder(const char *path)

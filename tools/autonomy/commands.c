@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "tools/autonomy/alerts.h"
+#include "tools/autonomy/artifact_commands.h"
 #include "tools/autonomy/switches.h"
 
 const struct command command_table[] = {
@@ -708,28 +709,7 @@ const struct command command_table[] = {
                "existing file is never overwritten.",
      .example = "autonomy support-bundle generate --output /tmp/incident.tar.gz --config-file "
                 "/etc/autonomy/config.yaml"},
-    {.path = "artifact build",
-     .summary = "Pack a folder for hosts to run",
-     .run = run_artifact_build,
-     .sets = {with_artifact_build, with_output_text},
-     .positional = "FOLDER",
-     .positional_min = 1,
-     .positional_max = 1,
-     .detail =
-         "FOLDER has an artifact.yaml with name and version. The same folder gives the same archive, whoever "
-         "packs it. No server is asked.",
-     .example = "autonomy artifact build ./checkout --archive checkout-2.4.1.tar.gz --sign release.key"},
-    {.path = "artifact keygen",
-     .summary = "Make a key that signs artifacts",
-     .run = run_artifact_keygen,
-     .sets = {with_output_text},
-     .positional = "FILE",
-     .positional_min = 1,
-     .positional_max = 1,
-     .detail =
-         "FILE gets the secret key; keep it where releases are made. Hosts get the public key as one of "
-         "`trusted_keys` in edged.yaml, and then run nothing unsigned.",
-     .example = "autonomy artifact keygen release.key"},
+    ARTIFACT_COMMANDS,
     {.path = "version",
      .summary = "The version of this program and of the node",
      .run = run_version,

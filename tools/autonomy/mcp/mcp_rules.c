@@ -119,6 +119,7 @@ const struct mcp_rule mcp_rules[] = {
     LEFT_OUT("mcp", "it is this server"),
     LEFT_OUT("support-bundle generate", "it writes a file on this machine"),
     LEFT_OUT("artifact build", "it writes a file on this machine"),
+    LEFT_OUT("artifact sign", "it reads a secret key on this machine"),
     LEFT_OUT("artifact keygen", "it writes a secret key on this machine"),
     READS("version"),
     LEFT_OUT("config set", "it is about the person who uses this program"),

@@ -22,6 +22,7 @@ struct freight {
     int fd; /* -1: no content is under way */
     uint64_t at, end;
     bool unreadable; /* the content that was sent last */
+    bool old_peer;   /* see FRAME_ANSWER_TYPE */
     bool unopened;   /* some copy can't be opened just now */
 };
 
@@ -53,7 +54,8 @@ static bool next_frame(struct freight *self)
                                     .stream = segment->stream,
                                     .name = segment->name,
                                     .bytes = segment->bytes,
-                                    .offset = self->held[place]};
+                                    .offset = self->held[place],
+                                    .modified_ms = self->old_peer ? 0 : segment->modified_ms};
         bytes_clear(&self->head);
         frame_write(&frame, &self->head);
         self->head_done = 0;
@@ -181,66 +183,81 @@ static bool is_fine(struct courier_request *request, struct courier_result *out)
     return false;
 }
 
-/** @param ids  of kinds, one after the other @param receipts  in the arena */
-static bool ask(struct courier *self, size_t peer, uint32_t patience, uint64_t mark, struct span ids,
-                struct arena *arena, const struct receipt **receipts, struct courier_result *out)
+struct question {
+    size_t peer;
+    uint32_t patience;
+    uint64_t mark;
+    struct span ids;       /* of kinds, one after the other */
+    const uint64_t *bytes; /* is there room for them? NULL: that isn't asked */
+    /* The answer. */
+    const struct receipt *receipts; /* in the arena */
+    bool old_peer;
+};
+
+static bool ask(struct courier *self, struct question *question, struct arena *arena,
+                struct courier_result *out)
 {
     char url[1100], agent[FRAME_AGENT_LINE_BYTES];
+    const char *type = NULL;
+    const struct span ids = question->ids;
     struct courier_request request;
     struct error error = {0};
-    snprintf(url, sizeof url, "%s" FRAME_ASK_PATH, self->pace->settings->peers[peer].url);
-    frame_agent(self->pace->agent, mark, agent);
-    bool answered = courier_begin(self, peer, patience, url, &request, out);
+    snprintf(url, sizeof url, "%s" FRAME_ASK_PATH, self->pace->settings->peers[question->peer].url);
+    frame_agent(self->pace->agent, question->mark, agent);
+    bool answered = courier_begin(self, question->peer, question->patience, url, &request, out);
     if (answered) {
         http_call_header(&request.headers, "%s", agent);
+        if (question->bytes)
+            http_call_header(&request.headers, FRAME_BYTES_HEADER ": %" PRIu64, *question->bytes);
         curl_easy_setopt(self->curl, CURLOPT_POSTFIELDSIZE, (long)ids.bytes);
         curl_easy_setopt(self->curl, CURLOPT_POSTFIELDS, ids.bytes > 0 ? ids.data : "");
         answered = courier_perform(&request, out) && is_fine(&request, out);
+        curl_easy_getinfo(self->curl, CURLINFO_CONTENT_TYPE, &type);
     }
-    if (answered && receipts_read(bytes_span(&request.answer), ids.bytes / SEGMENT_ID_BYTES, arena, receipts,
-                                  &error) != ERROR_OK) {
+    if (answered && receipts_read(bytes_span(&request.answer), ids.bytes / SEGMENT_ID_BYTES, arena,
+                                  &question->receipts, &error) != ERROR_OK) {
         out->contact = CONTACT_LATER;
         snprintf(out->why, sizeof out->why, "its answer can't be read: %.150s", error.message);
         answered = false;
     }
+    if (out->contact == CONTACT_BROKEN) /* the peer has taken nothing by this */
+        out->contact = CONTACT_NONE;
+    question->old_peer = !type || strncmp(type, FRAME_ANSWER_TYPE, strlen(FRAME_ANSWER_TYPE)) != 0;
     courier_end(&request);
     return answered;
 }
 
 void courier_ask_nothing(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out)
 {
-    const struct receipt *receipts;
+    struct question question = {.peer = peer, .patience = patience};
     struct arena arena;
     arena_init(&arena, 65536);
-    if (!ask(self, peer, patience, 0, span_of("", 0), &arena, &receipts, out) &&
-        out->contact == CONTACT_LATER)
+    if (!ask(self, &question, &arena, out) && out->contact == CONTACT_LATER)
         out->contact = CONTACT_NONE; /* no segment is worth a try */
     arena_done(&arena);
 }
 
-/** Where each one goes on. @param held  gets it @return false: the peer doesn't answer, or takes nothing */
-static bool ask_for_doubts(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
+/** Where each one goes on. @param held  zeros; gets it @return false: the peer doesn't answer, or takes nothing */
+static bool ask_for_doubts(struct courier *self, struct question question, struct parcels *parcels,
                            uint64_t *held, struct courier_result *out)
 {
-    const struct receipt *receipts;
     uint8_t kind[SEGMENT_ID_BYTES];
     struct bytes ids;
     size_t place = 0;
     bytes_init(&ids, 0);
     for (size_t i = 0; i < parcels->count; i++) {
-        held[i] = 0;
         if (!parcels->items[i].record.doubt)
             continue;
         identify_kind(&parcels->items[i].record.segment, kind);
         bytes_append(&ids, kind, sizeof kind);
     }
-    bool good = ids.length == 0 || ask(self, peer, patience, parcels->items[0].record.segment.mark,
-                                       bytes_span(&ids), &parcels->arena, &receipts, out);
+    question.ids = bytes_span(&ids);
+    bool good = ids.length == 0 || ask(self, &question, &parcels->arena, out);
     for (size_t i = 0; i < parcels->count && good && ids.length > 0; i++) {
         struct parcel *parcel = &parcels->items[i];
         if (!parcel->record.doubt)
             continue;
-        const struct receipt *receipt = &receipts[place++];
+        const struct receipt *receipt = &question.receipts[place++];
         if (receipt->outcome == RECEIPT_WANTED && receipt->held <= parcel->record.segment.bytes) {
             held[i] = receipt->held;
         } else {
@@ -264,9 +281,14 @@ static void read_answer(struct freight *self, struct parcels *parcels, struct co
         snprintf(out->why, sizeof out->why, "its answer can't be read: %.150s", error.message);
         return;
     }
-    for (size_t i = 0; i < self->sent_count; i++)
-        (void)read_receipt(self->store, &parcels->items[self->sent[i]], &receipts[i],
-                           self->held[self->sent[i]], out);
+    for (size_t i = 0; i < self->sent_count; i++) {
+        struct parcel *parcel = &parcels->items[self->sent[i]];
+        const struct span name = parcel->record.segment.name;
+        (void)read_receipt(self->store, parcel, &receipts[i], self->held[self->sent[i]], out);
+        if (parcel->fate == PARCEL_NEVER && self->old_peer && memchr(name.data, '/', name.bytes))
+            parcel->why =
+                "the peer's agent is too old for subfolders; upgrade it, then retry this dead letter";
+    }
 }
 
 static uint64_t bytes_to_send(const struct parcels *parcels, const uint64_t *held)
@@ -278,32 +300,33 @@ static uint64_t bytes_to_send(const struct parcels *parcels, const uint64_t *hel
     return sum;
 }
 
-void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
-                      struct courier_result *out)
+/** Notes what the peer has of each. @return false: of the first one it has no more than before the last attempt */
+static bool note_progress(struct parcels *parcels, const uint64_t *held)
+{
+    const bool stalled = parcels->items[0].record.doubt && held[0] <= parcels->items[0].record.held;
+    for (size_t i = 0; i < parcels->count; i++)
+        if (held[i] != UINT64_MAX)
+            parcels->items[i].record.held = held[i];
+    return !stalled;
+}
+
+static void send_frames(struct courier *self, const struct question *room, struct parcels *parcels,
+                        const uint64_t *held, struct courier_result *out)
 {
     char url[1100], agent[FRAME_AGENT_LINE_BYTES];
-    uint64_t held[FRAMES_MAX];
     struct freight freight = {.store = self->pace->store,
                               .parcels = parcels->items,
                               .held = held,
                               .count = parcels->count,
-                              .fd = -1};
-    CHECK(parcels->count <= FRAMES_MAX, "%zu parcels", parcels->count);
-    if (!ask_for_doubts(self, peer, patience, parcels, held, out))
-        return;
-    while (freight.next < freight.count && held[freight.next] == UINT64_MAX)
-        freight.next++;
-    if (freight.next == freight.count) /* it has them all */
-        return;
-    freight.next = 0;
+                              .fd = -1,
+                              .old_peer = room->old_peer};
     bytes_init(&freight.head, 0);
-    snprintf(url, sizeof url, "%s" FRAME_SEGMENTS_PATH, self->pace->settings->peers[peer].url);
-    frame_agent(self->pace->agent, parcels->items[0].record.segment.mark, agent);
-    if (courier_begin(self, peer, patience, url, &freight.request, out)) {
+    snprintf(url, sizeof url, "%s" FRAME_SEGMENTS_PATH, self->pace->settings->peers[room->peer].url);
+    frame_agent(self->pace->agent, room->mark, agent);
+    if (courier_begin(self, room->peer, room->patience, url, &freight.request, out)) {
         http_call_header(&freight.request.headers, "%s", agent);
         http_call_header(&freight.request.headers, "Transfer-Encoding: chunked");
-        http_call_header(&freight.request.headers, FRAME_BYTES_HEADER ": %" PRIu64,
-                         bytes_to_send(parcels, held));
+        http_call_header(&freight.request.headers, FRAME_BYTES_HEADER ": %" PRIu64, *room->bytes);
         curl_easy_setopt(self->curl, CURLOPT_POST, 1L);
         curl_easy_setopt(self->curl, CURLOPT_READFUNCTION, give);
         curl_easy_setopt(self->curl, CURLOPT_READDATA, &freight);
@@ -322,4 +345,31 @@ void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, stru
         close(freight.fd);
     bytes_done(&freight.head);
     courier_end(&freight.request);
+}
+
+void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
+                      struct courier_result *out)
+{
+    uint64_t held[FRAMES_MAX] = {0};
+    size_t had = 0;
+    CHECK(parcels->count >= 1 && parcels->count <= FRAMES_MAX, "%zu parcels", parcels->count);
+    struct question question = {
+        .peer = peer, .patience = patience, .mark = parcels->items[0].record.segment.mark};
+    if (!ask_for_doubts(self, question, parcels, held, out))
+        return;
+    while (had < parcels->count && held[had] == UINT64_MAX)
+        had++;
+    if (had == parcels->count)
+        return;
+    const bool advanced = note_progress(parcels, held);
+    const uint64_t bytes = bytes_to_send(parcels, held);
+    question.bytes = &bytes;
+    if (!ask(self, &question, &parcels->arena, out)) {
+        for (size_t i = 0; i < parcels->count; i++)
+            parcels->items[i].absent = held[i] == 0;
+        return;
+    }
+    send_frames(self, &question, parcels, held, out);
+    if (out->contact == CONTACT_BROKEN && !advanced) /* it is no bad link that still carries something */
+        out->contact = CONTACT_LATER;
 }

@@ -3,6 +3,9 @@
  *     POST /v1/relay/ask        ids, one after the other     what do you have of these?
  *     POST /v1/relay/segments   frames                       take these
  *
+ * Before frames, a sender asks about no id at all and says how many bytes it brings. A receiver without room refuses that,
+ * and the type of the answer tells what it can read: release 0.2.0 names none, and takes neither folders nor times.
+ *
  * An id is that of a segment's kind: stream, name and content. All segments of a request have one mark.
  *
  * Both are answered with a receipt for each segment, in their order. A frame is a head and the content from the
@@ -28,6 +31,7 @@
 #define FRAME_AGENT_BYTES    32u
 #define FRAME_AGENT_FIXED    16u
 #define FRAME_BYTES_HEADER   "X-Relay-Bytes" /* what the frames bring: 507 at once when there is no room */
+#define FRAME_ANSWER_TYPE    "application/vnd.autonomy.receipts" /* of a receiver that takes folders and times */
 
 #define FRAME_AGENT_LINE_BYTES (sizeof FRAME_AGENT_HEADER ": " + FRAME_AGENT_BYTES)
 
@@ -36,6 +40,7 @@ struct frame {
     const char *stream;
     struct span name;
     uint64_t bytes, offset; /* of the whole segment; where the content that follows begins */
+    uint64_t modified_ms;   /* 0: unknown, or the receiver couldn't read it */
 };
 
 void frame_write(const struct frame *frame, struct bytes *out);

@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/kv/kv.h"
 #include "base/logger.h"
+#include "node/relay/inbox_place.h"
 #include "node/relay/losses.h"
 #include "node/relay/partial.h"
 
@@ -31,6 +32,7 @@ struct inbox {
     struct kv *kv;
     struct losses losses;
     _Atomic uint64_t segments, bytes;
+    pthread_mutex_t placing; /* for inbox_place() */
 
     pthread_mutex_t lock;  /* of the rest */
     struct bytes landed;   /* keys whose rename is done, but maybe not durable */
@@ -43,6 +45,7 @@ struct arrival {
     struct inbox *inbox;
     struct partial *partial;
     uint64_t turn, bytes, losses; /* the last one as in the partial */
+    uint64_t modified_ms;
     int fd;
     uint8_t id[SEGMENT_ID_BYTES];
     char host[NAME_BYTES_MAX + 1], stream[NAME_BYTES_MAX + 1];
@@ -51,11 +54,6 @@ struct arrival {
 
 /* --- what is remembered --- */
 
-/** Where a segment goes that is whole. */
-struct landing {
-    const char *host, *stream;
-    struct span name;
-};
 static const struct field landing_fields[] = {
     ROW(landing, host, FIELD_NAME, .required = true),
     ROW(landing, stream, FIELD_NAME, .required = true),
@@ -176,6 +174,7 @@ struct arrival *inbox_begin(struct inbox *self, const struct sender *sender, con
                                     .turn = ++partial->turn,
                                     .bytes = frame->bytes,
                                     .losses = partial->losses,
+                                    .modified_ms = frame->modified_ms,
                                     .fd = fd};
         memcpy(arrival->id, frame->id.data, sizeof arrival->id);
         snprintf(arrival->host, sizeof arrival->host, "%s", sender->host);
@@ -236,11 +235,23 @@ static bool check(struct arrival *arrival, struct receipt *receipt)
     return false;
 }
 
+/** A file system that keeps no such time gets the file all the same. */
+static void set_modified(const struct arrival *arrival)
+{
+    const struct timespec times[] = {
+        {.tv_nsec = UTIME_OMIT},
+        {(time_t)(arrival->modified_ms / 1000), (long)(arrival->modified_ms % 1000) * 1000000}};
+    if (arrival->modified_ms > 0)
+        (void)futimens(arrival->fd, times);
+}
+
 bool inbox_check(struct arrival *arrival, struct arena *arena, struct receipt *receipt)
 {
     (void)arena;
     pthread_mutex_lock(&arrival->partial->lock);
     const bool good = check(arrival, receipt);
+    if (good)
+        set_modified(arrival);
     pthread_mutex_unlock(&arrival->partial->lock);
     close(arrival->fd);
     arrival->fd = -1;
@@ -259,42 +270,16 @@ void inbox_end(struct arrival *arrival)
 
 /* --- landing --- */
 
-/** The name, and when something has that already, the name and a part of the key. @param digits  of it; 0: none */
-static void place_name(struct span name, const char *key, unsigned digits,
-                       char out[SEGMENT_NAME_BYTES_MAX + 1])
+/** Its lock is held. @return whether it is in its place, now or since another one was here; else errno says why not */
+static bool move_in(struct inbox *self, const struct partial *partial, const struct landing *landing)
 {
-    const size_t more = digits > 0 ? digits + 1 : 0;
-    const size_t kept =
-        name.bytes + more > SEGMENT_NAME_BYTES_MAX ? SEGMENT_NAME_BYTES_MAX - more : name.bytes;
-    memcpy(out, name.data, kept);
-    out[kept] = '\0';
-    if (digits > 0)
-        snprintf(out + kept, more + 1, "~%.*s", (int)digits, key);
-}
-
-/** @return whether it lies in its place, now or since another one was here */
-static bool move_in(const struct inbox *self, const uint8_t *raw_key, const struct landing *landing)
-{
-    char key[2 * PARTIAL_KEY_BYTES + 1], from[PATH_TEXT_BYTES], host[PATH_TEXT_BYTES],
-        folder[PATH_TEXT_BYTES], to[PATH_TEXT_BYTES], name[SEGMENT_NAME_BYTES_MAX + 1];
-    int failed = -1;
-    hex_encode(raw_key, PARTIAL_KEY_BYTES, key);
-    path_join(folder, self->settings->inbox, ".partial");
-    path_join(from, folder, key);
-    path_join(host, self->settings->inbox, landing->host);
-    path_join(folder, host, landing->stream);
-    if ((mkdir(host, 0750) != 0 && errno != EEXIST) || (mkdir(folder, 0750) != 0 && errno != EEXIST))
-        return false;
-    for (unsigned digits = 0; failed != 0 && digits <= 2 * PARTIAL_KEY_BYTES; digits += 8) {
-        place_name(landing->name, key, digits, name);
-        path_join(to, folder, name);
-        failed = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);
-        if (failed != 0 && errno == EINVAL && access(to, F_OK) != 0) /* this file system can't do that */
-            failed = rename(from, to);
-        if (failed != 0 && errno != EEXIST && errno != EINVAL)
-            break;
-    }
-    return failed == 0 || (errno == ENOENT && access(from, F_OK) != 0);
+    if (access(partial->path, F_OK) != 0)
+        return errno == ENOENT;
+    pthread_mutex_lock(&self->placing);
+    const bool moved =
+        inbox_place(self->settings->inbox, partial->path, landing, self->kv, clock_now_ms(&self->clock));
+    pthread_mutex_unlock(&self->placing);
+    return moved;
 }
 
 static void remember(struct kv_batch *batch, const struct arrival *arrival, uint64_t now_ms)
@@ -356,7 +341,7 @@ static bool land_one(struct inbox *self, struct arrival *arrival)
     struct partial *partial = arrival->partial;
     const struct landing landing = {arrival->host, arrival->stream, span_text(arrival->name)};
     pthread_mutex_lock(&partial->lock);
-    const bool moved = partial->landed || move_in(self, partial->key, &landing);
+    const bool moved = partial->landed || move_in(self, partial, &landing);
     partial->landed = true;
     pthread_mutex_unlock(&partial->lock);
     if (!moved)
@@ -443,7 +428,7 @@ static bool land_noted(struct inbox *self, const uint8_t *key, const struct land
     uint8_t seen[1 + PARTIAL_KEY_BYTES], noted[1 + PARTIAL_KEY_BYTES];
     struct partial *partial = partial_get(self->partials, key);
     pthread_mutex_lock(&partial->lock);
-    const bool sound = !verify || is_sound(self, partial), moved = sound && move_in(self, key, landing);
+    const bool sound = !verify || is_sound(self, partial), moved = sound && move_in(self, partial, landing);
     partial->landed = moved;
     if (!sound) {
         partial_reset(partial);
@@ -494,7 +479,8 @@ static void forget_old(struct inbox *self)
     struct error error = {0};
     const uint64_t now_ms = clock_now_ms(&self->clock);
     struct kv_batch *batch = kv_batch_new();
-    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("s"), span_text("t"), false);
+    const char first = INBOX_PLACE_KEY; /* the numbers of names age as the segments do */
+    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_of(&first, 1), span_text("t"), false);
     size_t count = 0;
     while (count < FORGET_MAX && kv_iterator_next(iterator, &key, &value))
         if (value.bytes == FRAME_PROOF_BYTES + 8 &&
@@ -523,7 +509,7 @@ static void forget_part(void *context, const char *name)
     path_join(folder, self->settings->inbox, ".partial");
     path_join(path, folder, name);
     if (!hex_decode(name, raw, sizeof raw) || stat(path, &status) != 0 ||
-        status.st_mtime + (time_t)(INBOX_KEPT_MS / 1000) >= time(NULL))
+        status.st_ctime + (time_t)(INBOX_KEPT_MS / 1000) >= time(NULL))
         return;
     key_make('l', raw, key);
     bytes_init(&landing, 0);
@@ -538,23 +524,28 @@ static void forget_part(void *context, const char *name)
     bytes_done(&landing);
 }
 
-void inbox_tidy(struct inbox *self)
+/** Opens the key-value store anew after a failed write, and lands what is left. @return false: it is still stuck */
+static bool catch_up(struct inbox *self)
 {
     struct error error = {0};
     pthread_mutex_lock(&self->lock);
     const bool left = self->left, stuck = self->stuck;
     self->stuck = false;
     pthread_mutex_unlock(&self->lock);
-    if (stuck && kv_recover(self->kv, &error) != ERROR_OK) {
-        log_debug("relay", "the inbox waits for its disk", "why=\"%s\"", error.message);
-        pthread_mutex_lock(&self->lock);
-        self->stuck = true;
-        pthread_mutex_unlock(&self->lock);
-        return;
-    }
-    if ((left || stuck) && land_left(self, stuck, &error) != ERROR_OK)
-        log_error("relay", "the inbox can't be read", "why=\"%s\"", error.message);
-    if (clock_now_ms(&self->clock) < self->forgotten_ms + TIDY_MS)
+    if ((!stuck || kv_recover(self->kv, &error) == ERROR_OK) &&
+        (!(left || stuck) || land_left(self, stuck, &error) == ERROR_OK))
+        return true;
+    log_error("relay", "the inbox waits for its disk", "why=\"%s\"", error.message);
+    pthread_mutex_lock(&self->lock);
+    self->stuck = true; /* so that nothing lands unread */
+    pthread_mutex_unlock(&self->lock);
+    return false;
+}
+
+void inbox_tidy(struct inbox *self)
+{
+    struct error error = {0};
+    if (!catch_up(self) || clock_now_ms(&self->clock) < self->forgotten_ms + TIDY_MS)
         return;
     char folder[PATH_TEXT_BYTES];
     path_join(folder, self->settings->inbox, ".partial");
@@ -599,6 +590,7 @@ enum error_code inbox_open(const struct relay_settings *settings, const struct c
     self->clock = *clock;
     self->losses.fd = -1;
     pthread_mutex_init(&self->lock, NULL);
+    pthread_mutex_init(&self->placing, NULL);
     bytes_init(&self->landed, 0);
     path_join(partial, settings->inbox, ".partial");
     self->partials = partials_open(partial);
@@ -621,5 +613,6 @@ void inbox_close(struct inbox *self)
     bytes_done(&self->landed);
     losses_close(&self->losses);
     pthread_mutex_destroy(&self->lock);
+    pthread_mutex_destroy(&self->placing);
     free(self);
 }

@@ -1,8 +1,7 @@
 /* What other hosts send: INBOX/HOST/STREAM/NAME, whole and once.
  *
  *     .partial/KEY       what has come of a segment so far; a broken transfer goes on there
- *     HOST/STREAM/NAME   appears by a rename. It never replaces anything: when the last report with this name still
- *                        lies there, the new one gets its id behind the name
+ *     HOST/STREAM/NAME   appears by a rename, with its own time of modification; see inbox_place.h
  *
  * How it holds over a crash between any two steps:
  *   (1) the content is made durable;

@@ -1,6 +1,5 @@
 #include "node/relay/intake.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -10,27 +9,28 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/disk.h"
 #include "base/hash.h"
 #include "base/logger.h"
-#include "base/path.h"
-#include "node/relay/quiet.h"
+#include "node/relay/intake_walk.h"
 
 #define BATCH_BYTES_MAX (64u * 1024u * 1024u) /* so that the first ones don't wait for the last */
 #define READ_BYTES      (256u * 1024u)
 #define REST_MS         30000u
 #define TELL_MS         60000u /* between two warnings; `edgectl relay status` has the newest */
 #define MEMORY          (LEDGER_BATCH_MAX * 2u * 1024u)
-#define ASIDE           ".edged-"
-#define ASIDE_BYTES     (sizeof ASIDE - 1 + 16 + 1) /* before the name */
+#define FOLDERS_MAX     64u /* that a batch holds open */
+#define IDLE_CPU_MS     50u /* a look that finds nothing and takes longer is followed by a rest ... */
+#define IDLE_FACTOR     9u  /* ... so many times as long */
 
 /** A file that was copied, as it was. */
 struct taken {
-    char name[SEGMENT_NAME_BYTES_MAX + 1];
+    char name[SEGMENT_NAME_BYTES_MAX + 1]; /* in its folder */
+    int folder, watch;
     struct stat before;
 };
 
@@ -44,18 +44,23 @@ struct intake {
     struct taken *taken;
     size_t count;
     uint64_t bytes;
+    int folders[FOLDERS_MAX]; /* of those files; a folder may be renamed before they are removed */
+    size_t folder_count;
 
     struct quiet *quiet;
-    int watch;               /* the folder that is looked into; see quiet_watch() */
-    bool troubled;           /* in this look */
-    bool left;               /* there may be files aside */
-    uint64_t rests_until_ms; /* files can't be removed: they would be copied again and again */
-    uint64_t tell_ms;        /* the next warning comes then at the earliest */
+    size_t of_stream, of_look; /* files that were taken in */
+    struct error hitch;        /* why a file wasn't, in this look */
+    struct error stuck_why;
+    bool left; /* there may be files aside */
+    uint64_t
+        rests_until_ms; /* files can't be removed and would be copied again and again, or looks cost much */
+    uint64_t tell_ms;   /* the next warning comes then at the earliest */
     char told[ERROR_MESSAGE_BYTES];
 
     atomic_bool stopping;
     pthread_mutex_t lock;
     struct error trouble;
+    _Atomic uint64_t stuck;
 };
 
 /* --- one file --- */
@@ -84,100 +89,87 @@ static enum error_code copy(struct intake *self, int fd, const struct stat *befo
                : error_set(error, ERROR_BUSY, "it is still being written");
 }
 
-static bool is_aside(const char *name)
-{
-    return strncmp(name, ASIDE, strlen(ASIDE)) == 0 && strlen(name) > ASIDE_BYTES;
-}
-
 /** Its `ctime` as it was when it had its name. */
 static uint64_t changed_ns(const char *name, const struct stat *file)
 {
-    return is_aside(name) ? strtoull(name + strlen(ASIDE), NULL, 16)
-                          : (uint64_t)file->st_ctim.tv_sec * 1000000000u + (uint64_t)file->st_ctim.tv_nsec;
+    return intake_is_aside(name)
+               ? strtoull(name + strlen(INTAKE_ASIDE), NULL, 16)
+               : (uint64_t)file->st_ctim.tv_sec * 1000000000u + (uint64_t)file->st_ctim.tv_nsec;
 }
 
 /** A file that is found again after a crash is the same; whoever writes one anew makes another one. */
-static enum error_code finish(struct intake *self, struct segment_draft *draft, const char *stream,
-                              const char *name, const struct stat *file, struct error *error)
+static enum error_code finish(struct intake *self, struct segment_draft *draft,
+                              const struct intake_file *file, const struct stat *status, struct error *error)
 {
-    const uint64_t changed = changed_ns(name, file);
-    const uint64_t event[] = {file->st_ino, (uint64_t)file->st_mtim.tv_sec, (uint64_t)file->st_mtim.tv_nsec,
-                              changed / 1000000000u, changed % 1000000000u};
-    const char *dropped = is_aside(name) ? name + ASIDE_BYTES : name;
-    segment_store_date(draft, file->st_mtim);
-    return segment_store_finish(draft, stream, span_text(dropped), span_of(event, sizeof event),
+    const uint64_t changed = changed_ns(file->entry, status);
+    const uint64_t event[] = {status->st_ino, (uint64_t)status->st_mtim.tv_sec,
+                              (uint64_t)status->st_mtim.tv_nsec, changed / 1000000000u,
+                              changed % 1000000000u};
+    segment_store_date(draft, status->st_mtim);
+    return segment_store_finish(draft, file->stream, span_text(file->name), span_of(event, sizeof event),
                                 clock_utc_ms(), &self->arena, &self->segments[self->count], error);
 }
 
 /** One that is aside can't be opened any more. */
-static bool is_done(struct intake *self, const char *name, int fd, const struct stat *file)
+static bool is_done(struct intake *self, const struct intake_file *file, int fd, const struct stat *status)
 {
-    return (is_aside(name) && quiet_writers(fd) == WRITERS_NONE) ||
-           quiet_is_done(self->quiet, self->watch, name, fd, file, clock_monotonic_ms());
+    return (intake_is_aside(file->entry) && quiet_writers(fd) == WRITERS_NONE) ||
+           quiet_is_done(self->quiet, file->watch, file->entry, fd, status, clock_monotonic_ms());
+}
+
+/** Keeps the file's folder open for the batch. */
+static enum error_code hold_folder(struct intake *self, const struct intake_file *file, struct taken *taken,
+                                   struct error *error)
+{
+    struct stat folder, last;
+    if (self->folder_count == 0 || fstat(file->folder, &folder) != 0 ||
+        fstat(self->folders[self->folder_count - 1], &last) != 0 || folder.st_ino != last.st_ino ||
+        folder.st_dev != last.st_dev) {
+        const int fd = fcntl(file->folder, F_DUPFD_CLOEXEC, 0);
+        if (fd < 0)
+            return error_set(error, ERROR_IO, "its folder can't be opened: %s", strerror(errno));
+        self->folders[self->folder_count++] = fd;
+    }
+    taken->folder = self->folders[self->folder_count - 1];
+    taken->watch = file->watch;
+    return ERROR_OK;
 }
 
 /** Copies the file, and notes it for the next write.
  * @return ERROR_NOT_FOUND: it is gone, or no file, or isn't done yet */
-static enum error_code take(struct intake *self, int folder, const char *stream, const char *name,
-                            struct error *error)
+static enum error_code take(struct intake *self, const struct intake_file *file, struct error *error)
 {
     struct taken *taken = &self->taken[self->count];
     struct segment_draft *draft = NULL;
-    const int fd = openat(folder, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const int fd = openat(file->folder, file->entry, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 && errno != ENOENT && errno != ELOOP)
         return error_set(error, ERROR_IO, "it can't be opened: %s", strerror(errno));
     if (fd < 0 || fstat(fd, &taken->before) != 0 || !S_ISREG(taken->before.st_mode) ||
-        !is_done(self, name, fd, &taken->before)) {
+        !is_done(self, file, fd, &taken->before)) {
         if (fd >= 0)
             close(fd);
         return ERROR_NOT_FOUND;
     }
-    enum error_code code = segment_store_begin(self->store, (uint64_t)taken->before.st_size, &draft, error);
+    enum error_code code = hold_folder(self, file, taken, error);
+    if (code == ERROR_OK)
+        code = segment_store_begin(self->store, (uint64_t)taken->before.st_size, &draft, error);
     if (code == ERROR_OK) {
         code = copy(self, fd, &taken->before, draft, error);
         if (code != ERROR_OK)
             segment_store_drop(draft);
         else
-            code = finish(self, draft, stream, name, &taken->before, error);
+            code = finish(self, draft, file, &taken->before, error);
     }
     close(fd);
     if (code != ERROR_OK)
         return code;
-    memcpy(taken->name, name, strlen(name) + 1);
+    memcpy(taken->name, file->entry, strlen(file->entry) + 1);
     self->bytes += (uint64_t)taken->before.st_size;
     self->count++;
     return ERROR_OK;
 }
 
-/* --- a folder --- */
-
-/** Several files would take turns in the log, and some reasons have numbers that change. */
-static void tell(struct intake *self, const char *trouble)
-{
-    const uint64_t now_ms = clock_monotonic_ms();
-    if (now_ms < self->tell_ms || strcmp(trouble, self->told) == 0)
-        return;
-    snprintf(self->told, sizeof self->told, "%s", trouble);
-    if (!trouble[0])
-        return;
-    log_warn("relay", "a file isn't taken in", "why=\"%s\"", trouble);
-    self->tell_ms = now_ms + TELL_MS;
-}
-
-static void set_trouble(struct intake *self, const struct error *error, const char *stream, const char *name)
-{
-    struct error said = *error;
-    char shown[120] = "";
-    if (name)
-        segment_name_show(span_text(name), shown, sizeof shown);
-    self->troubled = self->troubled || error->code != ERROR_OK;
-    if (error->code != ERROR_OK)
-        (void)error_prefix(&said, "%s/%s stays in the outbox", stream, shown);
-    pthread_mutex_lock(&self->lock);
-    self->trouble = said;
-    pthread_mutex_unlock(&self->lock);
-    tell(self, said.message);
-}
+/* --- a batch --- */
 
 /** Whether it is another one than that, or a program still writes to it. */
 static bool is_touched(int folder, const char *name, const struct stat *only)
@@ -193,14 +185,15 @@ static bool is_touched(int folder, const char *name, const struct stat *only)
 }
 
 /** Removes a file that was taken in, and never another one. @return false, with errno */
-static bool remove_taken(struct intake *self, int folder, const struct taken *taken)
+static bool remove_taken(struct intake *self, const struct taken *taken)
 {
+    const int folder = taken->folder;
     char aside[SEGMENT_NAME_BYTES_MAX + 1];
-    if (is_aside(taken->name))
+    if (intake_is_aside(taken->name))
         return is_touched(folder, taken->name, &taken->before) ||
                segment_store_take_away(self->store, folder, taken->name);
-    snprintf(aside, sizeof aside, ASIDE "%016" PRIx64 "-%.*s", changed_ns(taken->name, &taken->before),
-             (int)(SEGMENT_NAME_BYTES_MAX - ASIDE_BYTES), taken->name);
+    snprintf(aside, sizeof aside, INTAKE_ASIDE "%016" PRIx64 "-%.*s", changed_ns(taken->name, &taken->before),
+             (int)(SEGMENT_NAME_BYTES_MAX - INTAKE_ASIDE_BYTES), taken->name);
     if (renameat(folder, taken->name, folder, aside) != 0)
         return errno == ENOENT;
     if (!is_touched(folder, aside, &taken->before))
@@ -210,28 +203,59 @@ static bool remove_taken(struct intake *self, int folder, const struct taken *ta
     return true;
 }
 
+/** A folder lists its files in no order. Those with one mark stay together, since they travel together. */
+static int compare_ages(const void *first, const void *second)
+{
+    const struct segment *a = first, *b = second;
+    if (a->mark != b->mark)
+        return a->mark < b->mark ? -1 : 1;
+    if (a->modified_ms != b->modified_ms)
+        return a->modified_ms < b->modified_ms ? -1 : 1;
+    return strcmp(a->name.data, b->name.data);
+}
+
 /** Writes down what was copied, and removes the files that are still what they were. */
-static enum error_code commit(struct intake *self, int folder, struct error *error)
+static enum error_code commit(struct intake *self, struct error *error)
 {
     struct stat now;
-    const size_t count = self->count;
-    enum error_code code = count > 0 ? segment_store_sync(self->store, &self->segments[0], error) : ERROR_OK;
-    if (code == ERROR_OK && count > 0)
-        code = ledger_add(self->ledger, self->segments, count, error);
-    for (size_t i = 0; i < count && code == ERROR_OK; i++) {
-        quiet_forget(self->quiet, self->watch, self->taken[i].name);
-        if (fstatat(folder, self->taken[i].name, &now, AT_SYMLINK_NOFOLLOW) == 0 &&
-            segment_store_same_file(&now, &self->taken[i].before) &&
-            !remove_taken(self, folder, &self->taken[i]))
-            code = error_set(error, ERROR_IO,
+    if (segment_store_sync(self->store, &self->segments[0], error) != ERROR_OK)
+        return error->code;
+    qsort(self->segments, self->count, sizeof *self->segments, compare_ages);
+    if (ledger_add(self->ledger, self->segments, self->count, error) != ERROR_OK)
+        return error->code;
+    for (size_t i = 0; i < self->count; i++) {
+        const struct taken *taken = &self->taken[i];
+        quiet_forget(self->quiet, taken->watch, taken->name);
+        if (fstatat(taken->folder, taken->name, &now, AT_SYMLINK_NOFOLLOW) == 0 &&
+            segment_store_same_file(&now, &taken->before) && !remove_taken(self, taken))
+            return error_set(error, ERROR_IO,
                              "it was taken in, and can't be removed: %s; may edged write there?",
                              strerror(errno));
     }
+    return ERROR_OK;
+}
+
+/** @return false: it has failed */
+static bool end_batch(struct intake *self, const char *stream)
+{
+    struct error error = {0};
+    const enum error_code code = self->count > 0 ? commit(self, &error) : ERROR_OK;
+    if (code == ERROR_IO)
+        self->rests_until_ms = clock_monotonic_ms() + REST_MS;
+    if (code != ERROR_OK) {
+        self->hitch = error;
+        intake_blame(&self->hitch, stream, self->segments[0].name.data);
+    }
+    self->of_look += code == ERROR_OK ? self->count : 0;
     self->count = 0;
     self->bytes = 0;
     arena_clear(&self->arena);
-    return code;
+    while (self->folder_count > 0)
+        close(self->folders[--self->folder_count]);
+    return code == ERROR_OK;
 }
+
+/* --- a look --- */
 
 /** Whether others may be taken in all the same: it is large, and no room will come of what is on its way. */
 static bool is_alone_too_large(const struct intake *self)
@@ -245,73 +269,68 @@ static bool is_alone_too_large(const struct intake *self)
            counts[RECORD_SCHEDULED] + counts[RECORD_INFLIGHT] + counts[RECORD_FAILED] == 0;
 }
 
-/** Programs that upload or download write under such a name, and rename the file when it is whole. */
-static bool is_unfinished(const char *name)
+static bool visit_file(void *context, const struct intake_file *file)
 {
-    static const char *const endings[] = {".part", ".filepart", ".tmp", ".crdownload"};
-    const size_t length = strlen(name);
-    for (size_t i = 0; i < sizeof endings / sizeof endings[0]; i++)
-        if (length > strlen(endings[i]) && strcmp(name + length - strlen(endings[i]), endings[i]) == 0)
-            return true;
-    return name[0] == '.';
+    struct intake *self = context;
+    struct error error = {0};
+    const enum error_code code = take(self, file, &error);
+    if (code != ERROR_OK && code != ERROR_NOT_FOUND) {
+        self->hitch = error;
+        intake_blame(&self->hitch, file->stream, file->name);
+    }
+    self->of_stream += code == ERROR_OK;
+    if ((code == ERROR_NO_SPACE && !is_alone_too_large(self)) || self->of_stream == LEDGER_BATCH_MAX ||
+        self->bytes > BATCH_BYTES_MAX)
+        return false;
+    return self->folder_count < FOLDERS_MAX || end_batch(self, file->stream);
 }
 
-/** @param aside  only at files that are aside, or at all others @return how many files were taken in */
-static size_t look_into(struct intake *self, const char *stream, bool aside)
+static void end_stream(void *context, const char *stream)
 {
-    char path[PATH_TEXT_BYTES];
-    struct error error = {0};
-    struct dirent *found;
-    size_t count = 0;
-    path_join(path, self->settings->outbox, stream);
-    self->watch = quiet_watch(self->quiet, path);
-    quiet_listen(self->quiet, clock_monotonic_ms());
-    DIR *folder = opendir(path);
-    if (!folder)
-        return 0;
-    while (error.code == ERROR_OK && !quiet_is_crowded(self->quiet) && (found = readdir(folder))) {
-        if ((aside ? !is_aside(found->d_name) : is_unfinished(found->d_name)) ||
-            (found->d_type != DT_REG && found->d_type != DT_UNKNOWN))
-            continue;
-        self->left = self->left || aside;
-        const enum error_code code = take(self, dirfd(folder), stream, found->d_name, &error);
-        if (code != ERROR_OK && code != ERROR_NOT_FOUND)
-            set_trouble(self, &error, stream, found->d_name);
-        if (code == ERROR_BUSY || code == ERROR_IO || code == ERROR_NOT_FOUND ||
-            (code == ERROR_NO_SPACE && is_alone_too_large(self)))
-            error = (struct error){0}; /* others may be fine */
-        count += code == ERROR_OK;
-        if (self->count == LEDGER_BATCH_MAX || self->bytes > BATCH_BYTES_MAX)
-            break;
-    }
-    struct error other = {0};
-    if (commit(self, dirfd(folder), &other) != ERROR_OK) {
-        if (other.code == ERROR_IO)
-            self->rests_until_ms = clock_monotonic_ms() + REST_MS;
-        set_trouble(self, &other, stream, NULL);
-        count = 0;
-    }
-    closedir(folder);
-    return error.code == ERROR_OK ? count : 0;
+    struct intake *self = context;
+    self->of_stream = 0;
+    (void)end_batch(self, stream);
 }
 
-struct look {
-    struct intake *intake;
-    bool left; /* from the look before */
-    size_t count;
-};
-
-static void look_at(void *context, const char *stream)
+/** Several files would take turns in the log, and some reasons have numbers that change. */
+static void tell(struct intake *self, const char *trouble)
 {
-    struct look *self = context;
-    struct error error = {0};
-    if (!name_valid(stream))
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms < self->tell_ms || strcmp(trouble, self->told) == 0)
         return;
-    if (intake_check(self->intake->settings, stream, span_text("x"), &error) != ERROR_OK)
+    snprintf(self->told, sizeof self->told, "%s", trouble);
+    if (!trouble[0])
         return;
-    if (self->left)
-        self->count += look_into(self->intake, stream, true);
-    self->count += look_into(self->intake, stream, false);
+    log_warn("relay", "a file isn't taken in", "why=\"%s\"", trouble);
+    self->tell_ms = now_ms + TELL_MS;
+}
+
+static void note_trouble(struct intake *self, const struct intake_walk *walk)
+{
+    struct error said = {0};
+    if (!walk->partial || walk->stuck > atomic_load(&self->stuck)) { /* what it hasn't seen isn't gone */
+        atomic_store(&self->stuck, walk->stuck);
+        self->stuck_why = walk->example;
+    }
+    const uint64_t stuck = atomic_load(&self->stuck);
+    const bool hitch = self->hitch.code != ERROR_OK;
+    const struct error *first = hitch ? &self->hitch : &self->stuck_why;
+    if (stuck > (hitch ? 0 : 1))
+        (void)error_set(&said, first->code, "%.420s (%" PRIu64 " %s there will never be taken)",
+                        first->message, stuck, stuck == 1 ? "file" : "files");
+    else
+        said = *first;
+    pthread_mutex_lock(&self->lock);
+    self->trouble = said;
+    pthread_mutex_unlock(&self->lock);
+    tell(self, said.message);
+}
+
+static uint64_t thread_cpu_ms(void)
+{
+    struct timespec used = {0};
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
 }
 
 void intake_stop(struct intake *self)
@@ -321,17 +340,32 @@ void intake_stop(struct intake *self)
 
 size_t intake_look(struct intake *self)
 {
-    struct look look = {.intake = self, .left = self->left};
-    struct error error = {0};
-    if (clock_monotonic_ms() < self->rests_until_ms)
+    struct intake_walk walk = {.settings = self->settings,
+                               .quiet = self->quiet,
+                               .visit = visit_file,
+                               .end = end_stream,
+                               .context = self,
+                               .aside_first = self->left};
+    if (clock_monotonic_ms() < self->rests_until_ms) {
+        quiet_listen(self->quiet, clock_monotonic_ms());
         return 0;
-    self->troubled = false;
+    }
+    const uint64_t began_ms = thread_cpu_ms();
+    self->hitch = (struct error){0};
+    self->of_look = 0;
     self->left = false;
-    if (disk_list(self->settings->outbox, look_at, &look, &error) != ERROR_OK)
-        set_trouble(self, &error, "", NULL);
-    if (!self->troubled)
-        set_trouble(self, &error, "", NULL);
-    return look.count;
+    intake_walk(&walk);
+    self->left = self->left || walk.met_aside;
+    note_trouble(self, &walk);
+    const uint64_t used_ms = thread_cpu_ms() - began_ms, rest_ms = used_ms * IDLE_FACTOR;
+    if (self->of_look == 0 && used_ms > IDLE_CPU_MS && self->rests_until_ms < clock_monotonic_ms())
+        self->rests_until_ms = clock_monotonic_ms() + (rest_ms < REST_MS ? rest_ms : REST_MS);
+    return self->of_look;
+}
+
+uint64_t intake_stuck(const struct intake *self)
+{
+    return atomic_load(&self->stuck);
 }
 
 void intake_trouble(struct intake *self, char out[ERROR_MESSAGE_BYTES])
@@ -346,11 +380,10 @@ void intake_trouble(struct intake *self, char out[ERROR_MESSAGE_BYTES])
 enum error_code intake_check(const struct relay_settings *settings, const char *stream, struct span name,
                              struct error *error)
 {
-    if (!name_valid(stream) || !segment_name_valid(name))
-        return error_set(
-            error, ERROR_INVALID,
-            "a stream is named with letters, digits and ._-; a file's name has no / and doesn't begin "
-            "with a dot");
+    if (!name_valid(stream))
+        return error_set(error, ERROR_INVALID, "a stream is named with letters, digits and ._-");
+    if (!segment_name_valid(name))
+        return error_set(error, ERROR_INVALID, SEGMENT_NAME_RULE);
     for (size_t i = 0; i < settings->peer_count; i++)
         if (relay_peer_wants(&settings->peers[i], stream))
             return ERROR_OK;

@@ -1,9 +1,8 @@
-/* Takes in what programs drop: a file in OUTBOX/STREAM/ becomes a segment when it is done; see quiet.h.
+/* Takes in what programs drop: a file below OUTBOX/STREAM/ becomes a segment when it is done; see intake_walk.h, quiet.h.
  *
  * It is copied, the copy is made durable, the ledger is written, and only then the file is removed. A crash anywhere
  * leaves it there, and it is taken in again under the same id. A file that changes while it is read is left until it
- * doesn't. Names that begin with a dot, or end as those of uploads under way do, are left alone: programs write under
- * such a name and rename.
+ * doesn't.
  *
  * A program may replace a file at any moment, and no look at a name tells what its removal would remove. So the file is
  * first renamed to .edged-CTIME-NAME, where no program opens it. What turns out to be another one goes back; if there
@@ -28,6 +27,8 @@ void intake_stop(struct intake *self);
 size_t intake_look(struct intake *self);
 /** Why files stay in the outbox; "": none does, as far as it is known. */
 void intake_trouble(struct intake *self, char out[ERROR_MESSAGE_BYTES]);
+/** How many files there will never be taken, such as links, or those of a stream that no peer takes. */
+uint64_t intake_stuck(const struct intake *self);
 
 /** Whether any peer takes this stream. @return ERROR_NOT_FOUND, ERROR_INVALID: the name can't be one of a file */
 enum error_code intake_check(const struct relay_settings *settings, const char *stream, struct span name,

@@ -59,6 +59,7 @@ struct parcel {
     struct record record;
     enum parcel_fate fate;
     const char *why; /* in the arena, or constant; may be NULL */
+    bool absent;     /* the peer is known to have none of it: the next attempt needn't ask */
 };
 /** What goes to a peer at a time. */
 struct parcels {

@@ -190,7 +190,8 @@ static void settle_one(struct change *change, const struct parcel *parcel, struc
     snprintf(why, sizeof why, "%s", parcel->why ? parcel->why : "");
     utf8_mend(why);
     record_end(record, clock_wall_ms(&self->clock), fates[parcel->fate].outcome, why);
-    record->doubt = true;
+    record->doubt = !parcel->absent;
+    record->held = parcel->record.held;
     if (event == RECORD_REFUSE && ++record->refusals >= self->settings->retries)
         event = RECORD_GIVE_UP;
     if (event == RECORD_REFUSE)

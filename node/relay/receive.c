@@ -10,8 +10,9 @@
 #include "base/logger.h"
 #include "node/serve/serve.h"
 
-#define REQUEST_MEMORY (2u * 1024u * 1024u) /* names and receipts of FRAMES_MAX frames */
-#define BEARER         "Bearer "
+#define REQUEST_MEMORY  (2u * 1024u * 1024u) /* names and receipts of FRAMES_MAX frames */
+#define WASTE_BYTES_MAX (256u * 1024u) /* so much of a file is read and thrown away, to keep the connection */
+#define BEARER          "Bearer "
 
 /** Which installations send under a name. */
 struct guest {
@@ -91,6 +92,21 @@ static void end_frame(struct delivery *self, struct receipt *receipt)
     self->now = NULL;
 }
 
+/** Before gigabytes come that would be thrown away. */
+static bool has_room(const struct receiver *self, uint64_t bytes)
+{
+    uint64_t free_bytes;
+    return !disk_free_bytes(self->settings->inbox, &free_bytes) ||
+           free_bytes >= self->settings->free_bytes + bytes;
+}
+
+/** The disk has filled up meanwhile. Only a cut stops the sender, which hears why when it asks again. */
+static bool is_in_vain(const struct delivery *self, const struct receipt *receipt)
+{
+    return !self->now && receipt->outcome == RECEIPT_LATER && self->reader.left > WASTE_BYTES_MAX &&
+           !has_room(self->receiver, self->reader.left);
+}
+
 static bool add_frames(struct serve_request *request, struct span data)
 {
     struct delivery *self = request->upload;
@@ -111,6 +127,8 @@ static bool add_frames(struct serve_request *request, struct span data)
         } else if (event == FRAME_END) {
             end_frame(self, receipt);
         }
+        if (event != FRAME_MORE && is_in_vain(self, receipt))
+            return false;
     }
     return true;
 }
@@ -146,6 +164,7 @@ static enum error_code answer_question(struct serve_request *request)
                   span_of(request->body.data + i * SEGMENT_ID_BYTES, SEGMENT_ID_BYTES), &self->arena,
                   &self->receipts[i]);
     receipts_write(self->receipts, count, &request->text);
+    request->type = FRAME_ANSWER_TYPE;
     return ERROR_OK;
 }
 
@@ -160,14 +179,6 @@ static enum error_code answer_frames(struct serve_request *request)
     else
         receipts_write(self->receipts, self->reader.count, &request->text);
     return ERROR_OK;
-}
-
-/** Before gigabytes come that would be thrown away. @param bytes  "": nobody has said */
-static bool has_room(const struct receiver *self, const char *bytes)
-{
-    uint64_t free_bytes, more = 0;
-    return !parse_u64(bytes, INT64_MAX, &more) || !disk_free_bytes(self->settings->inbox, &free_bytes) ||
-           free_bytes >= self->settings->free_bytes + more;
 }
 
 static struct delivery *new_delivery(struct receiver *self, size_t host, const char *agent)
@@ -187,13 +198,15 @@ static bool begin_delivery(struct serve_request *request)
     struct receiver *self = request->context;
     const ptrdiff_t host = host_of(self, request);
     const char *agent = serve_header(request, FRAME_AGENT_HEADER);
+    uint64_t bytes;
     if (host < 0 || strlen(agent) != FRAME_AGENT_BYTES)
         refuse(request, 401,
                "this host takes files only from hosts that relay.accept.hosts names; `edgectl relay invite "
                "NAME` makes a token");
     else if (!request->route->answer)
         refuse(request, 404, "other agents send segments here, and nothing else is");
-    else if (!has_room(self, serve_header(request, FRAME_BYTES_HEADER)))
+    else if (parse_u64(serve_header(request, FRAME_BYTES_HEADER), INT64_MAX, &bytes) &&
+             !has_room(self, bytes))
         refuse(request, 507, "the peer's disk is full");
     else
         request->upload = new_delivery(self, (size_t)host, agent);

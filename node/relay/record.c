@@ -55,6 +55,7 @@ static const struct field fields[] = {
     ROW(record, doubt, FIELD_BOOL),
     ROW(record, history, FIELD_LIST, .schema = &attempt_schema,
         .count_offset = offsetof(struct record, history_count), .max = RECORD_HISTORY_MAX),
+    ROW(record, held, FIELD_U64, .max = SEGMENT_BYTES_MAX),
 };
 static const struct schema schema = SCHEMA("relay record", struct record, fields);
 

@@ -67,6 +67,7 @@ struct record {
     uint64_t attempts; /* all of them */
     uint64_t refusals; /* those that count */
     bool doubt;        /* the peer may have some of it, or all: ask first */
+    uint64_t held;     /* how much of it the peer had when it was last asked */
     struct attempt *history;
     size_t history_count;
 };

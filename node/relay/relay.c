@@ -257,7 +257,7 @@ static void *keep(void *context)
     struct progress progress = {0, tidied_ms};
     bool more = true;
     while (more) {
-        const size_t taken = self->settings->peer_count > 0 ? intake_look(self->intake) : 0;
+        const size_t taken = intake_look(self->intake);
         if (taken > 0)
             relay_wake(self, false);
         watch(self, &progress);

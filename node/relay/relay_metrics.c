@@ -59,6 +59,8 @@ void relay_metrics(struct relay *self, struct bytes *out)
         "1: something waits, and nothing has been delivered for ten minutes.", behind);
     put(out, "edged_relay_outbox_blocked", "gauge",
         "1: a file stays in the outbox; edgectl relay status says why.", trouble[0] != '\0');
+    put(out, "edged_relay_outbox_stuck_files", "gauge", "Files in the outbox that will never be taken.",
+        intake_stuck(self->intake));
     put(out, "edged_relay_store_bytes", "gauge", "What waits on this host for its peers.",
         segment_store_bytes(self->store));
     put(out, "edged_relay_store_max_bytes", "gauge", "What may wait here: relay.store_bytes.",

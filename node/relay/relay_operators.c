@@ -123,6 +123,7 @@ json_t *relay_status(struct relay *self)
                   number(self->settings->store_bytes)));
     put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
     put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
+    put(json, "outbox_stuck_files", number(intake_stuck(self->intake)));
     put(json, "queried_at", now_json());
     return json;
 }

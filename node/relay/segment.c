@@ -19,8 +19,16 @@ const struct schema segment_schema = SCHEMA("relay segment", struct segment, fie
 
 bool segment_name_valid(struct span name)
 {
-    return name.bytes >= 1 && name.bytes <= SEGMENT_NAME_BYTES_MAX && *(const char *)name.data != '.' &&
-           !memchr(name.data, '/', name.bytes) && !memchr(name.data, '\0', name.bytes);
+    const char *text = name.data;
+    size_t folders = 0;
+    bool begins = true; /* a part does, here */
+    for (size_t i = 0; i < name.bytes; i++) {
+        if (text[i] == '\0' || (begins && (text[i] == '.' || text[i] == '/')))
+            return false;
+        begins = text[i] == '/';
+        folders += begins;
+    }
+    return !begins && folders <= SEGMENT_FOLDERS_MAX && name.bytes <= SEGMENT_NAME_BYTES_MAX;
 }
 
 void segment_identify(const char *stream, struct span name, const uint8_t digest[DIGEST_BYTES],

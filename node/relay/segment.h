@@ -15,15 +15,20 @@
 #include "base/limits.h"
 #include "base/schema/schema.h"
 
-#define SEGMENT_NAME_BYTES_MAX 255u         /* what a folder takes */
-#define SEGMENT_BYTES_MAX      (1ull << 42) /* 4 TiB */
-#define SEGMENT_ID_BYTES       DIGEST_BYTES
-#define SEGMENT_ID_TEXT_BYTES  (2 * SEGMENT_ID_BYTES + 1)
+#define SEGMENT_NAME_BYTES_MAX                                                                               \
+    255u                          /* with its folders: a head has room for that, and so has an older agent */
+#define SEGMENT_FOLDERS_MAX   16u /* in a name */
+#define SEGMENT_BYTES_MAX     (1ull << 42) /* 4 TiB */
+#define SEGMENT_ID_BYTES      DIGEST_BYTES
+#define SEGMENT_ID_TEXT_BYTES (2 * SEGMENT_ID_BYTES + 1)
+
+#define SEGMENT_NAME_RULE                                                                                    \
+    "a file's name has at most 255 bytes and 16 folders, and no part of it is empty or begins with a dot"
 
 struct segment {
     struct span id;     /* SEGMENT_ID_BYTES */
     const char *stream; /* name_valid() */
-    struct span name;   /* any bytes that a file's name may have; segment_name_valid() */
+    struct span name;   /* its path below the stream's folder; segment_name_valid() */
     uint64_t bytes;
     struct span
         digest; /* of the content; DIGEST_BYTES. It is never sent: a receiver proves by it what it has */
@@ -35,7 +40,7 @@ struct segment {
 
 extern const struct schema segment_schema;
 
-/** A name that stays in its folder. One that begins with a dot belongs to programs that are still writing. */
+/** A path that stays below its folder: SEGMENT_NAME_RULE. What begins with a dot belongs to programs that are still writing. */
 bool segment_name_valid(struct span name);
 /** The kind of what has these. */
 void segment_identify(const char *stream, struct span name, const uint8_t digest[DIGEST_BYTES],

@@ -7,13 +7,15 @@ import os
 import pathlib
 import signal
 import socket
+import subprocess
 import threading
 import time
+import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from edge import Host, edgectl, free_port, ready
-from harness import wait_for
+from harness import BIN, wait_for
 
 Json = dict[str, Any]
 TOKEN = "aut_" + "5" * 32
@@ -34,16 +36,16 @@ class Site(Host):
 
     def drop(self, name: str | bytes, content: bytes, stream: str = "evidence") -> None:
         """As a program does it: written elsewhere, and renamed."""
-        folder = os.fsencode(self.state / "outbox" / stream)
+        folder, leaf = os.path.split(os.path.join(os.fsencode(self.state / "outbox" / stream), os.fsencode(name)))
         os.makedirs(folder, exist_ok=True)
         fresh = os.path.join(folder, b".fresh-" + os.urandom(6).hex().encode())
         with open(fresh, "wb") as file:
             file.write(content)
-        os.rename(fresh, os.path.join(folder, os.fsencode(name)))
+        os.rename(fresh, os.path.join(folder, leaf))
 
     def arrived(self, host: str = "web-1", stream: str = "evidence") -> dict[str, bytes]:
         folder = self.inbox / host / stream
-        return {path.name: path.read_bytes() for path in folder.iterdir()} if folder.exists() else {}
+        return {str(path.relative_to(folder)): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
     def relay(self, *arguments: str, code: int = 0) -> str:
         return edgectl(self, "relay", *arguments, code=code)
@@ -56,10 +58,26 @@ class Site(Host):
         queue: dict[str, int] = self.status()["queue_depth"]
         return queue
 
-    def restart(self, number: int = signal.SIGTERM) -> None:
+    def put(self, path: str, content: bytes) -> tuple[int, Json]:
+        """As a program sends a file over the socket, with its length."""
+        run = subprocess.run(["curl", "-s", "--path-as-is", "-w", "\n%{http_code}", "--unix-socket", str(self.state / "ctl.sock"), "-X", "PUT",
+                              "--data-binary", "@-", f"http://edged/v1/relay/segments/{path}"], input=content, capture_output=True, check=True)
+        body, _, status = run.stdout.decode().rpartition("\n")
+        return int(status), json.loads(body)
+
+    def metrics(self) -> str:
+        address = json.loads(self.config.read_text())["metrics"]
+        with urllib.request.urlopen(f"http://{address}/metrics", timeout=30) as answer:
+            return str(answer.read().decode())
+
+    def restart_with_metrics(self) -> None:
+        self.config.write_text(json.dumps({**json.loads(self.config.read_text()), "metrics": f"127.0.0.1:{free_port()}"}))
+        self.restart()
+
+    def restart(self, number: int = signal.SIGTERM, program: pathlib.Path = BIN / "edged") -> None:
         self.kill(number)
         (self.state / "ctl.sock").unlink(missing_ok=True)
-        self.start()
+        self.start(program=program)
         ready(self)
 
     def change(self, **relay: Any) -> None:

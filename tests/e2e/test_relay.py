@@ -49,7 +49,7 @@ def test_same_name_replaces_nothing_and_the_same_content_is_a_new_file() -> None
         here.wait_delivered(3)
         found = there.arrived()
         assert sorted(found.values()) == [b"monday", b"monday", b"tuesday"], found
-        assert "report.txt" in found and any(name.startswith("report.txt~") for name in found), found
+        assert sorted(found) == ["report.txt", "report~2.txt", "report~3.txt"], found
         assert not here.copies()
 
 

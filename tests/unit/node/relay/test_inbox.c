@@ -69,8 +69,8 @@ static struct receipt ask(struct hub *self)
 
 static struct receipt deliver(struct hub *self, uint64_t offset)
 {
-    const struct frame frame = {span_of(self->id, sizeof self->id), "evidence", span_text("report"),
-                                strlen(CONTENT), offset};
+    const struct frame frame = {
+        span_of(self->id, sizeof self->id), "evidence", span_text("report"), strlen(CONTENT), offset, 0};
     struct receipt receipt = {0}, *const receipts[] = {&receipt};
     struct arrival *arrival = inbox_begin(self->open, &sender, &frame, &self->arena, &receipt);
     if (!arrival)

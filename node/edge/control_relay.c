@@ -122,9 +122,13 @@ static bool begin_segment(struct serve_request *request)
     char stream[NAME_BYTES_MAX + 1];
     struct segment_draft *draft = NULL;
     const char *name = split_path(request, stream);
+    uint64_t bytes;
+    if (!parse_u64(serve_header(request, "Content-Length"), INT64_MAX, &bytes))
+        bytes = 0;
     if (!name)
         (void)error_set(&request->error, ERROR_INVALID, "send it to " SEGMENTS_PATH "STREAM/NAME");
-    else if (relay_put_begin(request->context, stream, span_text(name), &draft, &request->error) == ERROR_OK)
+    else if (relay_put_begin(request->context, stream, span_text(name), bytes, &draft, &request->error) ==
+             ERROR_OK)
         request->upload = draft;
     return true;
 }

@@ -61,6 +61,12 @@ static void print_status(const json_t *status)
     puts("\nQueue Depth");
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
         print_number(states[i][0], number(queue, states[i][1]));
+    const json_t *dropped = json_object_get(status, "dropped");
+    if (number(dropped, "segments") + number(dropped, "superseded") > 0) {
+        puts("\nNever Sent (edgectl relay deadletter list --state dropped)");
+        print_number("Dropped When Full:", number(dropped, "segments"));
+        print_number("Superseded:", number(dropped, "superseded"));
+    }
     print_bandwidth(json_object_get(status, "bandwidth"));
     if (json_array_size(peers) > 0)
         puts("\nPeers");

@@ -152,7 +152,8 @@ static enum error_code take(struct intake *self, const struct intake_file *file,
     }
     enum error_code code = hold_folder(self, file, taken, error);
     if (code == ERROR_OK)
-        code = segment_store_begin(self->store, (uint64_t)taken->before.st_size, &draft, error);
+        code =
+            ledger_begin_segment(self->ledger, file->stream, (uint64_t)taken->before.st_size, &draft, error);
     if (code == ERROR_OK) {
         code = copy(self, fd, &taken->before, draft, error);
         if (code != ERROR_OK)

@@ -9,9 +9,12 @@
 #include "base/logger.h"
 #include "node/relay/ledger_internal.h"
 
-#define TIME_NOTE      "time"
-#define DELIVERED_NOTE "delivered"
-#define RUNNING_NOTE   "running"
+#define TIME_NOTE          "time"
+#define DELIVERED_NOTE     "delivered"
+#define DROPPED_NOTE       "dropped"
+#define DROPPED_BYTES_NOTE "dropped bytes"
+#define SUPERSEDED_NOTE    "superseded"
+#define RUNNING_NOTE       "running"
 
 uint64_t ledger_now_ms(const struct ledger *self)
 {
@@ -78,40 +81,32 @@ enum error_code record_read_dead(struct ledger *self, const struct segment *segm
     return code == ERROR_OK && out->state != RECORD_DEADLETTER ? ERROR_NOT_FOUND : code;
 }
 
-/** By which a file finds an older one with its name that was refused. */
-static void refused_key(uint64_t name, uint8_t out[1 + 8])
+static void index_open(struct change *change, const struct record *record, uint64_t name, bool there)
 {
-    out[0] = 'f';
-    put_u64(out + 1, name);
-}
-
-enum error_code record_read_refused(struct ledger *self, uint64_t name, const char *peer, struct arena *arena,
-                                    struct record *out, struct error *error)
-{
-    uint8_t key[1 + 8];
-    struct bytes id;
-    bytes_init(&id, 0);
-    refused_key(name, key);
-    enum error_code code = kv_get(self->kv, NULL, span_of(key, sizeof key), &id, error);
-    if (code == ERROR_OK)
-        code = record_read(self, bytes_span(&id), peer, arena, out, error);
-    bytes_done(&id);
-    /* An earlier release may have moved the record without this key. */
-    return code == ERROR_OK && out->state != RECORD_FAILED ? ERROR_NOT_FOUND : code;
+    uint8_t by_name[RECORD_NAME_KEY_BYTES];
+    struct bytes by_age;
+    bytes_init(&by_age, 0);
+    record_name_key(name, record->order, record->segment.id.data, by_name);
+    record_age_key(record, &by_age);
+    if (there) {
+        kv_batch_put(change->batch, span_of(by_name, sizeof by_name), span_text(record->peer));
+        kv_batch_put(change->batch, bytes_span(&by_age), record->segment.id);
+    } else {
+        kv_batch_delete(change->batch, span_of(by_name, sizeof by_name));
+        kv_batch_delete(change->batch, bytes_span(&by_age));
+    }
+    bytes_done(&by_age);
 }
 
 static void index_change(struct change *change, const struct record *record, bool there)
 {
     struct bytes key;
-    uint8_t name[8], refused[1 + 8];
+    uint8_t name[8];
     put_u64(name, record_name(record));
-    refused_key(get_u64(name), refused);
     if (record->state == RECORD_DEADLETTER)
         index_dead(change, record, there);
-    if (record->state == RECORD_FAILED && there)
-        kv_batch_put(change->batch, span_of(refused, sizeof refused), record->segment.id);
-    else if (record->state == RECORD_FAILED)
-        kv_batch_delete(change->batch, span_of(refused, sizeof refused));
+    if (record_is_open(record->state))
+        index_open(change, record, get_u64(name), there);
     bytes_init(&key, 0);
     record_index_key(record, &key);
     if (there)
@@ -154,10 +149,9 @@ bool record_move(struct change *change, struct record *record, enum record_event
     index_change(change, record, false);
     record->state = to;
     record->updated_ms = clock_wall_ms(&self->clock);
-    if (to == RECORD_ACKED) {
+    if (record_is_over(to))
         record->order = ledger_now_ms(self); /* the oldest is forgotten first */
-        change->delivered++;
-    }
+    change->delivered += to == RECORD_ACKED;
     if (event == RECORD_REPEAT)
         record->order = ++self->order;
     record_write(change, record);
@@ -169,6 +163,14 @@ enum error_code change_end(struct change *change, bool sync, struct error *error
     struct ledger *self = change->ledger;
     put_number(change->batch, TIME_NOTE, ledger_now_ms(self));
     put_number(change->batch, DELIVERED_NOTE, self->delivered + change->delivered);
+    const struct ledger_dropped dropped = {self->dropped.segments + change->dropped.segments,
+                                           self->dropped.bytes + change->dropped.bytes,
+                                           self->dropped.superseded + change->dropped.superseded};
+    if (dropped.segments + dropped.superseded > 0) {
+        put_number(change->batch, DROPPED_NOTE, dropped.segments);
+        put_number(change->batch, DROPPED_BYTES_NOTE, dropped.bytes);
+        put_number(change->batch, SUPERSEDED_NOTE, dropped.superseded);
+    }
     const enum error_code code =
         kv_write(self->kv, change->batch, (struct kv_write_options){.sync = sync}, error);
     kv_batch_free(change->batch);
@@ -177,6 +179,7 @@ enum error_code change_end(struct change *change, bool sync, struct error *error
     for (size_t i = 0; i < RECORD_STATES; i++)
         self->counts[i] += (uint64_t)change->counts[i];
     self->delivered += change->delivered;
+    self->dropped = dropped;
     return ERROR_OK;
 }
 
@@ -204,8 +207,8 @@ enum error_code record_read(struct ledger *self, struct span id, const char *pee
 }
 
 enum error_code places_read(struct ledger *self, enum record_state state, const char *peer, uint64_t before,
-                            place_wanted_fn *wanted, void *context, size_t limit, struct arena *arena,
-                            struct place *out, size_t *count, struct error *error)
+                            size_t limit, struct arena *arena, struct place *out, size_t *count,
+                            struct error *error)
 {
     struct bytes first, end;
     struct span key, value;
@@ -219,9 +222,6 @@ enum error_code places_read(struct ledger *self, enum record_state state, const 
     for (*count = 0; *count < limit && kv_iterator_next(iterator, &key, &value);) {
         if (!record_index_read(key, &place.peer, &place.id, &place.order) || place.order >= before)
             break;
-        place.name = value.bytes == 8 ? get_u64(value.data) : 0;
-        if (wanted && !wanted(context, &place))
-            continue;
         place.id.data = arena_text(arena, place.id.data, place.id.bytes);
         place.peer = arena_text(arena, place.peer, strlen(place.peer));
         out[(*count)++] = place;
@@ -231,29 +231,55 @@ enum error_code places_read(struct ledger *self, enum record_state state, const 
     return kv_iterator_close(iterator, error);
 }
 
-bool content_needed(struct ledger *self, struct span id, const char *but)
+enum error_code keys_walk(struct ledger *self, struct span first, struct span limit, bool backwards,
+                          key_visit_fn *visit, void *context, struct error *error)
+{
+    struct span key, value;
+    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, first, limit, backwards);
+    while (kv_iterator_next(iterator, &key, &value) && visit(context, key, value))
+        ;
+    return kv_iterator_close(iterator, error);
+}
+
+enum error_code records_walk(struct ledger *self, struct span id, key_visit_fn *visit, void *context,
+                             struct error *error)
 {
     struct bytes first, end;
-    struct span key, value;
-    struct record record;
-    struct error error = {0};
-    struct arena arena;
-    bool needed = false;
-    arena_init(&arena, LEDGER_MEMORY);
     bytes_init(&first, 0);
     bytes_init(&end, 0);
     record_key(id, "", &first);
     record_key(id, "\xff", &end);
-    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, bytes_span(&first), bytes_span(&end), false);
-    while (!needed && kv_iterator_next(iterator, &key, &value))
-        needed = record_unpack(value, &arena, &record, &error) != ERROR_OK ||
-                 (record.state != RECORD_ACKED && (but == NULL || strcmp(record.peer, but) != 0));
-    if (kv_iterator_close(iterator, &error) != ERROR_OK)
-        needed = true;
+    const enum error_code code =
+        keys_walk(self, bytes_span(&first), bytes_span(&end), false, visit, context, error);
     bytes_done(&first);
     bytes_done(&end);
+    return code;
+}
+
+struct need {
+    const char *but;
+    bool found;
+};
+
+static bool find_need(void *context, struct span key, struct span value)
+{
+    struct need *self = context;
+    struct record record;
+    struct error error = {0};
+    struct arena arena;
+    (void)key;
+    arena_init(&arena, LEDGER_MEMORY);
+    self->found = record_unpack(value, &arena, &record, &error) != ERROR_OK ||
+                  (!record_is_over(record.state) && (!self->but || strcmp(record.peer, self->but) != 0));
     arena_done(&arena);
-    return needed;
+    return !self->found;
+}
+
+bool content_needed(struct ledger *self, struct span id, const char *but)
+{
+    struct need need = {.but = but};
+    struct error error = {0};
+    return records_walk(self, id, find_need, &need, &error) != ERROR_OK || need.found;
 }
 
 /* --- notes --- */
@@ -304,14 +330,27 @@ static uint64_t number_read(struct ledger *self, const char *name)
     return number;
 }
 
+static void recall_totals(struct ledger *self)
+{
+    self->delivered = number_read(self, DELIVERED_NOTE);
+    self->dropped =
+        (struct ledger_dropped){number_read(self, DROPPED_NOTE), number_read(self, DROPPED_BYTES_NOTE),
+                                number_read(self, SUPERSEDED_NOTE)};
+}
+
 /* --- life --- */
 
-bool is_peer(const struct ledger *self, const char *name)
+const struct relay_peer *ledger_peer(const struct ledger *self, const char *name)
 {
     for (size_t i = 0; i < self->settings->peer_count; i++)
         if (strcmp(self->settings->peers[i].name, name) == 0)
-            return true;
-    return false;
+            return &self->settings->peers[i];
+    return NULL;
+}
+
+bool is_peer(const struct ledger *self, const char *name)
+{
+    return ledger_peer(self, name) != NULL;
 }
 
 struct strangers {
@@ -356,9 +395,9 @@ static enum error_code count_all(struct ledger *self, struct strangers *stranger
         self->counts[state]++;
         if (state == RECORD_FAILED)
             order = read_order(self, id, peer);
-        if (state != RECORD_ACKED && order > self->order)
+        if (!record_is_over(state) && order > self->order)
             self->order = order;
-        if (state != RECORD_ACKED && state != RECORD_DEADLETTER && !is_peer(self, peer))
+        if (record_is_open(state) && !is_peer(self, peer))
             note_stranger(strangers, peer);
     }
     return kv_iterator_close(iterator, error);
@@ -375,8 +414,8 @@ static size_t move_some(struct ledger *self, enum record_state state, const char
     size_t count = 0;
     arena_init(&arena, 2 * LEDGER_MEMORY);
     struct change change = change_begin(self);
-    enum error_code code = places_read(self, state, peer, UINT64_MAX, NULL, NULL, LEDGER_BATCH_MAX, &arena,
-                                       places, &count, error);
+    enum error_code code =
+        places_read(self, state, peer, UINT64_MAX, LEDGER_BATCH_MAX, &arena, places, &count, error);
     for (size_t i = 0; i < count && code == ERROR_OK; i++) {
         code = record_read(self, places[i].id, places[i].peer, &arena, &record, error);
         if (code != ERROR_OK)
@@ -397,7 +436,7 @@ enum error_code ledger_reopen(struct ledger *self, struct error *error)
     struct strangers strangers = {.count = 0};
     if (kv_recover(self->kv, error) != ERROR_OK || count_all(self, &strangers, error) != ERROR_OK)
         return error->code;
-    self->delivered = number_read(self, DELIVERED_NOTE);
+    recall_totals(self);
     while (move_some(self, RECORD_INFLIGHT, NULL, RECORD_BREAK_OFF, "the ledger was opened anew", error) > 0)
         ;
     return error->code;
@@ -410,6 +449,8 @@ static enum error_code go_on(struct ledger *self, struct error *error)
     struct bytes running;
     if (count_all(self, &strangers, error) != ERROR_OK)
         return ledger_mend(self, error->code, error);
+    if (ledger_index_names(self, error) != ERROR_OK)
+        return error->code;
     while (move_some(self, RECORD_INFLIGHT, NULL, RECORD_BREAK_OFF, "the agent was restarted", error) > 0)
         ;
     for (size_t i = 0; i < strangers.count && error->code == ERROR_OK; i++) {
@@ -425,9 +466,9 @@ static enum error_code go_on(struct ledger *self, struct error *error)
     const bool crashed = note_read(self, RUNNING_NOTE, &running, error) != ERROR_OK || running.length != 1 ||
                          running.data[0] == '1';
     bytes_done(&running);
-    if (error->code != ERROR_OK)
+    if (error->code != ERROR_OK || (crashed && ledger_adopt_store(self, error) != ERROR_OK))
         return error->code;
-    return crashed ? ledger_adopt_store(self, error) : ERROR_OK;
+    return ledger_keep_newest_of_all(self, error);
 }
 
 static void note_running(struct ledger *self, const char *value)
@@ -452,7 +493,7 @@ enum error_code ledger_open(const struct relay_settings *settings, struct segmen
     enum error_code code = ledger_open_store(self, error);
     if (code == ERROR_OK) {
         self->before_ms = number_read(self, TIME_NOTE);
-        self->delivered = number_read(self, DELIVERED_NOTE);
+        recall_totals(self);
         code = go_on(self, error);
     }
     if (code == ERROR_CORRUPT || code == ERROR_BUSY) { /* BUSY: it was made anew a moment ago */

@@ -33,7 +33,20 @@ uint64_t ledger_now_ms(const struct ledger *self);
 /** How many records are in each state; of `acked` all that there ever were. */
 void ledger_counts(struct ledger *self, uint64_t out[RECORD_STATES]);
 
+/** What was never sent because the settings say so, over all time. */
+struct ledger_dropped {
+    uint64_t segments, bytes; /* for room: `when_full: drop_oldest` */
+    uint64_t superseded;      /* for a newer file, once for each peer: `keep: newest` */
+};
+void ledger_dropped(struct ledger *self, struct ledger_dropped *out);
+
 /* --- intake --- */
+
+/** segment_store_begin(). With `when_full: drop_oldest` it first makes room, if that is possible at all: of what waits in
+ * this stream and in those that are no more important, the least important and oldest goes.
+ * @param bytes  0: unknown, and nothing is dropped for it */
+enum error_code ledger_begin_segment(struct ledger *self, const char *stream, uint64_t bytes,
+                                     struct segment_draft **out, struct error *error) MUST_USE;
 
 /** Schedules segments that the store has, for each peer that wants their stream. One that is known stays as it is;
  * a dead letter is tried again.

@@ -126,6 +126,9 @@ enum error_code ledger_add(struct ledger *self, const struct segment *segments, 
 {
     pthread_mutex_lock(&self->lock);
     const enum error_code code = add(self, segments, count, false, error);
+    for (size_t i = 0; i < count && code == ERROR_OK; i++)
+        for (size_t j = 0; j < self->settings->peer_count; j++)
+            ledger_keep_newest(self, &self->settings->peers[j], &segments[i]);
     pthread_mutex_unlock(&self->lock);
     return code;
 }
@@ -232,6 +235,8 @@ enum error_code ledger_make_anew(struct ledger *self, struct error *error)
         return error->code;
     self->mending = true;
     self->whole = ledger_adopt_store(self, error) == ERROR_OK;
+    if (self->whole)
+        (void)!ledger_keep_newest_of_all(self, error);
     self->mending = false;
     return error->code;
 }

@@ -3,7 +3,9 @@
  *   ledger.c            life, one write, reading
  *   ledger_operators.c  what people ask and say
  *   ledger_adopt.c      segments get into it: from programs, after a crash, after damage
- *   ledger_send.c       what goes next, and what became of it */
+ *   ledger_next.c       what goes next
+ *   ledger_send.c       it is taken, and what became of it
+ *   ledger_drop.c       what is never sent because the settings say so */
 #pragma once
 
 #include <pthread.h>
@@ -29,6 +31,11 @@ struct ledger {
     uint64_t counts[RECORD_STATES], delivered, order;
     uint64_t under_way[LEDGER_NAMES_MAX]; /* names that are on their way to an endpoint; see ledger_send.c */
     size_t under_way_count;
+    struct ledger_dropped dropped;
+    uint64_t tell_drops_ms; /* the next warning comes then at the earliest */
+    struct {
+        uint64_t bytes, priority, until_ms;
+    } in_vain;    /* the last search for room that has found too little */
     bool mending; /* it is made anew of what the store has, or opened anew */
     bool whole;   /* nothing in the store is unknown here, but for what a crash leaves */
 };
@@ -39,6 +46,7 @@ struct change {
     struct kv_batch *batch;
     int64_t counts[RECORD_STATES];
     uint64_t delivered;
+    struct ledger_dropped dropped;
 };
 struct change change_begin(struct ledger *self);
 /** @param sync  it is durable on return. In any case it is whole, and behind those before it */
@@ -58,27 +66,43 @@ enum error_code record_read(struct ledger *self, struct span id, const char *pee
 enum error_code record_read_dead(struct ledger *self, const struct segment *segment, const char *peer,
                                  struct arena *arena, struct record *out, struct error *error) MUST_USE;
 
-/** The refused one that files with this name wait for. @return as above */
-enum error_code record_read_refused(struct ledger *self, uint64_t name, const char *peer, struct arena *arena,
-                                    struct record *out, struct error *error) MUST_USE;
+/** Key and value are borrowed. It must not write: the change ends after the walk. @return false: no more */
+typedef bool key_visit_fn(void *context, struct span key, struct span value);
+/** first <= key < limit. @param error  is touched only when the walk itself fails */
+enum error_code keys_walk(struct ledger *self, struct span first, struct span limit, bool backwards,
+                          key_visit_fn *visit, void *context, struct error *error) MUST_USE;
+/** The packed records of one segment, by peer. */
+enum error_code records_walk(struct ledger *self, struct span id, key_visit_fn *visit, void *context,
+                             struct error *error) MUST_USE;
+/** What is over since long is forgotten. @param state  RECORD_ACKED or RECORD_DROPPED */
+void records_forget_old(struct change *change, enum record_state state, const char *peer);
 
 struct place {
     struct span id;
     const char *peer;
     uint64_t order;
-    uint64_t name; /* see record_name(); 0: an earlier release wrote it, and only the record tells */
 };
-/** @return false: the place is left out */
-typedef bool place_wanted_fn(void *context, const struct place *place);
 /** The first ones of a state, in their order. @param peer  NULL: of all peers
- * @param before  only those whose order is below it @param wanted  NULL: all are @param arena  gets ids and names */
+ * @param before  only those whose order is below it @param arena  gets ids and names */
 enum error_code places_read(struct ledger *self, enum record_state state, const char *peer, uint64_t before,
-                            place_wanted_fn *wanted, void *context, size_t limit, struct arena *arena,
-                            struct place *out, size_t *count, struct error *error) MUST_USE;
+                            size_t limit, struct arena *arena, struct place *out, size_t *count,
+                            struct error *error) MUST_USE;
 /** Does a peer still wait for it, or an operator decide? @param but  this peer doesn't count; NULL: all do */
 bool content_needed(struct ledger *self, struct span id, const char *but);
 /** Do the settings name it? */
 bool is_peer(const struct ledger *self, const char *name);
+/** NULL: they don't. */
+const struct relay_peer *ledger_peer(const struct ledger *self, const char *name);
+
+/** Moves the next ones to `inflight`. @param out  empty */
+enum error_code ledger_choose(struct change *change, const struct relay_peer *peer, size_t count_max,
+                              uint64_t bytes_max, struct parcels *out, struct error *error) MUST_USE;
+/** At the start: records of an earlier release get the keys that they lack. */
+enum error_code ledger_index_names(struct ledger *self, struct error *error) MUST_USE;
+/** If the peer wants only the newest, drops the older ones with this segment's name. @param peer  NULL is fine */
+void ledger_keep_newest(struct ledger *self, const struct relay_peer *peer, const struct segment *segment);
+/** At the start, for all names: the setting may be new. */
+enum error_code ledger_keep_newest_of_all(struct ledger *self, struct error *error) MUST_USE;
 
 enum error_code ledger_open_store(struct ledger *self, struct error *error) MUST_USE;
 /** Schedules what the store has and the ledger doesn't know; removes what everybody has. */

@@ -44,8 +44,7 @@ enum error_code ledger_list(struct ledger *self, enum record_state state, size_t
     CHECK(limit <= LEDGER_BATCH_MAX, "%zu records", limit);
     *out = arena_new(arena, (limit + 1) * sizeof **out);
     pthread_mutex_lock(&self->lock);
-    enum error_code code =
-        places_read(self, state, NULL, UINT64_MAX, NULL, NULL, limit, arena, places, &found, error);
+    enum error_code code = places_read(self, state, NULL, UINT64_MAX, limit, arena, places, &found, error);
     for (size_t i = 0; i < found && code == ERROR_OK; i++) {
         code = record_read(self, places[i].id, places[i].peer, arena, &(*out)[*count], error);
         *count += code == ERROR_OK;
@@ -88,7 +87,9 @@ static enum error_code order(struct ledger *self, struct record *record, enum re
     if (event == RECORD_GIVE_UP && record->state == RECORD_DEADLETTER)
         return ERROR_OK;
     return error_set(error, ERROR_CONFLICT, "this segment is %s; %s", record_states[record->state],
-                     record->state == RECORD_ACKED ? "the peer has it" : "it goes without that");
+                     record->state == RECORD_ACKED     ? "the peer has it"
+                     : record->state == RECORD_DROPPED ? "drop the file again, or try --anyway"
+                                                       : "it goes without that");
 }
 
 enum error_code ledger_order(struct ledger *self, struct span id, const char *peer, enum record_event event,

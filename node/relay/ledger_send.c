@@ -32,8 +32,8 @@ static enum error_code wake_due(struct ledger *self, const char *peer, struct pa
     size_t count;
     if (self->counts[RECORD_FAILED] == 0)
         return ERROR_OK;
-    if (places_read(self, RECORD_FAILED, peer, ledger_now_ms(self) + 1, NULL, NULL, LEDGER_BATCH_MAX,
-                    &scratch->arena, places, &count, error) != ERROR_OK)
+    if (places_read(self, RECORD_FAILED, peer, ledger_now_ms(self) + 1, LEDGER_BATCH_MAX, &scratch->arena,
+                    places, &count, error) != ERROR_OK)
         return error->code;
     struct change change = change_begin(self);
     for (size_t i = 0; i < count; i++)
@@ -43,60 +43,10 @@ static enum error_code wake_due(struct ledger *self, const char *peer, struct pa
     return change_end(&change, false, error);
 }
 
-/* --- order --- */
-
-/* At an endpoint the last file with a name stays. So none is sent before an older one with its name: neither while another
- * worker sends that, nor while it waits after a refusal. */
-
-#define WAITING_PLACES 256u
-
-/** One look at what is scheduled for an endpoint. */
-struct endpoint_look {
-    struct ledger *ledger;
-    uint64_t waiting[WAITING_PLACES]; /* names that were met, and have to wait */
-};
-
-static bool replaces_files(const struct ledger *self, const char *peer)
+/** At an endpoint the last file with a name stays, so its transfers never overlap, whatever becomes of their records. */
+static void note_under_way(struct ledger *self, const struct relay_peer *peer, const struct parcels *parcels)
 {
-    for (size_t i = 0; i < self->settings->peer_count; i++)
-        if (strcmp(self->settings->peers[i].name, peer) == 0)
-            return self->settings->peers[i].type == RELAY_PEER_ENDPOINT;
-    return false;
-}
-
-static bool is_under_way(const struct ledger *self, uint64_t name)
-{
-    for (size_t i = 0; i < self->under_way_count; i++)
-        if (self->under_way[i] == name)
-            return true;
-    return false;
-}
-
-static bool may_go(void *context, const struct place *place)
-{
-    struct endpoint_look *look = context;
-    struct ledger *self = look->ledger;
-    struct record record;
-    struct error error = {0};
-    struct arena arena;
-    uint64_t name = place->name;
-    arena_init(&arena, LEDGER_MEMORY);
-    if (name == 0 && record_read(self, place->id, place->peer, &arena, &record, &error) == ERROR_OK)
-        name = record_name(&record);
-    uint64_t *waiting = &look->waiting[name / 2 % WAITING_PLACES];
-    if (name != 0 && *waiting != name &&
-        (is_under_way(self, name) ||
-         (self->counts[RECORD_FAILED] > 0 &&
-          record_read_refused(self, name, place->peer, &arena, &record, &error) == ERROR_OK &&
-          record.order < place->order)))
-        *waiting = name;
-    arena_done(&arena);
-    return name == 0 || *waiting != name;
-}
-
-static void note_under_way(struct ledger *self, const char *peer, const struct parcels *parcels)
-{
-    const bool replaces = replaces_files(self, peer);
+    const bool replaces = peer->type == RELAY_PEER_ENDPOINT;
     for (size_t i = 0; replaces && i < parcels->count && self->under_way_count < LEDGER_NAMES_MAX; i++)
         self->under_way[self->under_way_count++] = record_name(&parcels->items[i].record);
 }
@@ -113,34 +63,13 @@ static void forget_under_way(struct ledger *self, const struct parcels *parcels)
     }
 }
 
-static enum error_code take(struct ledger *self, const char *peer, size_t count_max, uint64_t bytes_max,
-                            struct parcels *out, struct error *error)
+static enum error_code take(struct ledger *self, const struct relay_peer *peer, size_t count_max,
+                            uint64_t bytes_max, struct parcels *out, struct error *error)
 {
-    struct place places[LEDGER_BATCH_MAX];
-    struct endpoint_look look = {.ledger = self};
-    size_t count;
-    if (wake_due(self, peer, out, error) != ERROR_OK || self->counts[RECORD_SCHEDULED] == 0)
+    if (wake_due(self, peer->name, out, error) != ERROR_OK || self->counts[RECORD_SCHEDULED] == 0)
         return error->code;
-    enum error_code code =
-        places_read(self, RECORD_SCHEDULED, peer, UINT64_MAX, replaces_files(self, peer) ? may_go : NULL,
-                    &look, count_max, &out->arena, places, &count, error);
     struct change change = change_begin(self);
-    out->items = arena_new(&out->arena, (count + 1) * sizeof *out->items);
-    for (size_t i = 0; i < count && code == ERROR_OK; i++) {
-        struct record *record = &out->items[out->count].record;
-        code = record_read(self, places[i].id, peer, &out->arena, record, error);
-        if (code == ERROR_NOT_FOUND) /* the index has what no record has */
-            code = error_set(error, ERROR_CORRUPT, "the ledger contradicts itself");
-        if (code != ERROR_OK ||
-            (out->count > 0 && (out->bytes + record->segment.bytes > bytes_max ||
-                                record->segment.mark != out->items[0].record.segment.mark ||
-                                record->priority != out->items[0].record.priority)))
-            break; /* what is urgent doesn't wait for the rest to arrive; and one request has one mark */
-        record_begin(record, clock_wall_ms(&self->clock), &out->arena);
-        (void)record_move(&change, record, RECORD_TAKE);
-        out->bytes += record->segment.bytes;
-        out->count++;
-    }
+    const enum error_code code = ledger_choose(&change, peer, count_max, bytes_max, out, error);
     if (code == ERROR_OK && out->count > 0)
         return change_end(&change, true, error);
     return change_fail(&change, code, error);
@@ -150,13 +79,15 @@ enum error_code ledger_take(struct ledger *self, const char *peer, size_t count_
                             struct parcels *out, struct error *error)
 {
     CHECK(count_max >= 1 && count_max <= LEDGER_BATCH_MAX, "%zu parcels", count_max);
+    const struct relay_peer *to = ledger_peer(self, peer);
+    CHECK(to, "%s is no peer", peer);
     arena_clear(&out->arena);
     out->count = 0;
     out->bytes = 0;
     pthread_mutex_lock(&self->lock);
-    const enum error_code code = take(self, peer, count_max, bytes_max, out, error);
+    const enum error_code code = take(self, to, count_max, bytes_max, out, error);
     if (code == ERROR_OK)
-        note_under_way(self, peer, out);
+        note_under_way(self, to, out);
     pthread_mutex_unlock(&self->lock);
     if (code != ERROR_OK)
         out->count = 0;
@@ -203,23 +134,24 @@ static void settle_one(struct change *change, const struct parcel *parcel, struc
                   record->segment.stream, record->peer, (unsigned long long)record->attempts, why);
 }
 
-/** What was delivered long ago is forgotten. */
-static void forget_delivered(struct change *change, const char *peer, struct arena *arena)
+void records_forget_old(struct change *change, enum record_state state, const char *peer)
 {
     struct ledger *self = change->ledger;
     struct place places[LEDGER_BATCH_MAX];
     struct record record;
     struct error error = {0};
-    size_t count;
+    struct arena arena;
+    size_t count = 0;
     const uint64_t now_ms = ledger_now_ms(self);
-    const bool many = self->counts[RECORD_ACKED] > LEDGER_KEPT_MAX;
+    const bool many = self->counts[state] > LEDGER_KEPT_MAX;
     const uint64_t before = many ? UINT64_MAX : now_ms > LEDGER_KEPT_MS ? now_ms - LEDGER_KEPT_MS : 0;
-    if (before == 0 || places_read(self, RECORD_ACKED, peer, before, NULL, NULL, LEDGER_BATCH_MAX, arena,
-                                   places, &count, &error) != ERROR_OK)
-        return;
-    for (size_t i = 0; i < count; i++)
-        if (record_read(self, places[i].id, peer, arena, &record, &error) == ERROR_OK)
-            record_forget(change, &record);
+    arena_init(&arena, 2 * LEDGER_MEMORY);
+    if (before > 0 &&
+        places_read(self, state, peer, before, LEDGER_BATCH_MAX, &arena, places, &count, &error) == ERROR_OK)
+        for (size_t i = 0; i < count; i++)
+            if (record_read(self, places[i].id, peer, &arena, &record, &error) == ERROR_OK)
+                record_forget(change, &record);
+    arena_done(&arena);
 }
 
 static enum error_code settle(struct ledger *self, const struct parcels *parcels, struct error *error)
@@ -229,7 +161,7 @@ static enum error_code settle(struct ledger *self, const struct parcels *parcels
     enum error_code code = ERROR_OK;
     arena_init(&arena, 2 * LEDGER_MEMORY);
     if (parcels->count > 0)
-        forget_delivered(&change, parcels->items[0].record.peer, &arena);
+        records_forget_old(&change, RECORD_ACKED, parcels->items[0].record.peer);
     for (size_t i = 0; i < parcels->count && code == ERROR_OK; i++) {
         const struct parcel *parcel = &parcels->items[i];
         struct record record;
@@ -251,10 +183,13 @@ enum error_code ledger_settle(struct ledger *self, const struct parcels *parcels
     const enum error_code code = settle(self, parcels, error);
     if (code == ERROR_OK)
         forget_under_way(self, parcels);
-    for (size_t i = 0; i < parcels->count && code == ERROR_OK; i++)
-        if (parcels->items[i].fate == PARCEL_DELIVERED &&
-            !content_needed(self, parcels->items[i].record.segment.id, NULL))
-            segment_store_remove(self->store, parcels->items[i].record.segment.id);
+    for (size_t i = 0; i < parcels->count && code == ERROR_OK; i++) {
+        const struct record *record = &parcels->items[i].record;
+        if (parcels->items[i].fate != PARCEL_DELIVERED) /* a newer one may have come meanwhile */
+            ledger_keep_newest(self, ledger_peer(self, record->peer), &record->segment);
+        else if (!content_needed(self, record->segment.id, NULL))
+            segment_store_remove(self->store, record->segment.id);
+    }
     pthread_mutex_unlock(&self->lock);
     return code;
 }

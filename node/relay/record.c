@@ -6,22 +6,37 @@
 #include "base/hash.h"
 
 #define ATTEMPT_WHY_BYTES_MAX 400u
+#define PRIORITY_LAST         254u                         /* one more still fits into a byte */
 #define TAIL_BYTES            (1u + 8u + SEGMENT_ID_BYTES) /* priority, order, id */
 
-const char *const record_states[RECORD_STATES] = {"scheduled", "inflight", "acked", "failed", "deadletter"};
-const char *const attempt_outcomes[ATTEMPT_OUTCOMES] = {"under way",       "ack",   "failed", "abandoned",
-                                                        "segment_missing", "forced"};
+const char *const record_states[RECORD_STATES] = {"scheduled", "inflight",   "acked",
+                                                  "failed",    "deadletter", "dropped"};
+const char *const attempt_outcomes[ATTEMPT_OUTCOMES] = {"under way",       "ack",    "failed", "abandoned",
+                                                        "segment_missing", "forced", "dropped"};
 
 #define NO (-1)
 static const int next[RECORD_STATES][RECORD_EVENTS] = {
-    /* TAKE, DELIVER, BREAK_OFF, REFUSE, GIVE_UP, WAKE, RETRY, REPEAT */
-    [RECORD_SCHEDULED] = {RECORD_INFLIGHT, RECORD_ACKED, NO, NO, RECORD_DEADLETTER, NO, NO, NO},
-    [RECORD_INFLIGHT] = {NO, RECORD_ACKED, RECORD_SCHEDULED, RECORD_FAILED, RECORD_DEADLETTER, NO, NO, NO},
-    [RECORD_ACKED] = {NO, NO, NO, NO, NO, NO, NO, RECORD_SCHEDULED},
+    /* TAKE, DELIVER, BREAK_OFF, REFUSE, GIVE_UP, WAKE, RETRY, REPEAT, DROP */
+    [RECORD_SCHEDULED] = {RECORD_INFLIGHT, RECORD_ACKED, NO, NO, RECORD_DEADLETTER, NO, NO, NO,
+                          RECORD_DROPPED},
+    [RECORD_INFLIGHT] = {NO, RECORD_ACKED, RECORD_SCHEDULED, RECORD_FAILED, RECORD_DEADLETTER, NO, NO, NO,
+                         NO},
+    [RECORD_ACKED] = {NO, NO, NO, NO, NO, NO, NO, RECORD_SCHEDULED, NO},
     [RECORD_FAILED] = {NO, RECORD_ACKED, NO, NO, RECORD_DEADLETTER, RECORD_SCHEDULED, RECORD_SCHEDULED,
-                       RECORD_SCHEDULED},
-    [RECORD_DEADLETTER] = {NO, NO, NO, NO, NO, NO, RECORD_SCHEDULED, RECORD_SCHEDULED},
+                       RECORD_SCHEDULED, RECORD_DROPPED},
+    [RECORD_DEADLETTER] = {NO, NO, NO, NO, NO, NO, RECORD_SCHEDULED, RECORD_SCHEDULED, NO},
+    [RECORD_DROPPED] = {NO, NO, NO, NO, NO, NO, NO, RECORD_SCHEDULED, NO},
 };
+
+bool record_is_open(uint32_t state)
+{
+    return state == RECORD_SCHEDULED || state == RECORD_INFLIGHT || state == RECORD_FAILED;
+}
+
+bool record_is_over(uint32_t state)
+{
+    return state == RECORD_ACKED || state == RECORD_DROPPED;
+}
 
 bool record_next(enum record_state state, enum record_event event, enum record_state *out)
 {
@@ -145,4 +160,41 @@ bool record_index_read(struct span key, const char **peer, struct span *id, uint
     *order = get_u64((const uint8_t *)data + key.bytes - SEGMENT_ID_BYTES - 8);
     *id = span_of(data + key.bytes - SEGMENT_ID_BYTES, SEGMENT_ID_BYTES);
     return true;
+}
+
+void record_name_key(uint64_t name, uint64_t order, const void *id, uint8_t out[RECORD_NAME_KEY_BYTES])
+{
+    memset(out, 0, RECORD_NAME_KEY_BYTES);
+    out[0] = 'n';
+    put_u64(out + 1, name);
+    put_u64(out + 1 + 8, order);
+    if (id)
+        memcpy(out + 1 + 8 + 8, id, SEGMENT_ID_BYTES);
+}
+
+uint64_t record_name_key_name(struct span key)
+{
+    CHECK(key.bytes == RECORD_NAME_KEY_BYTES, "a key of %zu bytes", key.bytes);
+    return get_u64((const uint8_t *)key.data + 1);
+}
+
+struct span record_name_key_id(struct span key)
+{
+    CHECK(key.bytes == RECORD_NAME_KEY_BYTES, "a key of %zu bytes", key.bytes);
+    return span_of((const uint8_t *)key.data + 1 + 8 + 8, SEGMENT_ID_BYTES);
+}
+
+void record_age_key(const struct record *record, struct bytes *out)
+{
+    uint8_t head[2 + 8] = {'o', (uint8_t)(PRIORITY_LAST - record->priority)};
+    put_u64(head + 2, record->order);
+    bytes_append(out, head, sizeof head);
+    bytes_append(out, record->segment.id.data, record->segment.id.bytes);
+    bytes_append_text(out, record->peer);
+}
+
+void record_age_limit(uint32_t priority, uint8_t out[2])
+{
+    out[0] = 'o';
+    out[1] = (uint8_t)(PRIORITY_LAST - priority + 1);
 }

@@ -4,6 +4,7 @@
  *                     |-> scheduled      broken off: the link, the agent, a suspension
  *                     |-> failed -> (a while) -> scheduled
  *                     '-> deadletter -> (operators) -> scheduled
+ *     scheduled, failed -> dropped       where the settings say so
  *
  * Threads: any. */
 #pragma once
@@ -21,9 +22,14 @@ enum record_state {
     RECORD_ACKED,
     RECORD_FAILED,
     RECORD_DEADLETTER,
+    RECORD_DROPPED,
     RECORD_STATES
 };
 extern const char *const record_states[RECORD_STATES];
+/** It will be sent without anybody's help: scheduled, inflight or failed. */
+bool record_is_open(uint32_t state);
+/** It needs its content no more, and is only remembered: acked or dropped. */
+bool record_is_over(uint32_t state);
 
 enum record_event {
     RECORD_TAKE,      /* an attempt begins */
@@ -34,6 +40,7 @@ enum record_event {
     RECORD_WAKE,      /* it has waited long enough after a refusal */
     RECORD_RETRY,     /* an operator said so */
     RECORD_REPEAT,    /* the same, though the peer may have had it: it is sent as another one */
+    RECORD_DROP,      /* a newer one has its name, or needs its room */
     RECORD_EVENTS
 };
 /** @return false: this changes nothing in that state */
@@ -46,6 +53,7 @@ enum attempt_outcome {
     ATTEMPT_ABANDONED,
     ATTEMPT_SEGMENT_MISSING,
     ATTEMPT_FORCED,
+    ATTEMPT_DROPPED,
     ATTEMPT_OUTCOMES
 };
 extern const char *const attempt_outcomes[ATTEMPT_OUTCOMES];
@@ -80,7 +88,7 @@ void record_begin(struct record *self, uint64_t wall_ms, struct arena *arena);
 /** Writes how the last one ended. @param why  in the arena of the record, or constant */
 void record_end(struct record *self, uint64_t wall_ms, enum attempt_outcome outcome, const char *why);
 
-/** What the files share that replace each other at an endpoint: peer, stream and name. Never 0 */
+/** What the files share that go in their order: peer, stream and name. Never 0 */
 uint64_t record_name(const struct record *record);
 
 /* Keys. Records lie together by segment; the index has them by state and peer, in the order in which they go. */
@@ -90,3 +98,15 @@ void record_index_key(const struct record *record, struct bytes *out);
 void record_index_prefix(enum record_state state, const char *peer, struct bytes *out);
 /** @return false: this is no such key. Both are borrowed */
 bool record_index_read(struct span key, const char **peer, struct span *id, uint64_t *order);
+
+/* Open records have two more keys. One has them by name, the oldest first; its value is the peer. */
+#define RECORD_NAME_KEY_BYTES (1u + 8u + 8u + SEGMENT_ID_BYTES)
+/** @param name  see record_name() @param id  NULL: before all with this order */
+void record_name_key(uint64_t name, uint64_t order, const void *id, uint8_t out[RECORD_NAME_KEY_BYTES]);
+uint64_t record_name_key_name(struct span key);
+/** Borrowed. */
+struct span record_name_key_id(struct span key);
+/** The other has them in the order in which a full store drops them; its value is the id. */
+void record_age_key(const struct record *record, struct bytes *out);
+/** The key after those of this priority and all less important ones. Its first byte alone is before them all. */
+void record_age_limit(uint32_t priority, uint8_t out[2]);

@@ -60,7 +60,8 @@ enum error_code relay_invite(struct relay *self, const char *host, struct json_t
 
 /* --- a file that a program sends instead of dropping it --- */
 
-enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name,
+/** @param bytes  0: unknown */
+enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name, uint64_t bytes,
                                 struct segment_draft **out, struct error *error) MUST_USE;
 enum error_code relay_put_add(struct segment_draft *draft, const void *data, size_t length,
                               struct error *error) MUST_USE;

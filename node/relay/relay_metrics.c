@@ -21,11 +21,17 @@ static void put_segments(struct relay *self, struct bytes *out)
     ledger_counts(self->ledger, counts);
     head(out, "edged_relay_segments", "gauge", "Segments that aren't delivered, by state.");
     for (size_t i = 0; i < RECORD_STATES; i++)
-        if (i != RECORD_ACKED)
+        if (!record_is_over((uint32_t)i))
             bytes_printf(out, "edged_relay_segments{state=\"%s\"} %" PRIu64 "\n", record_states[i],
                          counts[i]);
     put(out, "edged_relay_delivered_total", "counter", "Segments that a peer has acknowledged.",
         counts[RECORD_ACKED]);
+    struct ledger_dropped dropped;
+    ledger_dropped(self->ledger, &dropped);
+    put(out, "edged_relay_dropped_total", "counter", "Files that a full store has dropped: when_full.",
+        dropped.segments);
+    put(out, "edged_relay_superseded_total", "counter", "Files that weren't sent for a newer one: keep.",
+        dropped.superseded);
 }
 
 static void put_peers(struct relay *self, struct bytes *out)

@@ -40,7 +40,7 @@ static json_t *queue_json(struct relay *self)
     uint64_t counts[RECORD_STATES], total = 0;
     json_t *queue = json_object();
     ledger_counts(self->ledger, counts);
-    for (size_t i = 0; i < RECORD_STATES; i++) {
+    for (size_t i = 0; i < RECORD_DROPPED; i++) {
         put(queue, record_states[i], number(counts[i]));
         total += counts[i];
     }
@@ -79,6 +79,14 @@ static json_t *peers_json(struct relay *self)
         (void)json_array_append_new(peers, peer);
     }
     return peers;
+}
+
+static json_t *dropped_json(struct relay *self)
+{
+    struct ledger_dropped dropped;
+    ledger_dropped(self->ledger, &dropped);
+    return json_pack("{s:o, s:o, s:o}", "segments", number(dropped.segments), "bytes", number(dropped.bytes),
+                     "superseded", number(dropped.superseded));
 }
 
 static struct relay_orders orders_of(struct relay *self)
@@ -122,6 +130,7 @@ json_t *relay_status(struct relay *self)
         json_pack("{s:o, s:o}", "bytes", number(segment_store_bytes(self->store)), "bytes_max",
                   number(self->settings->store_bytes)));
     put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
+    put(json, "dropped", dropped_json(self));
     put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
     put(json, "outbox_stuck_files", number(intake_stuck(self->intake)));
     put(json, "queried_at", now_json());
@@ -270,8 +279,9 @@ enum error_code relay_list(struct relay *self, const char *state, uint64_t limit
     while (which < RECORD_STATES && strcmp(record_states[which], state) != 0)
         which++;
     if (which == RECORD_STATES)
-        return error_set(error, ERROR_INVALID,
-                         "state: \"%.40s\" is none of scheduled, inflight, acked, failed, deadletter", state);
+        return error_set(
+            error, ERROR_INVALID,
+            "state: \"%.40s\" is none of scheduled, inflight, acked, failed, deadletter, dropped", state);
     arena_init(&arena, RECORD_MEMORY);
     limit = limit < LIST_MAX ? limit : LIST_MAX;
     const enum error_code code =
@@ -361,11 +371,11 @@ enum error_code relay_invite(struct relay *self, const char *host, json_t **out,
 
 /* --- files that are sent --- */
 
-enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name,
+enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name, uint64_t bytes,
                                 struct segment_draft **out, struct error *error)
 {
     return intake_check(self->settings, stream, name, error) == ERROR_OK
-               ? segment_store_begin(self->store, 0, out, error)
+               ? ledger_begin_segment(self->ledger, stream, bytes, out, error)
                : error->code;
 }
 

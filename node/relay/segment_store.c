@@ -51,6 +51,7 @@ struct segment_draft {
     int fd;
     uint64_t losses, modified_ms;
     uint64_t bytes, looked_at; /* bytes when the disk was last asked for its free space */
+    uint64_t counted;          /* in the store's bytes: what it has, or what was expected */
     struct hash *hash;
 };
 
@@ -70,25 +71,40 @@ uint64_t segment_store_bytes(const struct segment_store *self)
 
 /* --- drafts --- */
 
-static enum error_code check_room(const struct segment_store *self, uint64_t length, bool look_at_disk,
-                                  struct error *error)
+static enum error_code check_ceiling(const struct segment_store *self, uint64_t length, struct error *error)
+{
+    return segment_store_bytes(self) + length > self->limits.bytes_max
+               ? error_set(error, ERROR_NO_SPACE,
+                           "%" PRIu64
+                           " bytes wait for their peers already; relay.store_bytes allows %" PRIu64,
+                           segment_store_bytes(self), self->limits.bytes_max)
+               : ERROR_OK;
+}
+
+static enum error_code check_disk(const struct segment_store *self, uint64_t length, struct error *error)
 {
     uint64_t free_bytes;
-    if (segment_store_bytes(self) + length > self->limits.bytes_max)
-        return error_set(error, ERROR_NO_SPACE,
-                         "%" PRIu64 " bytes wait for their peers already; relay.store_bytes allows %" PRIu64,
-                         segment_store_bytes(self), self->limits.bytes_max);
-    return look_at_disk && disk_free_bytes(self->segments, &free_bytes) &&
-                   free_bytes < self->limits.free_bytes + length
+    return disk_free_bytes(self->segments, &free_bytes) && free_bytes < self->limits.free_bytes + length
                ? error_set(error, ERROR_NO_SPACE, "the disk is full; make room, or lower limits.free_bytes")
                : ERROR_OK;
+}
+
+uint64_t segment_store_lacks(const struct segment_store *self, uint64_t bytes)
+{
+    struct error error = {0};
+    const uint64_t wanted = segment_store_bytes(self) + bytes;
+    return bytes > 0 && bytes <= self->limits.bytes_max && wanted > self->limits.bytes_max &&
+                   check_disk(self, bytes, &error) == ERROR_OK
+               ? wanted - self->limits.bytes_max
+               : 0;
 }
 
 enum error_code segment_store_begin(struct segment_store *self, uint64_t expected_bytes,
                                     struct segment_draft **out, struct error *error)
 {
     char name[24];
-    if (check_room(self, expected_bytes, true, error) != ERROR_OK)
+    if (check_ceiling(self, expected_bytes, error) != ERROR_OK ||
+        check_disk(self, expected_bytes, error) != ERROR_OK)
         return error->code;
     struct segment_draft *draft = memory_zero(1, sizeof *draft);
     snprintf(name, sizeof name, "%" PRIu64, atomic_fetch_add(&self->numbers, 1));
@@ -102,6 +118,8 @@ enum error_code segment_store_begin(struct segment_store *self, uint64_t expecte
         return error->code;
     }
     draft->hash = hash_new();
+    draft->counted = expected_bytes;
+    atomic_fetch_add(&self->bytes, expected_bytes);
     *out = draft;
     return ERROR_OK;
 }
@@ -110,14 +128,17 @@ enum error_code segment_store_add(struct segment_draft *draft, const void *data,
                                   struct error *error)
 {
     const bool look = draft->bytes - draft->looked_at >= FREE_EVERY;
+    const uint64_t more = draft->bytes + length > draft->counted ? draft->bytes + length - draft->counted : 0;
     if (look)
         draft->looked_at = draft->bytes;
-    if (check_room(draft->store, length, look, error) != ERROR_OK)
+    if ((more > 0 && check_ceiling(draft->store, more, error) != ERROR_OK) ||
+        (look && check_disk(draft->store, length, error) != ERROR_OK))
         return error->code;
     if (!file_write_at(draft->fd, data, length, (off_t)(SEGMENT_STORE_HEAD_BYTES + draft->bytes)))
         return path_error(error, draft->path);
     draft->bytes += length;
-    atomic_fetch_add(&draft->store->bytes, length);
+    draft->counted += more;
+    atomic_fetch_add(&draft->store->bytes, more);
     hash_update(draft->hash, data, length);
     return ERROR_OK;
 }
@@ -141,7 +162,7 @@ void segment_store_drop(struct segment_draft *draft)
     if (!draft)
         return;
     (void)unlink(draft->path);
-    atomic_fetch_sub(&draft->store->bytes, draft->bytes);
+    atomic_fetch_sub(&draft->store->bytes, draft->counted);
     release(draft);
 }
 
@@ -190,6 +211,7 @@ enum error_code segment_store_finish(struct segment_draft *draft, const char *st
     if (known && (uint64_t)before.st_size >
                      SEGMENT_STORE_HEAD_BYTES) /* it was replaced; after a crash it may be shorter */
         atomic_fetch_sub(&self->bytes, (uint64_t)before.st_size - SEGMENT_STORE_HEAD_BYTES);
+    atomic_fetch_sub(&self->bytes, draft->counted - draft->bytes);
     release(draft);
     *out = segment_copy(&segment, arena);
     return ERROR_OK;

@@ -8,7 +8,7 @@
  * A copy and not the file itself: whoever still has that open could go on writing to it. Each file says all about
  * itself, so that a lost ledger can be made anew.
  *
- * Space has a ceiling; at it nothing more is taken, and nothing is thrown away.
+ * Space has a ceiling; at it nothing more is taken, and nothing is thrown away here.
  *
  * Threads: any. A draft belongs to one. */
 #pragma once
@@ -35,7 +35,9 @@ void segment_store_close(struct segment_store *self);
 /** What lies here, drafts included. */
 uint64_t segment_store_bytes(const struct segment_store *self);
 
-/** @param expected_bytes  0: unknown @return ERROR_NO_SPACE: so much has no room */
+/** How many bytes would have to go for so many more. 0: none, or it wouldn't help: they are too many, or the disk is full. */
+uint64_t segment_store_lacks(const struct segment_store *self, uint64_t bytes);
+/** @param expected_bytes  0: unknown; else their room is the draft's from now on @return ERROR_NO_SPACE: so much has no room */
 enum error_code segment_store_begin(struct segment_store *self, uint64_t expected_bytes,
                                     struct segment_draft **out, struct error *error) MUST_USE;
 /** @return ERROR_NO_SPACE at the ceiling, or when the disk is full */

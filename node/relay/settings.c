@@ -13,6 +13,9 @@
 #define SETTLE_MS_MAX 3600000u
 
 static const char *const types[] = {"agent", "http"};
+static const char *const keeps[] = {"all", "newest"};
+static const char *const orders[] = {"oldest first", "newest first"};
+static const char *const full_stores[] = {"wait", "drop_oldest"};
 
 #define COUNT_OF(record, member) .count_offset = offsetof(struct record, member)
 
@@ -26,6 +29,10 @@ static const struct field peer_fields[] = {
     ROW(relay_peer, plain, FIELD_BOOL, .help = "http:// is fine beyond this host"),
     ROW(relay_peer, streams, FIELD_TEXTS, COUNT_OF(relay_peer, stream_count), .max = RELAY_STREAMS_MAX,
         .help = "that go there; all"),
+    ROW(relay_peer, keep, FIELD_ENUM, .names = keeps, .names_count = 2,
+        .help = "newest: of the waiting files with one name only the last is sent; all"),
+    ROW(relay_peer, order, FIELD_ENUM, .names = orders, .names_count = 2,
+        .help = "which of the waiting files go first; oldest first"),
 };
 static const struct schema peer_schema = SCHEMA("relay peer", struct relay_peer, peer_fields);
 
@@ -58,6 +65,8 @@ static const struct field fields[] = {
     LIMIT(ack_timeout_seconds, 1, 3600, "without a sign of life"),
     ROW(relay_settings, settle, FIELD_TEXT, .max = 16,
         .help = "how long a file must be quiet before it is taken; 2s"),
+    ROW(relay_settings, when_full, FIELD_ENUM, .names = full_stores, .names_count = 2,
+        .help = "at store_bytes new files wait, or the oldest are dropped for them; wait"),
 };
 const struct schema relay_settings_schema = SCHEMA("relay", struct relay_settings, fields);
 

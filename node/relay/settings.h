@@ -20,6 +20,10 @@ enum relay_peer_type {
     RELAY_PEER_ENDPOINT /* anything that takes PUT */
 };
 
+enum relay_keep { RELAY_KEEP_ALL, RELAY_KEEP_NEWEST };
+enum relay_sequence { RELAY_OLDEST_FIRST, RELAY_NEWEST_FIRST };
+enum relay_when_full { RELAY_WAIT, RELAY_DROP_OLDEST };
+
 struct relay_peer {
     const char *name;
     const char *url;
@@ -29,6 +33,8 @@ struct relay_peer {
     bool plain;             /* http:// is fine beyond this host */
     const char **streams;   /* that go there; none: all */
     size_t stream_count;
+    uint32_t keep;  /* enum relay_keep: of the files with one name that wait */
+    uint32_t order; /* enum relay_sequence */
 };
 
 struct relay_accept {
@@ -55,6 +61,7 @@ struct relay_settings {
     uint64_t ack_timeout_seconds;  /* without a sign of life */
     const char *settle;            /* as written; `settle_ms` says it in numbers */
     uint64_t settle_ms;            /* so long a file must have been quiet before it is taken */
+    uint32_t when_full;            /* enum relay_when_full */
     /* From the agent's other settings. */
     const char *host;
     const char *folder;  /* of the relay: its store, its ledger */

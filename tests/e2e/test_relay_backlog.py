@@ -1,0 +1,59 @@
+#!/usr/bin/env python3
+"""What piles up in an outage, with `keep`, `order` and `when_full` as the settings have them."""
+import json
+import os
+
+from edge import ready
+from harness import main, wait_for
+from relay import Endpoint, Site, pair
+
+
+def test_endpoint_gets_the_newest_first_and_only_the_last_of_a_name() -> None:
+    endpoint = Endpoint()
+    try:
+        with Site("web-1", workers=1, peers=[{**endpoint.peer(), "keep": "newest", "order": "newest first"}]) as here:
+            ready(here)
+            here.relay("suspend")
+            for version in range(1, 21):
+                assert here.put("state/latest.json", b"version %d" % version)[0] == 201
+            folder = here.folder / "clips"
+            folder.mkdir()
+            for age, name in enumerate("cadbe"):  # found at one look, they go by their own times
+                (folder / name).write_text(name)
+                os.utime(folder / name, (1000 - age, 1000 - age))
+            here.stop()
+            folder.rename(here.state / "outbox/clips")
+            here.change(settle="0s")
+            here.restart()
+            wait_for("the clips", lambda: here.queue()["scheduled"] == 6)
+            assert len(here.copies()) == 6
+            here.relay("resume")
+            here.wait_delivered(6)
+            assert [content for _, _, content in endpoint.got] == [b"c", b"a", b"d", b"b", b"e", b"version 20"]
+            assert here.status()["dropped"] == {"segments": 0, "bytes": 0, "superseded": 19}
+    finally:
+        endpoint.close()
+
+
+def test_full_store_drops_the_oldest_and_tells() -> None:
+    with pair(store_bytes=3000, when_full="drop_oldest", priority=["evidence"]) as (here, there, _):
+        here.relay("suspend")
+        for name in ("evidence/proof", "clips/1", "clips/2", "clips/3"):
+            assert here.put(name, bytes(1000))[0] == 201
+        here.drop("4", bytes(1000), "clips")
+        wait_for("room for a dropped file", lambda: here.status()["dropped"]["segments"] == 2 and here.queue()["scheduled"] == 3)
+        assert here.put("clips/large", bytes(2001))[0] == 507, "only the proof would make room for it"
+        assert here.log().count("its oldest files are dropped") == 1
+        here.restart_with_metrics()
+        assert "edged_relay_dropped_total 2\n" in here.metrics()
+        assert "Dropped When Full: 2" in here.relay("status")
+        dropped = json.loads(here.relay("deadletter", "list", "--state", "dropped", "--output", "json"))["entries"]
+        assert sorted(entry["name"] for entry in dropped) == ["1", "2"]
+        assert "the store was full" in here.relay("deadletter", "inspect", dropped[0]["segment_id"], "hub")
+        here.relay("resume")
+        here.wait_delivered(3)
+        assert sorted(there.arrived(stream="clips")) == ["3", "4"] and sorted(there.arrived()) == ["proof"]
+
+
+if __name__ == "__main__":
+    main(globals())

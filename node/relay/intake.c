@@ -219,6 +219,7 @@ static int compare_ages(const void *first, const void *second)
 static enum error_code commit(struct intake *self, struct error *error)
 {
     struct stat now;
+    int fault = 0;
     if (segment_store_sync(self->store, &self->segments[0], error) != ERROR_OK)
         return error->code;
     qsort(self->segments, self->count, sizeof *self->segments, compare_ages);
@@ -229,11 +230,12 @@ static enum error_code commit(struct intake *self, struct error *error)
         quiet_forget(self->quiet, taken->watch, taken->name);
         if (fstatat(taken->folder, taken->name, &now, AT_SYMLINK_NOFOLLOW) == 0 &&
             segment_store_same_file(&now, &taken->before) && !remove_taken(self, taken))
-            return error_set(error, ERROR_IO,
-                             "it was taken in, and can't be removed: %s; may edged write there?",
-                             strerror(errno));
+            fault = errno;
     }
-    return ERROR_OK;
+    return fault == 0 ? ERROR_OK
+                      : error_set(error, ERROR_IO,
+                                  "it was taken in, and can't be removed: %s; may edged write there?",
+                                  strerror(fault));
 }
 
 /** @return false: it has failed */
@@ -245,7 +247,7 @@ static bool end_batch(struct intake *self, const char *stream)
         self->rests_until_ms = clock_monotonic_ms() + REST_MS;
     if (code != ERROR_OK) {
         self->hitch = error;
-        intake_blame(&self->hitch, stream, self->segments[0].name.data);
+        (void)error_prefix(&self->hitch, "a file of %s stays in the outbox", stream);
     }
     self->of_look += code == ERROR_OK ? self->count : 0;
     self->count = 0;

@@ -17,6 +17,7 @@ struct level {
     DIR *folder;
     int watch;
     size_t length; /* of its part of the name */
+    bool locked;   /* a subfolder that an uploader has made for itself */
 };
 
 /** A walk through one stream. */
@@ -107,8 +108,9 @@ static void enter_folder(struct descent *self, int parent, const char *entry, in
     path_join(path, stream, self->name);
     if (length > 0)
         self->name[length++] = '/';
+    const bool locked = length > 0 && faccessat(fd, ".", W_OK, AT_EACCESS) != 0 && errno == EACCES;
     self->levels[self->depth++] =
-        (struct level){folder, self->wanted ? quiet_watch(self->walk->quiet, path) : 0, length};
+        (struct level){folder, self->wanted ? quiet_watch(self->walk->quiet, path) : 0, length, locked};
 }
 
 /** @return false: the visitor wants no more */
@@ -130,6 +132,8 @@ static bool meet_entry(struct descent *self, const struct level *level, const st
         leave_stuck(self, "it is a symbolic link; drop the file itself, or a hard link to it");
     else if (type != DT_REG)
         leave_stuck(self, "it is a pipe, a socket or a device, and only regular files are sent");
+    else if (level->locked)
+        leave_stuck(self, "edged couldn't remove it; let edged write to its folder");
     else if (aside == self->aside)
         return self->walk->visit(self->walk->context,
                                  &(struct intake_file){self->stream, self->name, entry->d_name,

@@ -99,12 +99,13 @@ static enum error_code write_all(struct ledger *self, const struct segment *segm
             changed[i] = true;
             continue;
         }
-        if (!segment_store_has(self->store, segments[i].id))
-            code = error_set(error, ERROR_BUSY, "the segment was just purged; send it again");
         for (size_t j = 0; j < self->settings->peer_count && code == ERROR_OK; j++)
             if (relay_peer_wants(&self->settings->peers[j], segments[i].stream))
                 code = add_one(&change, &segments[i], self->settings->peers[j].name, doubt, &changed[i],
                                &effects->replaced, error);
+        /* One that was delivered a moment ago is known, and needs no content. */
+        if (code == ERROR_OK && changed[i] && !segment_store_has(self->store, segments[i].id))
+            code = error_set(error, ERROR_BUSY, "the segment was just purged; send it again");
     }
     return code == ERROR_OK ? change_end(&change, true, error) : change_fail(&change, code, error);
 }

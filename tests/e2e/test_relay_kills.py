@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Either agent is killed at random moments while files go from one to the other: each one arrives once, whole, and the ledger says so.
+Some are in subfolders, and those of one name get their numbers in order.
 
 RELAY_KILLS says how many times (1000 is what must hold); RELAY_SEED repeats a run.
 """
@@ -26,11 +27,16 @@ def test_killed_at_random_moments_everything_arrives_once() -> None:
     with pair(workers=3) as (here, there, link):
         link.rate = 3_000_000
         contents: dict[str, bytes] = {}
+        versions = 0
         for number in range(KILLS):
             for _ in range(chance.randrange(1, 30)):
-                name = f"f-{len(contents)}"
+                name = chance.choice(("", "", f"day-{number // 50}/")) + f"f-{len(contents)}"
                 contents[name] = chance.randbytes(chance.choice((0, 10, 1000, 1000, 100_000)) + len(contents) % 7)
                 here.drop(name, contents[name])
+            if not (here.state / "outbox/evidence/state.json").exists():  # else it would be replaced before it is taken
+                versions += 1
+                contents[f"state~{versions}.json" if versions > 1 else "state.json"] = b"%d" % versions
+                here.drop("state.json", b"%d" % versions)
             if number % 25 == 0:
                 contents[f"large-{number}"] = chance.randbytes(4_000_000)
                 here.drop(f"large-{number}", contents[f"large-{number}"])
@@ -42,7 +48,7 @@ def test_killed_at_random_moments_everything_arrives_once() -> None:
         arrived = there.arrived()
         assert sorted(arrived) == sorted(contents), sorted(set(arrived) ^ set(contents))[:20]
         assert arrived == contents
-        assert not here.copies() and not list((here.state / "outbox/evidence").iterdir())
+        assert not here.copies() and not any(path.is_file() for path in (here.state / "outbox").rglob("*"))
         print(f"# {KILLS} kills, {len(contents)} segments, each one arrived once")
 
 

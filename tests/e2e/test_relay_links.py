@@ -188,6 +188,21 @@ def test_full_disks_on_either_side_only_take_time() -> None:
             assert there.arrived() == contents
 
 
+def test_disk_that_fills_up_under_a_transfer_ends_it() -> None:
+    size = 40_000_000
+    with pair() as (here, there, link), small_disks(there):
+        link.rate = 200_000
+        here.drop("large", bytes(size))
+        wait_for("its beginning", lambda: any(path.stat().st_size for path in (there.inbox / ".partial").iterdir()))
+        filler = fill(there)
+        link.rate = 0
+        wait_for("the reason", lambda: "disk is full" in (here.status()["peers"][0]["why"] or ""))
+        assert link.passed < size * 3 / 4, "no more than buffers hold"
+        filler.unlink()
+        here.wait_delivered(1)
+        assert there.arrived() == {"large": bytes(size)}
+
+
 def test_small_segments_beside_rsync() -> None:
     """At least 0.8 of its rate over the same narrow link; both send the same files."""
     if not shutil.which("rsync"):

@@ -175,6 +175,19 @@ static void name_waits_for_one_under_way_or_refused_at_an_agent_too(void **state
     expect_sent(self, HUB, "a1 a2");
 }
 
+/** As when a PUT is repeated with its key, and the first one's delivery removes the copy just then. */
+static void segment_that_was_just_delivered_is_known_without_its_copy(void **state)
+{
+    struct site *self = *state;
+    struct error error = {0};
+    add(self, "usual", "a1");
+    expect_sent(self, ARCHIVE, "a1");
+    assert_int_equal(take(self, HUB, 1, &self->held), 1);
+    settle(self, &self->held, PARCEL_DELIVERED);
+    assert_int_equal(ledger_add(self->ledger, &self->held.items[0].record.segment, 1, &error), ERROR_OK);
+    expect_sent(self, HUB, "");
+}
+
 /* --- keep --- */
 
 static void only_the_newest_goes_to_the_peer_that_wants_it_so(void **state)
@@ -332,6 +345,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(newest_goes_first_and_brings_the_older_ones_of_its_name),
         TEST(name_waits_for_one_under_way_or_refused_at_an_agent_too),
+        TEST(segment_that_was_just_delivered_is_known_without_its_copy),
         TEST(only_the_newest_goes_to_the_peer_that_wants_it_so),
         TEST(one_under_way_is_superseded_only_when_it_comes_back),
         TEST(new_setting_thins_out_what_waits_already),

@@ -21,6 +21,7 @@
 #include "node/relay/intake.h"
 
 #define CRASHED 66
+#define NOBODY  65534
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
 int __wrap_renameat(int from, const char *name, int to, const char *other);
@@ -172,11 +173,37 @@ static void file_that_a_crash_has_left_aside_is_sent_once(void **state)
     end(&site);
 }
 
+static void file_in_a_folder_of_another_user_stays_and_is_told(void **state)
+{
+    struct site site;
+    char why[ERROR_MESSAGE_BYTES];
+    (void)state;
+    if (geteuid() != 0)
+        skip();
+    begin(&site);
+    start(&site);
+    snprintf(site.door, sizeof site.door, "%s/day", site.stream);
+    assert_int_equal(mkdir(site.door, 0755) + chmod(site.door, 0755) + chmod(site.stream, 0777) +
+                         chmod(site.outbox, 0755) + chmod(site.folder, 0755),
+                     0);
+    snprintf(site.door, sizeof site.door, "%s/day/door", site.stream);
+    drop(&site, "1");
+    assert_int_equal(seteuid(NOBODY), 0);
+    const size_t taken = intake_look(site.intake);
+    assert_int_equal(seteuid(0), 0);
+    intake_trouble(site.intake, why);
+    assert_true(taken == 0 && intake_stuck(site.intake) == 1);
+    assert_non_null(strstr(why, "state/day/door stays in the outbox: edged couldn't remove it"));
+    assert_true(intake_look(site.intake) == 1 && intake_stuck(site.intake) == 0);
+    end(&site);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(file_that_a_crash_has_left_aside_is_sent_once), /* forks: before any threads */
         cmocka_unit_test(replaced_file_is_sent_in_all_its_versions),
+        cmocka_unit_test(file_in_a_folder_of_another_user_stays_and_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,7 +43,20 @@ void ledger_tally(struct ledger *self, size_t peer, struct tally *out);
 /** When the oldest segment that waits for it was taken in, since 1970; 0: there is none, or it can't be read. */
 uint64_t ledger_oldest_ms(struct ledger *self, size_t peer);
 
+/** What was never sent because the settings say so, over all time. */
+struct ledger_dropped {
+    uint64_t segments, bytes; /* for room: `when_full: drop_oldest` */
+    uint64_t superseded;      /* for a newer file, once for each peer: `keep: newest` */
+};
+void ledger_dropped(struct ledger *self, struct ledger_dropped *out);
+
 /* --- intake --- */
+
+/** segment_store_begin(). With `when_full: drop_oldest` it first makes room, if that is possible at all: of what waits in
+ * this stream and in those that are no more important, the least important and oldest goes.
+ * @param bytes  0: unknown, and nothing is dropped for it */
+enum error_code ledger_begin_segment(struct ledger *self, const char *stream, uint64_t bytes,
+                                     struct segment_draft **out, struct error *error) MUST_USE;
 
 /** Schedules segments that the store has, for each peer that wants their stream. One that is known stays as it is;
  * a dead letter is tried again.
@@ -69,6 +82,7 @@ struct parcel {
     struct record record;
     enum parcel_fate fate;
     const char *why; /* in the arena, or constant; may be NULL */
+    bool absent;     /* the peer is known to have none of it: the next attempt needn't ask */
 };
 /** What goes to a peer at a time. */
 struct parcels {

@@ -99,12 +99,13 @@ static enum error_code write_all(struct ledger *self, const struct segment *segm
             changed[i] = true;
             continue;
         }
-        if (!segment_store_has(self->store, segments[i].id))
-            code = error_set(error, ERROR_BUSY, "the segment was just purged; send it again");
         for (size_t j = 0; j < self->settings->peer_count && code == ERROR_OK; j++)
             if (relay_peer_wants(&self->settings->peers[j], segments[i].stream))
                 code = add_one(&change, &segments[i], self->settings->peers[j].name, doubt, &changed[i],
                                &effects->replaced, error);
+        /* One that was delivered a moment ago is known, and needs no content. */
+        if (code == ERROR_OK && changed[i] && !segment_store_has(self->store, segments[i].id))
+            code = error_set(error, ERROR_BUSY, "the segment was just purged; send it again");
     }
     return code == ERROR_OK ? change_end(&change, true, error) : change_fail(&change, code, error);
 }
@@ -126,6 +127,9 @@ enum error_code ledger_add(struct ledger *self, const struct segment *segments, 
 {
     pthread_mutex_lock(&self->lock);
     const enum error_code code = add(self, segments, count, false, error);
+    for (size_t i = 0; i < count && code == ERROR_OK; i++)
+        for (size_t j = 0; j < self->settings->peer_count; j++)
+            ledger_keep_newest(self, &self->settings->peers[j], &segments[i]);
     pthread_mutex_unlock(&self->lock);
     return code;
 }
@@ -233,6 +237,8 @@ enum error_code ledger_make_anew(struct ledger *self, struct error *error)
         return error->code;
     self->mending = true;
     self->whole = ledger_adopt_store(self, error) == ERROR_OK;
+    if (self->whole)
+        (void)!ledger_keep_newest_of_all(self, error);
     self->mending = false;
     return error->code;
 }

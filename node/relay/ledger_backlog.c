@@ -17,7 +17,7 @@ void tally_count(struct tally *self, enum record_state state, uint64_t bytes, bo
     if (!self)
         return;
     self->counts[state] += there ? 1 : UINT64_MAX; /* sums of these are right, though they wrap */
-    if (record_waits(state))
+    if (record_is_open(state))
         self->bytes += there ? bytes : 0 - bytes;
 }
 
@@ -75,7 +75,7 @@ uint64_t ledger_oldest_ms(struct ledger *self, size_t peer)
     pthread_mutex_lock(&self->lock);
     for (enum record_state state = 0; state < RECORD_STATES; state++) {
         uint32_t priority = 0;
-        if (!record_waits(state) || self->tallies[peer].counts[state] == 0)
+        if (!record_is_open(state) || self->tallies[peer].counts[state] == 0)
             continue;
         do
             priority = look_from(self, state, self->settings->peers[peer].name, priority, &oldest_ms);

@@ -23,11 +23,17 @@ static void put_segments(struct relay *self, struct bytes *out)
     ledger_counts(self->ledger, counts);
     head(out, "edged_relay_segments", "gauge", "Segments that aren't delivered, by state.");
     for (size_t i = 0; i < RECORD_STATES; i++)
-        if (i != RECORD_ACKED)
+        if (!record_is_over((uint32_t)i))
             bytes_printf(out, "edged_relay_segments{state=\"%s\"} %" PRIu64 "\n", record_states[i],
                          counts[i]);
     put(out, "edged_relay_delivered_total", "counter", "Segments that a peer has acknowledged.",
         counts[RECORD_ACKED]);
+    struct ledger_dropped dropped;
+    ledger_dropped(self->ledger, &dropped);
+    put(out, "edged_relay_dropped_total", "counter", "Files that a full store has dropped: when_full.",
+        dropped.segments);
+    put(out, "edged_relay_superseded_total", "counter", "Files that weren't sent for a newer one: keep.",
+        dropped.superseded);
 }
 
 static const struct {
@@ -97,6 +103,8 @@ void relay_metrics(struct relay *self, struct bytes *out)
         "1: files wait for a peer, and it has taken nothing for ten minutes.", behind);
     put(out, "edged_relay_outbox_blocked", "gauge",
         "1: a file stays in the outbox; edgectl relay status says why.", trouble[0] != '\0');
+    put(out, "edged_relay_outbox_stuck_files", "gauge", "Files in the outbox that will never be taken.",
+        intake_stuck(self->intake));
     put(out, "edged_relay_store_bytes", "gauge", "What waits on this host for its peers.",
         segment_store_bytes(self->store));
     put(out, "edged_relay_store_max_bytes", "gauge", "What may wait here: relay.store_bytes.",

@@ -42,7 +42,7 @@ static json_t *queue_json(struct relay *self)
     uint64_t counts[RECORD_STATES], total = 0;
     json_t *queue = json_object();
     ledger_counts(self->ledger, counts);
-    for (size_t i = 0; i < RECORD_STATES; i++) {
+    for (size_t i = 0; i < RECORD_DROPPED; i++) {
         put(queue, record_states[i], number(counts[i]));
         total += counts[i];
     }
@@ -93,6 +93,14 @@ static json_t *peers_json(struct relay *self)
         (void)json_array_append_new(peers, peer);
     }
     return peers;
+}
+
+static json_t *dropped_json(struct relay *self)
+{
+    struct ledger_dropped dropped;
+    ledger_dropped(self->ledger, &dropped);
+    return json_pack("{s:o, s:o, s:o}", "segments", number(dropped.segments), "bytes", number(dropped.bytes),
+                     "superseded", number(dropped.superseded));
 }
 
 static struct relay_orders orders_of(struct relay *self)
@@ -169,7 +177,9 @@ json_t *relay_status(struct relay *self)
                   number(self->settings->store_bytes)));
     put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
     put(json, "inbox", inbox_json(self));
+    put(json, "dropped", dropped_json(self));
     put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
+    put(json, "outbox_stuck_files", number(intake_stuck(self->intake)));
     put(json, "queried_at", now_json());
     return json;
 }
@@ -345,8 +355,9 @@ enum error_code relay_list(struct relay *self, const char *state, const struct l
     while (which < RECORD_STATES && strcmp(record_states[which], state) != 0)
         which++;
     if (which == RECORD_STATES)
-        return error_set(error, ERROR_INVALID,
-                         "state: \"%.40s\" is none of scheduled, inflight, acked, failed, deadletter", state);
+        return error_set(
+            error, ERROR_INVALID,
+            "state: \"%.40s\" is none of scheduled, inflight, acked, failed, deadletter, dropped", state);
     struct listing listing = {.entries = json_array(), .limit = limit < LIST_MAX ? limit : LIST_MAX};
     const enum error_code code = choice->peer || choice->stream
                                      ? ledger_each(self->ledger, which, choice, list_record, &listing, error)
@@ -463,11 +474,11 @@ enum error_code relay_invite(struct relay *self, const char *host, json_t **out,
 
 /* --- files that are sent --- */
 
-enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name,
+enum error_code relay_put_begin(struct relay *self, const char *stream, struct span name, uint64_t bytes,
                                 struct segment_draft **out, struct error *error)
 {
     return intake_check(self->settings, stream, name, error) == ERROR_OK
-               ? segment_store_begin(self->store, 0, out, error)
+               ? ledger_begin_segment(self->ledger, stream, bytes, out, error)
                : error->code;
 }
 

@@ -187,6 +187,18 @@ def test_sign_refuses_what_a_host_refuses_and_both_name_the_file() -> None:
         assert not list((host.artifact("tools") / "versions").iterdir())
 
 
+def test_key_within_the_folder_is_not_packed() -> None:
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name) / "tools"
+        folder.mkdir()
+        write(folder / "artifact.yaml", about("1")[2])
+        autonomy("keygen", folder / "key")
+        archive = folder.parent / "tools.tar.gz"
+        assert "every host would get the secret key" in autonomy("build", folder, "--sign", folder / "key", "--archive", archive, code=1)
+        assert not archive.exists()
+        autonomy("build", folder, "--sign", (folder / "key").rename(f"{folder}.key"), "--archive", archive)
+
+
 def test_limits_of_the_host_hold_for_zip_archives_and_programs() -> None:
     """The list of a zip archive is in memory before its first file is counted."""
     with fleet(limits={"files": 10, "unpacked_bytes": "1MiB", "archive_bytes": "8MiB"}) as (plane, host):

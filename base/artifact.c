@@ -15,19 +15,36 @@
 #include "base/schema/schema.h"
 #include "base/tarball_rules.h"
 
-#define WORDS_MAX         256u /* of a command */
-#define LINKS_MAX         256u
-#define VARIABLES_MAX     256u
-#define LINK_BYTES_MAX    1000u
-#define EVERY_MS_STANDARD 2000u
-#define STOP_MS_STANDARD  10000u
-#define PERIOD_MS_MAX     3600000u
+#define WORDS_MAX           256u /* of a command */
+#define LINKS_MAX           256u
+#define VARIABLES_MAX       256u
+#define LINK_BYTES_MAX      1000u
+#define EVERY_MS_STANDARD   2000u
+#define STOP_MS_STANDARD    10000u
+#define TIMEOUT_MS_STANDARD 5000u
+#define PERIOD_MS_MAX       3600000u
+#define MEMORY_BYTES_MIN    (1024u * 1024u) /* less is a number whose unit was forgotten */
+#define CPU_PERCENT_MAX     102400u
 
 static const struct field probe_fields[] = {
     ROW(artifact_probe, http, FIELD_TEXT, .max = 1024, .help = "URL that answers 2xx while it is well"),
+    ROW(artifact_probe, tcp, FIELD_TEXT, .max = 256,
+        .help = "address that takes connections while it is well"),
+    ROW(artifact_probe, command, FIELD_TEXTS, .count_offset = offsetof(struct artifact_probe, command_count),
+        .max = WORDS_MAX, .help = "program and arguments; ends with 0 while it is well"),
+    ROW(artifact_probe, notify, FIELD_BOOL, .help = "it says READY=1 as sd_notify() does"),
     ROW(artifact_probe, every, FIELD_TEXT, .max = 16, .help = "how often to ask: 2s"),
+    ROW(artifact_probe, timeout, FIELD_TEXT, .max = 16, .help = "how long the command may take: 5s"),
+    ROW(artifact_probe, watchdog, FIELD_TEXT, .max = 16,
+        .help = "it says WATCHDOG=1 at least this often: 30s"),
 };
 static const struct schema probe_schema = SCHEMA("probe", struct artifact_probe, probe_fields);
+
+static const struct field limit_fields[] = {
+    ROW(artifact_limits, memory, FIELD_TEXT, .max = 256, .help = "it is killed when it needs more: 512MiB"),
+    ROW(artifact_limits, cpu, FIELD_TEXT, .max = 256, .help = "its share of one core: 50%, or 200% for two"),
+};
+static const struct schema limits_schema = SCHEMA("worker limits", struct artifact_limits, limit_fields);
 
 static const struct field metrics_fields[] = {
     ROW(artifact_metrics, url, FIELD_TEXT, .required = true, .max = 1024,
@@ -50,6 +67,10 @@ static const struct field worker_fields[] = {
         .count_offset = offsetof(struct artifact_worker, command_count), .required = true, .min = 1,
         .max = WORDS_MAX, .help = "program and arguments"),
     ROW(artifact_worker, probe, FIELD_STRUCT, .schema = &probe_schema, .help = "how to tell that it is well"),
+    ROW(artifact_worker, limits, FIELD_STRUCT, .schema = &limits_schema,
+        .help = "what its processes may use together"),
+    ROW(artifact_worker, start_within, FIELD_TEXT, .max = 16,
+        .help = "how long it may take until its probe passes: 10m"),
     ROW(artifact_worker, stop_after, FIELD_TEXT, .max = 16, .help = "from SIGTERM to SIGKILL: 15s"),
     ROW(artifact_worker, metrics, FIELD_STRUCT, .schema = &metrics_schema,
         .help = "what a monitor judges the version by"),
@@ -138,18 +159,94 @@ socklen_t artifact_address(const char *text, struct sockaddr_storage *out)
     return inet_pton(AF_INET6, host + 1, &v6->sin6_addr) == 1 ? sizeof *v6 : 0;
 }
 
-/** One that waits for a host's own value is looked at when it has that. */
+socklen_t artifact_probe_address(const char *text, struct sockaddr_storage *out)
+{
+    char whole[32];
+    snprintf(whole, sizeof whole, "127.0.0.1:%.16s", text);
+    return artifact_address(strchr(text, ':') ? text : whole, out);
+}
+
+/* --- what may wait for a host's own value, and is looked at when it has that --- */
+
+static bool is_known(const char *text)
+{
+    return text && !strstr(text, "${");
+}
+
 static enum error_code check_listen(const struct artifact_worker *worker, struct error *error)
 {
     struct sockaddr_storage address;
     for (size_t i = 0; i < worker->listen_count; i++)
-        if (!strstr(worker->listen[i], "${") && artifact_address(worker->listen[i], &address) == 0)
+        if (is_known(worker->listen[i]) && artifact_address(worker->listen[i], &address) == 0)
             return error_set(error, ERROR_INVALID,
                              ARTIFACT_FILE ": worker.listen: \"%.80s\" isn't a port, or an address with one, "
                                            "such as 8080 or 127.0.0.1:8080",
                              worker->listen[i]);
     return ERROR_OK;
 }
+
+static in_port_t port_of(const struct sockaddr_storage *address)
+{
+    return address->ss_family == AF_INET ? ((const struct sockaddr_in *)address)->sin_port
+                                         : ((const struct sockaddr_in6 *)address)->sin6_port;
+}
+
+static enum error_code check_tcp(const struct artifact_worker *worker, struct error *error)
+{
+    const char *text = worker->probe.tcp;
+    struct sockaddr_storage probed, held;
+    if (!is_known(text))
+        return ERROR_OK;
+    if (artifact_probe_address(text, &probed) == 0)
+        return error_set(error, ERROR_INVALID,
+                         ARTIFACT_FILE ": worker.probe.tcp: \"%.80s\" isn't a port, or an address with one, "
+                                       "such as 5432 or 127.0.0.1:5432",
+                         text);
+    for (size_t i = 0; i < worker->listen_count; i++)
+        if (artifact_address(worker->listen[i], &held) > 0 && port_of(&held) == port_of(&probed))
+            return error_set(error, ERROR_INVALID,
+                             ARTIFACT_FILE
+                             ": worker.probe.tcp: port %u is in worker.listen, so it is open even "
+                             "when the worker is down; probe with http, command or notify",
+                             (unsigned)ntohs(port_of(&held)));
+    return ERROR_OK;
+}
+
+static bool parse_percent(const char *text, uint64_t *out)
+{
+    char number[16];
+    const size_t length = strcspn(text, "%");
+    if (length >= sizeof number || strcmp(text + length, "%") != 0)
+        return false;
+    snprintf(number, sizeof number, "%.*s", (int)length, text);
+    return parse_u64(number, CPU_PERCENT_MAX, out) && *out > 0;
+}
+
+static enum error_code check_limits(struct artifact_limits *limits, struct error *error)
+{
+    if (is_known(limits->memory) &&
+        (!parse_size(limits->memory, &limits->memory_bytes) || limits->memory_bytes < MEMORY_BYTES_MIN))
+        return error_set(error, ERROR_INVALID,
+                         ARTIFACT_FILE
+                         ": worker.limits.memory: \"%.40s\" isn't a size of at least 1MiB, such as 512MiB",
+                         limits->memory);
+    if (is_known(limits->cpu) && !parse_percent(limits->cpu, &limits->cpu_percent))
+        return error_set(error, ERROR_INVALID,
+                         ARTIFACT_FILE
+                         ": worker.limits.cpu: \"%.40s\" isn't a share of one core, such as 50%%, "
+                         "or 200%% for two cores",
+                         limits->cpu);
+    return ERROR_OK;
+}
+
+static enum error_code check_values(struct artifact_worker *worker, struct error *error)
+{
+    if (check_listen(worker, error) != ERROR_OK || check_tcp(worker, error) != ERROR_OK)
+        return error->code;
+    return check_limits(&worker->limits, error);
+}
+
+/* --- all else --- */
 
 static enum error_code period(const char *path, const char *name, const char *text, uint64_t standard_ms,
                               uint64_t *out, struct error *error)
@@ -209,23 +306,50 @@ static enum error_code check_metrics(const char *path, struct artifact_metrics *
     return period(path, "worker.metrics.warm_up", metrics->warm_up, 0, &metrics->warm_up_ms, error);
 }
 
+static enum error_code check_probe(const char *path, struct artifact_probe *probe, struct error *error)
+{
+    const bool given[] = {[PROBE_HTTP] = probe->http != NULL,
+                          [PROBE_TCP] = probe->tcp != NULL,
+                          [PROBE_COMMAND] = probe->command_count > 0,
+                          [PROBE_NOTIFY] = probe->notify};
+    for (enum probe_kind kind = PROBE_HTTP; kind <= PROBE_NOTIFY; kind++) {
+        if (given[kind] && probe->kind != PROBE_NONE)
+            return error_set(error, ERROR_INVALID,
+                             "%s: worker.probe: give only one of http, tcp, command and notify", path);
+        if (given[kind])
+            probe->kind = kind;
+    }
+    if (probe->http && strncmp(probe->http, "http://", 7) != 0)
+        return error_set(error, ERROR_INVALID, "%s: worker.probe.http: \"%.80s\" must begin with http://",
+                         path, probe->http);
+    if (probe->timeout && probe->kind != PROBE_COMMAND)
+        return error_set(error, ERROR_INVALID, "%s: worker.probe: `timeout` needs `command`", path);
+    if (probe->watchdog && probe->kind != PROBE_NOTIFY)
+        return error_set(error, ERROR_INVALID, "%s: worker.probe: `watchdog` needs `notify: true`", path);
+    if (period(path, "worker.probe.timeout", probe->timeout, TIMEOUT_MS_STANDARD, &probe->timeout_ms,
+               error) != ERROR_OK ||
+        period(path, "worker.probe.watchdog", probe->watchdog, 0, &probe->watchdog_ms, error) != ERROR_OK)
+        return error->code;
+    return period(path, "worker.probe.every", probe->every, EVERY_MS_STANDARD, &probe->every_ms, error);
+}
+
 static enum error_code check_all(const char *path, struct arena *arena, struct artifact *out,
                                  struct error *error)
 {
     struct artifact_worker *worker = &out->worker;
-    const char *url = worker->probe.http;
     if (!artifact_version_valid(out->version))
         return error_set(error, ERROR_INVALID, "%s: version: \"%.80s\" must be ASCII without blanks", path,
                          out->version);
-    if (url && strncmp(url, "http://", 7) != 0)
-        return error_set(error, ERROR_INVALID, "%s: worker.probe.http: \"%.80s\" must begin with http://",
-                         path, url);
     if (check_links(path, arena, out, error) != ERROR_OK ||
         check_environment(path, worker, error) != ERROR_OK ||
-        check_metrics(path, &worker->metrics, error) != ERROR_OK || check_listen(worker, error) != ERROR_OK)
+        check_metrics(path, &worker->metrics, error) != ERROR_OK ||
+        check_probe(path, &worker->probe, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
         return error->code;
-    if (period(path, "worker.probe.every", worker->probe.every, EVERY_MS_STANDARD, &worker->probe.every_ms,
-               error) != ERROR_OK)
+    if (worker->start_within && worker->probe.kind == PROBE_NONE)
+        return error_set(error, ERROR_INVALID,
+                         "%s: worker.start_within needs a probe, which tells when it has started", path);
+    if (period(path, "worker.start_within", worker->start_within, 0, &worker->start_within_ms, error) !=
+        ERROR_OK)
         return error->code;
     return period(path, "worker.stop_after", worker->stop_after, STOP_MS_STANDARD, &worker->stop_after_ms,
                   error);
@@ -295,20 +419,22 @@ static enum error_code fill_text(const char **text, struct arena *arena, struct 
 enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct error *error)
 {
     struct artifact_worker *worker = &self->worker;
-    enum error_code code = fill_text(&worker->probe.http, arena, error);
-    if (code == ERROR_OK)
-        code = fill_text(&worker->metrics.url, arena, error);
-    if (code == ERROR_OK)
-        code = fill_text(&worker->environment_file, arena, error);
+    const char **const texts[] = {&worker->probe.http,    &worker->probe.tcp,  &worker->metrics.url,
+                                  &worker->limits.memory, &worker->limits.cpu, &worker->environment_file};
+    enum error_code code = ERROR_OK;
+    for (size_t i = 0; code == ERROR_OK && i < sizeof texts / sizeof texts[0]; i++)
+        code = fill_text(texts[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->environment_count; i++)
         code = fill_text(&worker->environment[i].value, arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->command_count; i++)
         code = fill_text(&worker->command[i], arena, error);
+    for (size_t i = 0; code == ERROR_OK && i < worker->probe.command_count; i++)
+        code = fill_text(&worker->probe.command[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->listen_count; i++)
         code = fill_text(&worker->listen[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < self->check_count; i++)
         code = fill_text(&self->check[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < self->hold_count; i++)
         code = fill_text(&self->hold[i], arena, error);
-    return code == ERROR_OK ? check_listen(worker, error) : code;
+    return code == ERROR_OK ? check_values(worker, error) : code;
 }

@@ -7,6 +7,7 @@
  * Threads: any. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>
@@ -23,10 +24,27 @@
 
 struct field_pair;
 
+enum probe_kind { PROBE_NONE, PROBE_HTTP, PROBE_TCP, PROBE_COMMAND, PROBE_NOTIFY };
+
+/** How to tell that the worker is well: by one of the first four; without any it is well while it runs. */
 struct artifact_probe {
-    const char *http;  /* the worker is well while this answers 2xx; NULL: while it runs */
-    const char *every; /* as written; `every_ms` says it in numbers */
+    const char *http;     /* a URL that answers 2xx */
+    const char *tcp;      /* an address that takes a connection; see artifact_probe_address() */
+    const char **command; /* ends with 0 */
+    size_t command_count;
+    bool notify;                            /* it says READY=1, as to systemd */
+    const char *every, *timeout, *watchdog; /* as written; the members below say it in numbers */
+    enum probe_kind kind;
     uint64_t every_ms;
+    uint64_t timeout_ms;  /* of the command */
+    uint64_t watchdog_ms; /* the longest time from one WATCHDOG=1 to the next; 0: it needn't say that */
+};
+
+/** What all processes of the worker may use together; 0: no limit. */
+struct artifact_limits {
+    const char *memory, *cpu; /* as written */
+    uint64_t memory_bytes;
+    uint64_t cpu_percent; /* of one core */
 };
 
 /** Counters that the worker shows in Prometheus' text format; of each name all samples are added up. */
@@ -44,7 +62,9 @@ struct artifact_worker {
     size_t command_count; /* 0: no worker */
     struct artifact_probe probe;
     struct artifact_metrics metrics;
-    const char *stop_after;
+    struct artifact_limits limits;
+    const char *start_within, *stop_after;
+    uint64_t start_within_ms;       /* until its probe passes; 0: as the host's settings say */
     uint64_t stop_after_ms;         /* from SIGTERM to SIGKILL */
     struct field_pair *environment; /* variables of the worker and of `check` */
     size_t environment_count;
@@ -86,6 +106,8 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
 /** Where a worker listens: "8080" (at all addresses of the host), "127.0.0.1:8080", "[::1]:8080".
  * @return how many bytes of `out` count; 0: it isn't that */
 socklen_t artifact_address(const char *text, struct sockaddr_storage *out);
+/** The same for a probe, where a port alone is one of 127.0.0.1. */
+socklen_t artifact_probe_address(const char *text, struct sockaddr_storage *out);
 /** A version is a word that fits into a line: no blanks, nothing unseen, not too long. */
 int artifact_version_valid(const char *version);
 /** Letters, digits and `_`, and not one that the agent sets itself. */

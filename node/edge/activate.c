@@ -8,15 +8,15 @@
 #include "base/logger.h"
 #include "node/edge/current.h"
 #include "node/edge/fetch.h"
+#include "node/edge/group_limits.h"
 #include "node/edge/links.h"
 #include "node/edge/unit_internal.h"
 
-#define LOOK_MS         100u
-#define RECORD_MS       5000u /* between two tries to write the journal */
-#define PROBE_START_MS  250u  /* between two questions while a worker comes up */
-#define SETTLED_MS      2000u /* a worker without a probe is up when it has run so long */
-#define FAILURES_UNWELL 3u    /* a probe may fail twice in a row */
-#define EXITS_UNWELL    3u    /* of a new version that hasn't once run for limits.crash_seconds */
+#define LOOK_MS        100u
+#define RECORD_MS      5000u /* between two tries to write the journal */
+#define PROBE_START_MS 250u  /* between two questions while a worker comes up */
+#define SETTLED_MS     2000u /* a worker without a probe is up when it has run so long */
+#define EXITS_UNWELL   3u    /* of a new version that hasn't once run for limits.crash_seconds */
 
 /* --- words --- */
 
@@ -64,8 +64,7 @@ enum error_code activate_load(struct unit *self, const struct release *release, 
     self->arena = arena;
     self->artifact = artifact;
     memcpy(self->loaded, release->sha256, sizeof self->loaded);
-    self->probed = false;
-    self->probe_failures = 0;
+    self->probe = (struct probe_result){0};
     self->probe_at_ms = 0;
     return ERROR_OK;
 }
@@ -90,17 +89,51 @@ static void hold_worker(struct unit *self, const struct release *release, struct
         log_error("unit", "a worker can't be started", "artifact=%s why=\"%s\"", self->name, error.message);
 }
 
-/** Asks the probe when it is time to. */
-static void ask_probe(struct unit *self, uint64_t every_ms, char why[KEEPER_REASON_BYTES])
+/** Before a keeper starts, and again and again: group_limits.h says why. @return false: they can't be applied */
+static bool hold_limits(const struct unit *self, struct error *error)
 {
+    const struct artifact_limits *limits = &self->artifact.worker.limits;
+    struct group group;
+    if (!limits->memory && !limits->cpu)
+        return true;
+    group_find(self->keepers.worker, &group);
+    return group_limits_allow(limits, error) == ERROR_OK &&
+           group_limits_set(&group, limits, error) == ERROR_OK;
+}
+
+/** A worker joins its group just after its start. */
+static bool is_within_limits(const struct unit *self, const struct keeper_status *status)
+{
+    const struct artifact_limits *limits = &self->artifact.worker.limits;
+    struct group group;
+    if ((!limits->memory && !limits->cpu) || clock_monotonic_ms() < status->began_ms + SETTLED_MS)
+        return true;
+    group_find(self->keepers.worker, &group);
+    return group_has(&group, status->worker);
+}
+
+static bool probe_address(const char *address, char why[KEEPER_REASON_BYTES])
+{
+    const int reason = sockets_probe(address);
+    (void)text_print(why, KEEPER_REASON_BYTES, "%.64s: %s", address, strerror(reason));
+    return reason == 0;
+}
+
+/** Asks the probe when it is time to; or takes the keeper's word, where that runs it. */
+static void ask_probe(struct unit *self, const struct keeper_status *status, uint64_t every_ms)
+{
+    const struct artifact_probe *wanted = &self->artifact.worker.probe;
+    struct probe_result *result = &self->probe;
+    if (!wanted->http && !wanted->tcp) {
+        *result = status->probe;
+        return;
+    }
     if (clock_monotonic_ms() < self->probe_at_ms)
         return;
-    if (fetch_probe(self->artifact.worker.probe.http, why)) {
-        self->probed = true;
-        self->probe_failures = 0;
-    } else {
-        self->probe_failures++;
-    }
+    if (wanted->http ? fetch_probe(wanted->http, result->why) : probe_address(wanted->tcp, result->why))
+        *result = (struct probe_result){.passed = true};
+    else
+        result->failures++;
     self->probe_at_ms = clock_monotonic_ms() + every_ms;
 }
 
@@ -147,12 +180,20 @@ void activate_relink(struct unit *self)
         log_warn("unit", "a link can't be made again", "artifact=%s why=\"%s\"", self->name, error.message);
 }
 
+/** A version that has run here before isn't kept from coming back. */
+static enum error_code check_limits(const struct unit *self, struct error *error)
+{
+    if (self->journal.next_is_back || group_limits_allow(&self->artifact.worker.limits, error) == ERROR_OK)
+        return ERROR_OK;
+    return error_prefix(error, "worker.limits can't be applied");
+}
+
 /** Stops what runs, unless it is this version already; points to it. All that may fail comes before that. */
 static enum error_code change_over(struct unit *self, const struct release *release, struct error *error)
 {
     struct keeper_status status;
     const bool runs = release->version[0] && keepers_look(&self->keepers, release->sha256, &status);
-    if (activate_load(self, release, error) != ERROR_OK ||
+    if (activate_load(self, release, error) != ERROR_OK || check_limits(self, error) != ERROR_OK ||
         (release->version[0] && current_prepare(self->folder, release->sha256, error) != ERROR_OK) ||
         (!self->journal.next_is_back && links_claim(self->folder, &self->artifact, error) != ERROR_OK) ||
         (!runs && keepers_stop(&self->keepers, error) != ERROR_OK) ||
@@ -184,39 +225,45 @@ static bool change_back(struct unit *self, const struct release *release)
 
 /** A worker may answer once, and end: it is up when the same one runs at the next look, too.
  * @param answered  who has answered */
-static bool is_up(struct unit *self, const struct keeper_status *status, pid_t *answered,
-                  char why[KEEPER_REASON_BYTES])
+static bool is_up(struct unit *self, const struct keeper_status *status, pid_t *answered)
 {
-    const bool asked = self->artifact.worker.probe.http != NULL;
+    const bool asked = self->artifact.worker.probe.kind != PROBE_NONE;
     if (status->worker == 0 || *answered == status->worker)
         return status->worker > 0;
     if (asked)
-        ask_probe(self, PROBE_START_MS, why);
-    if (asked ? self->probed : clock_monotonic_ms() > status->began_ms + SETTLED_MS)
+        ask_probe(self, status, PROBE_START_MS);
+    if (asked ? self->probe.passed : clock_monotonic_ms() > status->began_ms + SETTLED_MS)
         *answered = status->worker;
     return false;
+}
+
+static uint64_t start_ms_of(const struct unit *self, const struct artifact_worker *worker)
+{
+    return worker->start_within_ms > 0 ? worker->start_within_ms
+                                       : self->owner.settings->limits.start_seconds * 1000;
 }
 
 /** @return true: up; false with `reason`, which is empty when the agent stops */
 static bool wait_until_up(struct unit *self, const struct release *release, char reason[KEEPER_REASON_BYTES])
 {
-    const uint64_t seconds = self->owner.settings->limits.start_seconds,
-                   end_ms = clock_monotonic_ms() + seconds * 1000;
-    char answer[KEEPER_REASON_BYTES] = "";
+    const uint64_t start_ms = start_ms_of(self, &self->artifact.worker),
+                   end_ms = clock_monotonic_ms() + start_ms;
+    struct error unlimited = {0}; /* told once it is up */
     pid_t answered = 0;
     reason[0] = '\0';
     do { /* an agent that is to end starts it first: it may be away for a while */
         struct keeper_status status;
+        (void)hold_limits(self, &unlimited);
         hold_worker(self, release, &status);
         if (status.exits > 0) {
             snprintf(reason, KEEPER_REASON_BYTES, "it ended before it was up: %.80s", status.last);
             return false;
         }
-        if (is_up(self, &status, &answered, answer))
+        if (is_up(self, &status, &answered))
             return true;
         if (clock_monotonic_ms() > end_ms) {
-            snprintf(reason, KEEPER_REASON_BYTES, "it wasn't up within %" PRIu64 " s: %.90s", seconds,
-                     answer);
+            (void)text_print(reason, KEEPER_REASON_BYTES, "it wasn't up within %" PRIu64 " s: %s",
+                             (start_ms + 999) / 1000, self->probe.why);
             return false;
         }
         if (unit_is_pressed(self, release)) {
@@ -270,8 +317,9 @@ static void go_forward(struct unit *self)
     char why[KEEPER_REASON_BYTES], reason[ERROR_MESSAGE_BYTES + 160];
     struct error error = {0};
     bool up = change_over(self, &journal->next, &error) == ERROR_OK;
+    const bool starts = up && self->artifact.worker.command_count > 0;
     snprintf(why, sizeof why, "%.150s", error.message);
-    if (up && self->artifact.worker.command_count > 0)
+    if (starts)
         up = wait_until_up(self, &journal->next, why);
     if (!up && unit_is_stopping(self))
         return;
@@ -282,8 +330,7 @@ static void go_forward(struct unit *self)
             snprintf(reason, sizeof reason, "%.100s didn't come up: %s", journal->next.version, why);
         else
             snprintf(reason, sizeof reason, "it can't be removed: %s", why);
-        activate_describe(journal->detail, reason,
-                          self->artifact.worker.command_count ? self->keepers.worker : NULL);
+        activate_describe(journal->detail, reason, starts ? self->keepers.worker : NULL);
         journal->step = STEP_RETURNING;
     }
     (void)unit_record(self);
@@ -406,16 +453,29 @@ bool activate_restart(struct unit *self, char reason[DETAIL_BYTES])
 
 /* --- the watch --- */
 
+/** How long another artifact may take to start. */
+static uint64_t start_ms_of_other(const struct unit *self, const char *name)
+{
+    char path[PATH_TEXT_BYTES];
+    struct artifact other = {0};
+    struct error error = {0};
+    struct arena arena;
+    (void)text_print(path, sizeof path, "%s/artifacts/%s/current", self->owner.settings->state_dir, name);
+    arena_init(&arena, ARTIFACT_MEMORY);
+    (void)!artifact_read(path, &arena, &other, &error);
+    arena_done(&arena);
+    return start_ms_of(self, &other.worker);
+}
+
 /** When the host starts, those come first that the worker needs, if they come up in time. */
 static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYTES])
 {
     const struct artifact_worker *worker = &self->artifact.worker;
-    const uint64_t end_ms = self->opened_ms + self->owner.settings->limits.start_seconds * 1000;
-    if (worker->start_after_count == 0 || clock_monotonic_ms() > end_ms ||
-        keeper_pid(self->keepers.worker) != 0)
+    if (worker->start_after_count == 0 || keeper_pid(self->keepers.worker) != 0)
         return false;
     for (size_t i = 0; i < worker->start_after_count; i++)
-        if (self->owner.is_on_its_way(self->owner.context, worker->start_after[i])) {
+        if (self->owner.is_on_its_way(self->owner.context, worker->start_after[i]) &&
+            clock_monotonic_ms() <= self->opened_ms + start_ms_of_other(self, worker->start_after[i])) {
             snprintf(why, KEEPER_REASON_BYTES, "it waits for %.100s", worker->start_after[i]);
             return true;
         }
@@ -425,19 +485,30 @@ static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYT
 /** @return how the worker of `now` does; `why` says what isn't well, as far as that is known */
 static bool ask_worker(struct unit *self, struct keeper_status *status, char why[KEEPER_REASON_BYTES])
 {
-    const char *url = self->artifact.worker.probe.http;
+    const struct artifact_probe *probe = &self->artifact.worker.probe;
+    struct error unlimited = {0};
     if (waits_for_others(self, why))
         return false;
+    const bool limited = hold_limits(self, &unlimited);
     hold_worker(self, &self->journal.now, status);
     if (status->worker == 0) {
-        self->probed = false;
+        self->probe.passed = false;
         snprintf(why, KEEPER_REASON_BYTES, "it doesn't run: %.100s",
                  status->last[0] ? status->last : "it is being started");
         return false;
     }
-    if (url)
-        ask_probe(self, self->artifact.worker.probe.every_ms, why);
-    return !url || (self->probed && self->probe_failures < FAILURES_UNWELL);
+    if (probe->kind != PROBE_NONE) {
+        ask_probe(self, status, probe->every_ms);
+        memcpy(why, self->probe.why, KEEPER_REASON_BYTES);
+        if (!self->probe.passed || self->probe.failures >= PROBE_FAILURES_UNWELL)
+            return false;
+    }
+    if (limited && is_within_limits(self, status))
+        return true;
+    (void)text_print(why, KEEPER_REASON_BYTES, "it runs without worker.limits: %s",
+                     limited ? "it isn't in its control group; `edgectl restart` puts it there"
+                             : unlimited.message);
+    return false;
 }
 
 /** Not more often than the probe is asked: it may take a while. */
@@ -446,7 +517,7 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     const struct artifact_metrics *metrics = &self->artifact.worker.metrics;
     if (status->worker > 0 && clock_monotonic_ms() < self->sample_at_ms)
         return;
-    sample_take(self->keepers.worker, status->worker, metrics, &self->sample);
+    sample_take(self->keepers.worker, status, metrics, &self->sample);
     if (!self->sample.unmeasured[0]) /* else nobody knows what the warm-up ends with */
         counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
     self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;

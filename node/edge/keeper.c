@@ -25,30 +25,34 @@
 #include "base/file.h"
 #include "base/logger.h"
 #include "base/schema/schema.h"
+#include "node/edge/group_limits.h"
+#include "node/edge/keeper_log.h"
+#include "node/edge/keeper_probe.h"
 #include "node/edge/processes.h"
 #include "node/edge/sockets.h"
 
 #define PAUSE_MIN_MS  1000u /* before a worker is started again; twice as long each time */
 #define PAUSE_MAX_MS  30000u
 #define CALM_MS       60000u /* who ran so long begins at the shortest pause again */
-#define STATUS_BYTES  400u
 #define VARIABLES_MAX 1024u
 #define CHECK_EXIT    1 /* of a check that didn't pass */
 
 struct keeper {
     struct arena arena;
     struct artifact artifact;
-    struct keeper_status status;
+    struct keeper_status status, told; /* how it is, and what others were last given to read */
     char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
-    const char **command; /* as exec takes it */
-    size_t command_count;
-    const char *variables[VARIABLES_MAX + 1]; /* likewise; made for each start, after the fork */
+    const char *variables[VARIABLES_MAX + 1]; /* as exec takes them; made for each start, after the fork */
     size_t variable_count;
     struct sockets sockets; /* of the worker */
     struct error deaf;      /* why one of them can't be had */
+    struct group group;
+    struct group_memory memory;
+    struct keeper_log log;
+    struct keeper_probe probe;
     sigset_t signals;
     int lock, signal_fd, output, output_end; /* the pipe's: read here, written by the worker */
-    uint64_t log_bytes, pauses;              /* since it last ran for long */
+    uint64_t pauses;                         /* since it last ran for long */
     uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
     bool once, stopping, over;
     bool alone; /* nothing descends from this process */
@@ -67,10 +71,22 @@ static bool write_over(const char *path, int flags, const char *text, size_t len
 }
 
 /** Each word is a file of its own, so nobody reads half of one. */
-static void hold_status(const char *text, size_t length)
+static void hold_status(struct keeper *self, char text[KEEPER_STATUS_BYTES])
 {
+    const struct keeper_status *status = &self->status;
+    self->told = *status;
+    memset(text, 0, KEEPER_STATUS_BYTES);
+    const int length = snprintf(
+        text, KEEPER_STATUS_BYTES,
+        "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n" /* earlier releases read one line */
+        "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n"
+        "%" PRIu64 " %d %" PRIu32 " %s\n",
+        status->sha256, (int)status->worker, status->exits, status->started_ms, status->third_exit_ms,
+        status->last, status->began_ms, status->restarts, status->restarts_since_ms, status->memory_bytes,
+        status->probe.passed, status->probe.failures, status->probe.why);
+    CHECK(length > 0 && (size_t)length < KEEPER_STATUS_BYTES, "a status of %d bytes", length);
     const int word = memfd_create("edged-status", MFD_CLOEXEC);
-    if (word >= 0 && write(word, text, length) == (ssize_t)length)
+    if (word >= 0 && write(word, text, KEEPER_STATUS_BYTES) == KEEPER_STATUS_BYTES)
         (void)dup3(word, KEEPER_STATUS_FD, O_CLOEXEC);
     if (word >= 0)
         close(word);
@@ -79,53 +95,24 @@ static void hold_status(const char *text, size_t length)
 /** Two files take turns, and neither is ever cut: so a word needs no room that isn't there already. */
 static void write_status(struct keeper *self)
 {
-    char path[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES], text[STATUS_BYTES] = "";
-    const struct keeper_status *status = &self->status;
+    char path[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES], text[KEEPER_STATUS_BYTES];
     path_join(path, self->run, "status");
     path_join(fresh, self->run, "status.new");
-    const int length = snprintf(text, sizeof text,
-                                "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n"
-                                "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n", /* earlier releases read one line */
-                                status->sha256, (int)status->worker, status->exits, status->started_ms,
-                                status->third_exit_ms, status->last, status->began_ms, status->restarts,
-                                status->restarts_since_ms);
-    CHECK(length > 0 && (size_t)length < sizeof text, "a status of %d bytes", length);
-    hold_status(text, sizeof text);
+    hold_status(self, text);
     if (!write_over(fresh, O_CREAT, text, sizeof text) ||
         (renameat2(AT_FDCWD, fresh, AT_FDCWD, path, RENAME_EXCHANGE) != 0 && rename(fresh, path) != 0))
         (void)write_over(path, 0, text, sizeof text); /* there was no room for the second one yet */
 }
 
-static void rename_log(const struct keeper *self, const char *from, const char *to)
+/** What changes often isn't worth a write to the disk. */
+static void tell_changes(struct keeper *self)
 {
-    char path[PATH_TEXT_BYTES], after[PATH_TEXT_BYTES];
-    path_join(path, self->run, from);
-    path_join(after, self->run, to);
-    (void)rename(path, after);
-}
-
-static void begin_logs(struct keeper *self)
-{
-    char older[PATH_TEXT_BYTES];
-    rename_log(self, "log", "log.before");
-    path_join(older, self->run, "log.1");
-    (void)unlink(older);
-}
-
-static void append_log(struct keeper *self, const char *text, size_t length)
-{
-    char path[PATH_TEXT_BYTES];
-    if (self->log_bytes + length > KEEPER_LOG_BYTES_MAX) {
-        rename_log(self, "log", "log.1");
-        self->log_bytes = 0;
-    }
-    path_join(path, self->run, "log");
-    const int file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
-    if (file < 0)
-        return;
-    const ssize_t put = write(file, text, length); /* on a full disk it is lost */
-    self->log_bytes += put > 0 ? (uint64_t)put : 0;
-    close(file);
+    const struct probe_result *now = &self->status.probe, *told = &self->told.probe;
+    char text[KEEPER_STATUS_BYTES];
+    if (now->passed != told->passed || now->failures != told->failures)
+        write_status(self);
+    else if (strcmp(now->why, told->why) != 0 || self->status.memory_bytes != self->told.memory_bytes)
+        hold_status(self, text);
 }
 
 static void drain_output(struct keeper *self)
@@ -133,7 +120,7 @@ static void drain_output(struct keeper *self)
     char block[16384];
     ssize_t got;
     for (int round = 0; round < 16 && (got = read(self->output, block, sizeof block)) > 0; round++)
-        append_log(self, block, (size_t)got);
+        keeper_log_write(&self->log, block, (size_t)got);
 }
 
 /* --- the worker --- */
@@ -208,41 +195,68 @@ static enum error_code make_environment(struct keeper *self, struct error *error
         set_variable(self, "LISTEN_PID", arena_printf(&self->arena, "%d", (int)getpid()));
         set_variable(self, "LISTEN_FDS", arena_printf(&self->arena, "%" PRIu32, self->sockets.count));
     }
+    if (self->probe.address[0])
+        set_variable(self, "NOTIFY_SOCKET", self->probe.address);
+    if (self->probe.address[0] && worker->probe.watchdog_ms > 0)
+        set_variable(self, "WATCHDOG_USEC",
+                     arena_printf(&self->arena, "%" PRIu64, worker->probe.watchdog_ms * 1000));
     for (size_t i = 0; i < worker->environment_count; i++)
         set_variable(self, worker->environment[i].key, worker->environment[i].value);
     return worker->environment_file ? read_variables(self, worker->environment_file, error) : ERROR_OK;
 }
 
-/** In the child, between fork and exec. */
-_Noreturn static void become_worker(struct keeper *self, pid_t keeper)
+/** In a child, between fork and exec. */
+static void leave_parent(const struct keeper *self, int output, pid_t parent)
 {
-    struct error error = {0};
     const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    processes_join(self->run);
     (void)setsid();
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != keeper) /* it died before the line above */
+    if (getppid() != parent) /* it died before the line above */
         _exit(EXIT_FATAL);
     (void)signal(SIGPIPE, SIG_DFL);
     (void)sigprocmask(SIG_UNBLOCK, &self->signals, NULL);
-    if (dup2(nothing, STDIN_FILENO) < 0 || dup2(self->output_end, STDOUT_FILENO) < 0 ||
-        dup2(self->output_end, STDERR_FILENO) < 0 || chdir(self->version) != 0) {
-        dprintf(self->output_end, "edged: %s: %s\n", self->version, strerror(errno));
+    if (dup2(nothing, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
+        dup2(output, STDERR_FILENO) < 0 || chdir(self->version) != 0) {
+        dprintf(output, "edged: %s: %s\n", self->version, strerror(errno));
         _exit(127);
     }
+}
+
+_Noreturn static void execute_command(struct keeper *self, const char *const *words, size_t count)
+{
+    struct error error = {0};
+    const char **command = arena_new(&self->arena, (count + 1) * sizeof *command); /* NULL at its end */
+    memcpy(command, words, count * sizeof *words);
+    if (make_environment(self, &error) != ERROR_OK) {
+        dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
+        _exit(127);
+    }
+    execvpe(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
+    dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", command[0], strerror(errno));
+    _exit(127);
+}
+
+_Noreturn static void become_worker(struct keeper *self, pid_t keeper)
+{
+    const struct artifact *artifact = &self->artifact;
+    (void)group_take(&self->group, 0);
+    leave_parent(self, self->output_end, keeper);
+    if (self->once)
+        execute_command(self, artifact->check, artifact->check_count);
     if (self->deaf.code != ERROR_OK) {
         dprintf(STDERR_FILENO, "edged: %s\n", self->deaf.message);
         _exit(127);
     }
     sockets_place(&self->sockets);
-    if (make_environment(self, &error) != ERROR_OK) {
-        dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
-        _exit(127);
-    }
-    execvpe(self->command[0], (char *const *)(uintptr_t)self->command,
-            (char *const *)(uintptr_t)self->variables);
-    dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", self->command[0], strerror(errno));
-    _exit(127);
+    execute_command(self, artifact->worker.command, artifact->worker.command_count);
+}
+
+static void become_probe(void *context, int output, pid_t runner)
+{
+    struct keeper *self = context;
+    leave_parent(self, output, runner);
+    sockets_close(&self->sockets);
+    execute_command(self, self->probe.wanted->command, self->probe.wanted->command_count);
 }
 
 /** @return false: some can't be killed */
@@ -254,12 +268,25 @@ static bool kill_processes(const struct keeper *self)
     return left == 0;
 }
 
+/** What a worker has and a check hasn't. Limits that can't be set are the agent's to report: it looks at them. */
+static void equip_worker(struct keeper *self)
+{
+    const struct artifact_worker *worker = &self->artifact.worker;
+    struct error unlimited = {0};
+    self->deaf = (struct error){0};
+    (void)!sockets_listen(&self->sockets, worker, &self->deaf);
+    (void)!group_limits_set(&self->group, &worker->limits, &unlimited);
+    group_memory_begin(&self->memory, &self->group, worker->limits.memory_bytes);
+    keeper_probe_begin(&self->probe);
+}
+
 static void start_worker(struct keeper *self)
 {
     const bool alone = kill_processes(self); /* one of them may have had an address that it listens on */
-    self->deaf = (struct error){0};
+    keeper_log_end_line(&self->log);
+    group_make(&self->group);
     if (!self->once)
-        (void)!sockets_listen(&self->sockets, &self->artifact.worker, &self->deaf);
+        equip_worker(self);
     const pid_t keeper = getpid(), worker = alone ? fork() : -1;
     self->start_at_ms = 0;
     if (worker == 0)
@@ -305,6 +332,8 @@ static void worker_ended(struct keeper *self, int how)
 {
     const bool in_time = self->kill_at_ms == 0 || clock_monotonic_ms() < self->kill_at_ms;
     self->status.worker = 0;
+    self->status.memory_bytes = 0;
+    keeper_probe_end(&self->probe);
     drain_output(self);
     if (self->once) {
         self->over = true;
@@ -312,7 +341,8 @@ static void worker_ended(struct keeper *self, int how)
         if (in_time)
             describe_end(how, self->status.last);
     } else if (!self->stopping) {
-        describe_end(how, self->status.last);
+        if (!group_memory_blame(&self->memory, self->status.last))
+            describe_end(how, self->status.last);
         plan_restart(self);
     }
     write_status(self);
@@ -333,6 +363,7 @@ static void stop(struct keeper *self)
     self->stopping = true;
     self->result = self->once ? CHECK_EXIT : EXIT_CLEAN;
     self->start_at_ms = 0;
+    keeper_probe_end(&self->probe);
     if (self->status.worker > 0)
         ask_to_end(self);
 }
@@ -361,13 +392,25 @@ static void take_signals(struct keeper *self)
     while ((ended = waitpid(-1, &how, WNOHANG)) > 0)
         if (ended == self->status.worker)
             worker_ended(self, how);
+        else if (ended == self->probe.runner)
+            keeper_probe_reap(&self->probe, how);
     self->alone = ended < 0;
     look_at_rest(self);
+}
+
+/** @return 0: never */
+static uint64_t memory_due_ms(const struct keeper *self)
+{
+    return self->status.worker > 0 ? self->memory.look_at_ms : 0;
 }
 
 static void take_time(struct keeper *self)
 {
     const uint64_t now = clock_monotonic_ms();
+    if (self->status.worker > 0)
+        keeper_probe_tick(&self->probe);
+    if (memory_due_ms(self) > 0 && now >= memory_due_ms(self))
+        self->status.memory_bytes = group_memory_look(&self->memory);
     if (self->start_at_ms > 0 && now >= self->start_at_ms && self->alone)
         start_worker(self);
     if (self->kill_at_ms == 0 || now < self->kill_at_ms)
@@ -381,9 +424,12 @@ static void take_time(struct keeper *self)
 static int wait_ms(const struct keeper *self)
 {
     const uint64_t now = clock_monotonic_ms();
-    uint64_t next = self->alone ? self->start_at_ms : 0;
-    if (self->kill_at_ms > 0 && (next == 0 || self->kill_at_ms < next))
-        next = self->kill_at_ms;
+    const uint64_t times[] = {self->alone ? self->start_at_ms : 0, self->kill_at_ms,
+                              self->status.worker > 0 ? self->probe.due_ms : 0, memory_due_ms(self)};
+    uint64_t next = 0;
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
+        if (times[i] > 0 && (next == 0 || times[i] < next))
+            next = times[i];
     return next == 0 ? -1 : next <= now ? 10 : (int)(next - now);
 }
 
@@ -394,13 +440,17 @@ static void run(struct keeper *self)
     start_worker(self);
     while (!self->over) {
         struct pollfd ready[] = {{.fd = self->signal_fd, .events = POLLIN},
-                                 {.fd = self->output, .events = POLLIN}};
-        (void)poll(ready, 2, wait_ms(self));
+                                 {.fd = self->output, .events = POLLIN},
+                                 {.fd = self->probe.fd, .events = POLLIN}};
+        (void)poll(ready, 3, wait_ms(self));
         if (ready[1].revents)
             drain_output(self);
+        if (ready[2].revents)
+            keeper_probe_read(&self->probe);
         take_signals(self);
         if (!self->over)
             take_time(self);
+        tell_changes(self);
     }
     (void)kill_processes(self);
     write_status(self);
@@ -436,16 +486,6 @@ static bool open_descriptors(struct keeper *self)
     return fcntl(self->output, F_SETFL, O_NONBLOCK) == 0;
 }
 
-/** The command as exec wants it, with NULL at its end. */
-static void take_command(struct keeper *self)
-{
-    const char *const *words = self->once ? self->artifact.check : self->artifact.worker.command;
-    self->command_count = self->once ? self->artifact.check_count : self->artifact.worker.command_count;
-    self->command = arena_new(&self->arena, (self->command_count + 1) * sizeof *self->command);
-    if (self->command_count > 0)
-        memcpy(self->command, words, self->command_count * sizeof *words);
-}
-
 static int keep(struct keeper *self, const char *limit, struct error *error)
 {
     uint64_t seconds = 0;
@@ -455,8 +495,8 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
     if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK ||
         artifact_fill(&self->artifact, &self->arena, error) != ERROR_OK)
         return EXIT_REFUSED;
-    take_command(self);
-    if (self->command_count == 0 || (limit && !parse_u64(limit, 86400, &seconds))) {
+    if ((self->once ? self->artifact.check_count : self->artifact.worker.command_count) == 0 ||
+        (limit && !parse_u64(limit, 86400, &seconds))) {
         (void)error_set(error, ERROR_INVALID, "there is nothing to keep in %s", self->version);
         return EXIT_USAGE;
     }
@@ -466,7 +506,14 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
         return EXIT_ENVIRONMENT;
     }
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* who forks away is still ours to wait for */
-    begin_logs(self);
+    group_find(self->run, &self->group);
+    keeper_log_begin(&self->log, self->run, self->once ? NULL : self->artifact.name);
+    self->probe = (struct keeper_probe){.wanted = &self->artifact.worker.probe,
+                                        .run = self->run,
+                                        .become = become_probe,
+                                        .context = self,
+                                        .result = &self->status.probe,
+                                        .fd = -1};
     self->kill_at_ms = seconds > 0 ? clock_monotonic_ms() + seconds * 1000 : 0;
     run(self);
     return self->result;
@@ -482,7 +529,7 @@ int keeper_main(int argc, char **argv)
         return EXIT_USAGE;
     }
     sockets_inherit(&self.sockets);
-    (void)prctl(PR_SET_NAME, "edged-keep");
+    (void)prctl(PR_SET_NAME, PROCESSES_KEEPER);
     arena_init(&self.arena, 64u * ARTIFACT_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
     path_join(self.run, self.folder, argv[2]);

@@ -16,7 +16,7 @@
  *   lock        whose lock tells the keeper's pid
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
  *   sockets     where the agent awaits those of a keeper that ends
- *   log, log.1  what it said; log.before is the run before
+ *   log, log.1  what it said (keeper_log.h); log.before is the run before
  *
  * Threads: one. */
 #pragma once
@@ -28,12 +28,21 @@
 #include "base/path.h"
 #include "node/edge/journal.h"
 
-#define KEEPER_LOG_BYTES_MAX (1024u * 1024u) /* of one of the two */
-#define KEEPER_LINES         50u             /* of a worker's last words */
-#define KEEPER_REASON_BYTES  160u
-#define KEEPER_STATUS_FD     50       /* of a keeper: its status, in memory */
-#define KEEPER_RESTARTS_MIN  3u       /* a worker that has ended so often keeps ending, */
-#define KEEPER_QUIET_MS      3600000u /* until it has run for so long */
+#define KEEPER_LINES        50u /* of a worker's last words */
+#define KEEPER_REASON_BYTES 160u
+#define KEEPER_STATUS_FD    50       /* of a keeper: its status, in memory */
+#define KEEPER_RESTARTS_MIN 3u       /* a worker that has ended so often keeps ending, */
+#define KEEPER_QUIET_MS     3600000u /* until it has run for so long */
+
+#define KEEPER_STATUS_BYTES 511u /* agents of earlier releases read no more */
+
+/** What a probe has found of the worker that runs. */
+struct probe_result {
+    bool passed;                   /* at least once */
+    uint32_t failures;             /* in a row */
+    char why[KEEPER_REASON_BYTES]; /* of the last one */
+};
+#define PROBE_FAILURES_UNWELL 3u /* a probe may fail twice in a row */
 
 struct keeper_status {
     char sha256[SHA256_TEXT_BYTES]; /* which version it looks after */
@@ -45,6 +54,8 @@ struct keeper_status {
     uint64_t began_ms; /* as started_ms, by the steady clock; 0: its keeper is of an earlier release */
     uint32_t restarts; /* exits since it last ran for an hour; 0: fewer than KEEPER_RESTARTS_MIN */
     uint64_t restarts_since_ms; /* the first of them, since 1970 */
+    uint64_t memory_bytes;      /* see group_memory_look(); 0: it isn't counted */
+    struct probe_result probe;  /* of those that the keeper runs: keeper_probe.h */
 };
 
 /** `edged keep ...`. @return the exit code; of a check 0: it passed */
@@ -58,5 +69,5 @@ pid_t keeper_pid(const char *run);
 bool keeper_status_read(const char *run, struct keeper_status *out);
 /** Nothing is said of a worker until the next word. The file keeps its place on the disk. */
 void keeper_status_clear(const char *run);
-/** The last lines that the worker said, as many as fit into `bytes` with a NUL, at most KEEPER_LINES. */
+/** The last lines that the worker said, without their times, as many as fit into `bytes` with a NUL, at most KEEPER_LINES. */
 void keeper_last_lines(const char *run, char *out, size_t bytes);

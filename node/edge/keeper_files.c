@@ -12,6 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/edge/keeper.h"
+#include "node/edge/keeper_log.h"
 
 pid_t keeper_pid(const char *run)
 {
@@ -58,9 +59,18 @@ static uint64_t next_number(char **at)
     return strtoull(*at, at, 10);
 }
 
+/** What follows one blank, up to the end of the line. */
+static void next_text(char **at, char out[KEEPER_REASON_BYTES])
+{
+    const size_t length = strcspn(*at, "\n");
+    if (**at == ' ')
+        snprintf(out, KEEPER_REASON_BYTES, "%.*s", (int)length - 1, *at + 1);
+    *at += length;
+}
+
 bool keeper_status_read(const char *run, struct keeper_status *out)
 {
-    char path[PATH_TEXT_BYTES], text[512];
+    char path[PATH_TEXT_BYTES], text[KEEPER_STATUS_BYTES + 1];
     snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)keeper_pid(run), KEEPER_STATUS_FD);
     size_t length = read_end(path, text, sizeof text);
     if (length == 0) {
@@ -76,26 +86,53 @@ bool keeper_status_read(const char *run, struct keeper_status *out)
     out->exits = (uint32_t)next_number(&at);
     out->started_ms = next_number(&at);
     out->third_exit_ms = next_number(&at);
-    if (*at == ' ')
-        snprintf(out->last, sizeof out->last, "%.*s", (int)strcspn(at + 1, "\n"), at + 1);
-    at += strcspn(at, "\n");
+    next_text(&at, out->last);
     out->began_ms = next_number(&at);
     out->restarts = (uint32_t)next_number(&at);
     out->restarts_since_ms = next_number(&at);
+    out->memory_bytes = next_number(&at);
+    out->probe.passed = next_number(&at) != 0;
+    out->probe.failures = (uint32_t)next_number(&at);
+    next_text(&at, out->probe.why);
     if (out->restarts < KEEPER_RESTARTS_MIN ||
         (out->worker > 0 && clock_monotonic_ms() > out->began_ms + KEEPER_QUIET_MS))
         out->restarts = 0;
     return true;
 }
 
+/** Keepers of earlier releases write none. @return the length of what is left */
+static size_t remove_times(char *text)
+{
+    char *to = text, time[KEEPER_LOG_TIME_BYTES];
+    for (const char *line = text; *line;) {
+        uint64_t wall_ms;
+        const size_t word = strcspn(line, " \n");
+        snprintf(time, sizeof time, "%.*s", (int)sizeof time - 1, line);
+        if (word == sizeof time - 1 && line[word] == ' ' && time_parse(time, &wall_ms) == 0)
+            line += sizeof time;
+        size_t length = strcspn(line, "\n");
+        length += line[length] == '\n';
+        memmove(to, line, length);
+        to += length;
+        line += length;
+    }
+    *to = '\0';
+    return (size_t)(to - text);
+}
+
 void keeper_last_lines(const char *run, char *out, size_t bytes)
 {
     char path[PATH_TEXT_BYTES];
-    char *text = memory_new(2 * bytes);
+    const size_t wanted = bytes + (KEEPER_LINES + 1) * KEEPER_LOG_TIME_BYTES;
+    char *text = memory_new(2 * wanted);
     path_join(path, run, "log.1");
-    size_t length = read_end(path, text, bytes);
+    size_t length = read_end(path, text, wanted);
     path_join(path, run, "log");
-    length += read_end(path, text + length, bytes);
+    length += read_end(path, text + length, wanted);
+    for (size_t i = 0; i < length; i++)
+        if (text[i] == '\0')
+            text[i] = '?';
+    length = remove_times(text);
     while (length > 0 && text[length - 1] == '\n')
         text[--length] = '\0';
     size_t begin = length, lines = 0;

@@ -17,7 +17,9 @@
 #include "base/logger.h"
 #include "node/edge/control.h"
 #include "node/edge/flags_http.h"
+#include "node/edge/group.h"
 #include "node/edge/keeper.h"
+#include "node/edge/keeper_log.h"
 #include "node/edge/metrics.h"
 #include "node/edge/sync.h"
 #include "node/relay/relay.h"
@@ -163,6 +165,8 @@ static int run(const struct edge_settings *settings, struct error *error)
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
     export_values(settings); /* before there are other threads */
+    keeper_log_export(settings->limits.log_bytes, settings->journal);
+    (void)group_leave_home(0); /* before there are keepers */
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return EXIT_ENVIRONMENT;
     if (agent_open(settings, &running, error) != ERROR_OK)
@@ -179,6 +183,9 @@ static int run(const struct edge_settings *settings, struct error *error)
         control_open(running, &relay, &control, error) == ERROR_OK) {
         log_info("agent", "started", "name=%s version=%s state_dir=%s", settings->name, AUTONOMY_VERSION,
                  settings->state_dir);
+        if (settings->journal && !disk_exists(KEEPER_JOURNAL))
+            log_warn("agent", "there is no journal; workers' output goes only to worker/log", "socket=%s",
+                     KEEPER_JOURNAL);
         sync_run(running);
         path_join(pid, settings->run_dir, "pid");
         (void)unlink(pid);

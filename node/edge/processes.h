@@ -8,23 +8,20 @@
  * Threads: any. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
 #define PROCESSES_MARK     "EDGED_RUN"
+#define PROCESSES_KEEPER   "edged-keep" /* the name of a keeper's process */
 #define PROCESSES_HELD_MAX 256u /* each takes a descriptor, and the agent may have no more than 1024 */
 
-/** Makes the caller the first process of the worker's control group. Without one it stays where it is.
- * @param run  the run folder, as everywhere here */
-void processes_join(const char *run);
+/** @param run  the run folder, as everywhere here */
+bool processes_include(const char *run, pid_t keeper, pid_t pid);
 /** Sends the signal to all of them but the caller. @param keeper  0: it is gone @return how many there are */
 uint32_t processes_signal(const char *run, pid_t keeper, int signal);
 /** Kills them until none is left. @return 0, or how many can't be killed */
 uint32_t processes_end(const char *run, pid_t keeper);
-
-/** Those in its control group, without looking through all of the machine. @param first  the worker's first process, which
- * stands for all where there is no group @return how many, at least 1 */
-uint32_t processes_list(const char *run, pid_t first, pid_t *out, uint32_t count_max);
 
 /** Processes as they were at one moment, for whoever has to end them once their keeper is gone. */
 struct processes_held {
@@ -35,6 +32,8 @@ void processes_hold(const char *run, pid_t keeper, struct processes_held *out);
 /** Kills those that are left. */
 void processes_end_held(struct processes_held *self);
 
+/** Whether it is the caller or a keeper, or descends from one of them. */
+bool process_is_kept(pid_t pid);
 /** Signals a process only while `holds` says that it is still the one that was meant: a number may belong to
  * another one by then. */
 void process_signal(pid_t pid, int signal, int (*holds)(const void *context, pid_t pid), const void *context);

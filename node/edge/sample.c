@@ -8,10 +8,9 @@
 #include <unistd.h>
 
 #include "base/path.h"
-#include "node/edge/processes.h"
+#include "node/edge/group.h"
 
-#define MB                    (1024u * 1024u)
-#define PROCESSES_SAMPLED_MAX 1024u
+#define MB (1024u * 1024u)
 
 /* --- what the system says --- */
 
@@ -64,21 +63,25 @@ static void take_files(pid_t process, struct worker_sample *out)
     out->fd_limit = most;
 }
 
-void sample_take(const char *run, pid_t worker, const struct artifact_metrics *metrics,
+void sample_take(const char *run, const struct keeper_status *status, const struct artifact_metrics *metrics,
                  struct worker_sample *out)
 {
-    pid_t processes[PROCESSES_SAMPLED_MAX];
+    pid_t processes[GROUP_LISTED_MAX] = {status->worker}; /* without a group it stands for all */
+    struct group group;
     struct memory memory = {0};
     char why[KEEPER_REASON_BYTES];
     *out = (struct worker_sample){0};
-    if (worker <= 0)
+    if (status->worker <= 0)
         return;
-    const uint32_t count = processes_list(run, worker, processes, PROCESSES_SAMPLED_MAX);
-    for (uint32_t i = 0; i < count; i++) {
+    group_find(run, &group);
+    const uint32_t count = group_list(&group, processes);
+    for (uint32_t i = 0; i < count || i == 0; i++) {
         add_memory(processes[i], &memory);
         take_files(processes[i], out);
     }
     out->memory_mb = (memory.own_pages + memory.shared_pages) * (uint64_t)sysconf(_SC_PAGESIZE) / MB;
+    if (status->memory_bytes > 0)
+        out->memory_mb = status->memory_bytes / MB;
     out->counts = metrics->url != NULL;
     if (out->counts && !counters_read(metrics, &out->counted, why)) {
         snprintf(out->unmeasured, sizeof out->unmeasured, "%.60s: %.64s", metrics->url, why);

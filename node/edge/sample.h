@@ -10,6 +10,7 @@
 #include "base/artifact.h"
 #include "base/limits.h"
 #include "node/edge/counters.h"
+#include "node/edge/keeper.h"
 
 struct worker_sample {
     struct worker_counts counted;
@@ -20,7 +21,7 @@ struct worker_sample {
 };
 
 /** @param run     the worker's run folder
- * @param worker  its first process; 0: it doesn't run
+ * @param status  as its keeper tells it
  * @param out     zeros where nothing can be learned; it may take two seconds */
-void sample_take(const char *run, pid_t worker, const struct artifact_metrics *metrics,
+void sample_take(const char *run, const struct keeper_status *status, const struct artifact_metrics *metrics,
                  struct worker_sample *out);

@@ -7,6 +7,7 @@
 #include "base/document.h"
 #include "base/file.h"
 #include "base/signature.h"
+#include "node/edge/keeper_log.h"
 
 #define PATH_BYTES                                                                                           \
     512u /* what stands below them must fit into a path, and a socket's path is shorter still */
@@ -25,6 +26,7 @@ static const struct field limit_fields[] = {
     LIMIT(start_seconds, 1, 3600, "how long until a worker's probe answers"),
     LIMIT(crash_seconds, 1, 86400, "how long a new version must run once: three exits before that revert it"),
     LIMIT(verify_seconds, 1, 86400, "how often the files in use are looked at"),
+    LIMIT(log_bytes, KEEPER_LOG_BYTES_MIN, 1ull << 40, "size at which a worker's log becomes log.1"),
     LIMIT(versions, 2, 5, "versions of an artifact that stay on disk"),
 };
 static const struct schema limits_schema = SCHEMA("limits", struct edge_limits, limit_fields);
@@ -49,6 +51,7 @@ static const struct edge_limits standard = {
     .start_seconds = 60,
     .crash_seconds = 60,
     .verify_seconds = 60,
+    .log_bytes = KEEPER_LOG_BYTES,
     .versions = 3,
 };
 
@@ -69,6 +72,7 @@ static const struct field fields[] = {
     ROW(edge_settings, run_dir, FIELD_TEXT, .max = PATH_BYTES, .help = "for pid, log and sockets"),
     ROW(edge_settings, log, FIELD_ENUM, .names = log_names, .names_count = 2,
         .help = "stderr, or the file `log` in run_dir"),
+    ROW(edge_settings, journal, FIELD_BOOL, .help = "what workers print goes to systemd's journal, too"),
     ROW(edge_settings, metrics, FIELD_TEXT, .max = 255, .help = "HOST:PORT of GET /metrics"),
     ROW(edge_settings, install_roots, FIELD_TEXTS, COUNT_OF(install_root_count), .max = 64,
         .help = "folders below which artifacts may have links"),

@@ -5,6 +5,7 @@
  * Threads: read by all; nobody writes after the start. */
 #pragma once
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,6 +27,7 @@ struct edge_limits {
     uint64_t start_seconds;                        /* how long a worker may take until its probe answers */
     uint64_t crash_seconds;                        /* how long a new version must run once */
     uint64_t verify_seconds;                       /* how often the files in use are looked at */
+    uint64_t log_bytes;                            /* of a worker's log, and of the older one */
     uint64_t versions;                             /* of an artifact that stay on disk */
 };
 
@@ -50,6 +52,7 @@ struct edge_settings {
     const char *state_dir;
     const char *run_dir; /* for pid, log and sockets; a `state_dir` of one's own when nobody says otherwise */
     uint32_t log;        /* enum edge_log */
+    bool journal;        /* what workers print goes to systemd's journal, too */
     const char *metrics; /* HOST:PORT for Prometheus; NULL: nowhere */
     const char **install_roots; /* folders below which artifacts may have links */
     size_t install_root_count;

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -11,6 +12,7 @@
 #include "base/path.h"
 
 #define OWN_FIRST 64 /* theirs are above all that a child is given */
+#define PROBE_MS  2000
 #define MAILBOX   "sockets"
 
 static void add_socket(struct sockets *self, int fd)
@@ -103,6 +105,31 @@ void sockets_place(const struct sockets *self)
         (void)dup2(self->fds[i], SOCKETS_FIRST + (int)i);
         (void)fcntl(self->fds[i], F_SETFL, 0); /* a worker before may have wanted O_NONBLOCK */
     }
+}
+
+/* --- the agent's probe --- */
+
+static int await_connection(int fd)
+{
+    struct pollfd ready = {.fd = fd, .events = POLLOUT};
+    int reason = ETIMEDOUT;
+    if (poll(&ready, 1, PROBE_MS) > 0)
+        (void)getsockopt(fd, SOL_SOCKET, SO_ERROR, &reason, &(socklen_t){sizeof reason});
+    return reason;
+}
+
+int sockets_probe(const char *address)
+{
+    struct sockaddr_storage to;
+    const socklen_t bytes = artifact_probe_address(address, &to);
+    const int fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return errno;
+    int reason = connect(fd, (const struct sockaddr *)&to, bytes) == 0 ? 0 : errno;
+    if (reason == EINPROGRESS)
+        reason = await_connection(fd);
+    close(fd);
+    return reason;
 }
 
 /* --- from keeper to agent --- */

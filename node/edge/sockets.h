@@ -30,6 +30,10 @@ enum error_code sockets_listen(struct sockets *self, const struct artifact_worke
 /** In the child that becomes the worker: puts them where it looks for them. What was open there is gone. */
 void sockets_place(const struct sockets *self);
 
+/** Whether this address takes a connection within two seconds. @param address  see artifact_probe_address()
+ * @return 0, or errno */
+int sockets_probe(const char *address);
+
 /** Gives copies to whoever expects them for this run folder. */
 void sockets_send(const struct sockets *self, const char *run);
 /** @return the mailbox; -1: there can be none, and a keeper's sockets end with it */

@@ -41,8 +41,7 @@ struct unit {
     uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms;
     uint64_t up_ms;           /* when `now` had come up, by the steady clock; 0: before the agent's start */
     uint64_t changed_last_ms; /* when files were last found changed, since 1970; 0: not since the start */
-    uint32_t probe_failures;  /* in a row */
-    bool probed;              /* it answered at least once */
+    struct probe_result probe;
     uint64_t sample_at_ms;
     struct worker_sample sample;
     struct warm_up warm_up;

@@ -56,21 +56,22 @@ def test_stray_process_goes_with_its_worker() -> None:
 
 @contextlib.contextmanager
 def group_for(host: Host) -> Iterator[pathlib.Path]:
-    """A control group that the agent may divide, as its service has one."""
+    """A control group that the agent may divide, as its service has one. It has no controllers."""
     home = cgroup_home()
     if not home or os.geteuid() != 0:
         raise Skip("NOT CHECKED: no control groups of version 2 here that can be written")
-    group = home / f"autonomy-test-{os.getpid()}-agent"
-    group.mkdir()
+    group = home / f"autonomy-test-{os.getpid()}/agent"
+    group.mkdir(parents=True)
     try:
         assert host.process
+        ready(host)  # it has moved below the group in which it was started
         (group / "cgroup.procs").write_text(str(host.process.pid))
         yield group
     finally:
         host.clean()
         (group / "cgroup.kill").write_text("1")
         wait_for("the group to be empty", lambda: "populated 0" in (group / "cgroup.events").read_text())
-        for folder in (*(path for path in group.iterdir() if path.is_dir()), group):
+        for folder in (*(path for path in group.iterdir() if path.is_dir()), group, group.parent):
             folder.rmdir()
 
 

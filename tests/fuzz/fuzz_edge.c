@@ -34,6 +34,8 @@ static void check_manifest(struct span text, struct arena *arena)
         fuzz_reached("schema worker");
     if (artifact.worker.probe.http)
         fuzz_reached("schema probe");
+    if (artifact.worker.limits.memory_bytes > 0)
+        fuzz_reached("schema worker limits");
     if (artifact.worker.metrics.url)
         fuzz_reached("schema metrics");
 }

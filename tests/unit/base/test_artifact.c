@@ -134,6 +134,64 @@ static void variables_have_names_that_a_shell_takes(void **state)
     }
 }
 
+static enum error_code parse_worker(const char *settings, struct arena *arena, struct artifact *out,
+                                    struct error *error)
+{
+    char text[512];
+    snprintf(text, sizeof text, "name: app\nversion: \"1\"\nworker: {command: [x], %s}\n", settings);
+    const enum error_code code = artifact_parse(span_text(text), arena, out, error);
+    return code == ERROR_OK ? artifact_fill(out, arena, error) : code;
+}
+
+static void probes_and_limits_that_make_no_sense_are_refused(void **state)
+{
+    static const char *const rows[][2] = {
+        {"probe: {tcp: 5432}, listen: [\"80\"], start_within: 10m", NULL},
+        {"probe: {tcp: \"db:5432\"}", "worker.probe.tcp: \"db:5432\""},
+        {"probe: {tcp: \"127.0.0.1:80\"}, listen: [\"80\"]", "port 80 is in worker.listen"},
+        {"probe: {tcp: \"[::1]:${EIGHTY}\"}, listen: [\"80\"]", "port 80 is in worker.listen"},
+        {"probe: {tcp: 80}, listen: [\"${EIGHTY}\"]", "port 80 is in worker.listen"},
+        {"probe: {tcp: 80, notify: true}", "only one of"},
+        {"probe: {http: \"http://h/\", command: [x]}", "only one of"},
+        {"probe: {command: [x, \"${MISSING}\"]}", "needs a value"},
+        {"probe: {tcp: 80, timeout: 1s}", "`timeout` needs `command`"},
+        {"probe: {command: [x], watchdog: 1s}", "`watchdog` needs"},
+        {"probe: {notify: true}, start_within: 2h", "worker.start_within: \"2h\""},
+        {"start_within: 10m", "needs a probe"},
+        {"limits: {memory: 512}", "worker.limits.memory: \"512\""},
+        {"limits: {memory: \"${EIGHTY}\"}", "worker.limits.memory: \"80\""},
+        {"limits: {cpu: 50}", "worker.limits.cpu: \"50\""},
+        {"limits: {cpu: 0%}", "worker.limits.cpu"},
+        {"limits: {cpu: 5%0}", "worker.limits.cpu"}};
+    (void)state;
+    assert_int_equal(setenv(ARTIFACT_VALUE "EIGHTY", "80", 1), 0);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct artifact artifact;
+        struct error error = {0};
+        struct arena arena;
+        arena_init(&arena, ARTIFACT_MEMORY);
+        const enum error_code code = parse_worker(rows[i][0], &arena, &artifact, &error);
+        arena_done(&arena);
+        if ((code == ERROR_OK) != (rows[i][1] == NULL) || (rows[i][1] && !strstr(error.message, rows[i][1])))
+            fail_msg("row %zu: %s", i, error.message);
+    }
+}
+
+static void limits_take_units_and_values_of_the_host(void **state)
+{
+    struct artifact artifact = {0};
+    struct error error = {0};
+    struct arena arena;
+    (void)state;
+    arena_init(&arena, ARTIFACT_MEMORY);
+    assert_int_equal(setenv(ARTIFACT_VALUE "MEMORY", "1.5GiB", 1), 0);
+    assert_int_equal(parse_worker("limits: {memory: \"${MEMORY}\", cpu: 250%}", &arena, &artifact, &error),
+                     ERROR_OK);
+    assert_int_equal(artifact.worker.limits.memory_bytes, 1536u * 1024 * 1024);
+    assert_int_equal(artifact.worker.limits.cpu_percent, 250);
+    arena_done(&arena);
+}
+
 static void modes_are_kept_but_for_writing_by_others(void **state)
 {
     static const struct {
@@ -319,6 +377,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(variables_have_names_that_a_shell_takes),
+        cmocka_unit_test(probes_and_limits_that_make_no_sense_are_refused),
+        cmocka_unit_test(limits_take_units_and_values_of_the_host),
         cmocka_unit_test_setup_teardown(same_folder_gives_the_same_archive, make_folder, remove_folder),
         cmocka_unit_test_setup_teardown(archive_is_measured_in_blocks, make_folder, remove_folder),
         cmocka_unit_test_setup_teardown(modes_are_kept_but_for_writing_by_others, make_folder, remove_folder),

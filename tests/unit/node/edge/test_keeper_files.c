@@ -73,10 +73,22 @@ static void worker_keeps_ending_until_it_has_run_for_an_hour(void **state)
     }
 }
 
+static void word_tells_memory_and_probe(void **state)
+{
+    struct keeper_status status;
+    (void)state;
+    assert_true(read_word(SHA " 4711 0 1700000000000 0 \n5 0 0\n1048576 1 2 no answer\n", &status));
+    assert_string_equal(status.last, "");
+    assert_int_equal(status.memory_bytes, 1048576);
+    assert_true(status.probe.passed && status.probe.failures == 2);
+    assert_string_equal(status.probe.why, "no answer");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(word_of_an_earlier_release_is_understood),
+        cmocka_unit_test(word_tells_memory_and_probe),
         cmocka_unit_test(worker_keeps_ending_until_it_has_run_for_an_hour),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

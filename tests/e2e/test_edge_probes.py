@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Probes by TCP, by a command and by sd_notify, and versions that take long to start."""
+import json
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from typing import Any
+
+from edge import Archive, Host, Json, edgectl, free_port, manifest, ready, steady
+from harness import Skip, main, wait_for
+from test_edge_faults import restart
+
+
+def pack(host: Host, version: str, script: str, name: str = "web", **worker: Any) -> str:
+    return str(Archive(host.folder, {**manifest(name, version), "worker": {"command": ["/bin/bash", "-c", script], **worker}}).path)
+
+
+def status(host: Host, name: str = "web") -> Json:
+    found: list[Json] = [artifact for artifact in json.loads(edgectl(host, "status", "--output", "json"))["artifacts"] if artifact["name"] == name]
+    return found[0] if found else {}
+
+
+def wait_unwell(host: Host, why: str) -> None:
+    wait_for(why, lambda: not (said := status(host))["well"] and why in (said["why"] or ""))
+
+
+def wait_well(host: Host) -> None:
+    wait_for("a worker that is well", lambda: status(host).get("well"))
+
+
+def test_port_is_probed() -> None:
+    """The server is a child of the worker, so the port can close while that runs."""
+    port, other = free_port(), free_port()
+    serves = "bin/worker --port ${PORT} & echo $! >$EDGED_DATA/pid; exec sleep 1000"
+    with Host([], values={"PORT": str(port)}) as host:
+        ready(host)
+        edgectl(host, "activate", pack(host, "1", serves, probe={"tcp": "127.0.0.1:${PORT}", "every": "100ms"}))
+        why = edgectl(host, "activate", pack(host, "2", serves, probe={"tcp": str(other)}, start_within="1s"), code=1)
+        assert f"it wasn't up within 1 s: {other}: Connection refused" in why, why
+        why = edgectl(host, "activate", pack(host, "3", serves, probe={"tcp": "${PORT}"}, listen=[str(port)]), code=1)
+        assert f"port {port} is in worker.listen" in why, why
+        wait_well(host)
+        os.kill(int((host.artifact("web") / "data/pid").read_text()), signal.SIGKILL)
+        wait_unwell(host, f"127.0.0.1:{port}: Connection refused")
+
+
+def strays(host: Host) -> list[int]:
+    """What the probes of this host have left: they have nothing but their name."""
+    found = subprocess.run(["pgrep", "-f", f"^{host.folder}/stray"], capture_output=True, text=True, check=False)
+    return [int(word) for word in found.stdout.split()]
+
+
+def test_command_is_bounded_and_leaves_nothing() -> None:
+    """Each run forks a process that leaves its session and its environment. A file says what it does then."""
+    with Host([], values={"WORD": "value"}) as host:
+        ready(host)
+        data = host.artifact("web") / "data"
+        (host.folder / "stray").symlink_to("/bin/sleep")
+        asks = f'env -i setsid {host.folder}/stray 1000 & echo "$0 $LEVEL" >>$EDGED_DATA/asked; test -x bin/worker && . $EDGED_DATA/does'
+        probe = {"command": ["/bin/bash", "-c", asks, "${WORD}"], "every": "100ms", "timeout": "1s"}
+        edgectl(host, "activate", pack(host, "1", "echo true >$EDGED_DATA/does; exec sleep 1000", probe=probe, environment={"LEVEL": "info"}))
+        wait_for("many runs", lambda: (data / "asked").read_text().count("value info\n") > 5)
+        wait_for("a moment without a stray", lambda: not strays(host))
+        for does, why in (("printf 'no \\377\\033answer\\nmore'; exit 3", "its probe ended with exit code 3: no ??answer"),
+                          ("yes", "its probe took longer than probe.timeout: y")):
+            (data / "does").write_text(does)
+            wait_unwell(host, why)
+            assert status(host)["why"] == why and len(strays(host)) <= 1
+        (data / "does").write_text("true")
+        wait_well(host)
+        assert status(host)["worker"]["exits"] == 0, "a probe ends no worker"
+        (data / "does").write_text("sleep 1000")
+        wait_unwell(host, "took longer")
+        wait_for("a probe under way", lambda: strays(host))
+        keeper = int(pathlib.Path(f"/proc/{status(host)['worker']['pid']}/stat").read_text().split()[3])
+        host.kill()
+        os.kill(keeper, signal.SIGKILL)
+        wait_for("the end of all", lambda: not strays(host) and not host.processes() and not host.processes("keeper"))
+
+
+# Says what the test writes into a pipe.
+NOTIFIES = """cd $EDGED_DATA; env >env; mkfifo -m 600 say; while :; do systemd-notify $(<say); done"""
+
+
+def say(host: Host, words: str) -> None:
+    pipe = host.artifact("web") / "data/say"
+    wait_for("the worker's pipe", pipe.exists)
+    pipe.write_text(words)
+
+
+def need_notify() -> None:
+    if not shutil.which("systemd-notify"):
+        raise Skip("NOT CHECKED: systemd-notify is not installed")
+
+
+def test_worker_says_when_it_is_ready() -> None:
+    """With systemd's own client, also while the agent is away. Each start has to say it anew."""
+    need_notify()
+    host = Host([])
+    with host, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
+        ready(host)
+        host.stop()
+        supervisor.bind(str(host.folder / "supervisor"))
+        host.start({"NOTIFY_SOCKET": str(host.folder / "supervisor"), "WATCHDOG_USEC": "1000000"})
+        ready(host)
+        data = host.artifact("web") / "data"
+        why = edgectl(host, "activate", pack(host, "0", "systemd-notify STATUS=loading; sleep 1000", probe={"notify": True}, start_within="3s"), code=1)
+        assert "it wasn't up within 3 s: it hasn't said READY=1: loading" in why, why
+        first = "test -e $EDGED_DATA/env || systemd-notify --ready; "
+        edgectl(host, "activate", pack(host, "1", first + NOTIFIES, probe={"notify": True}))
+        say(host, "STOPPING=1")
+        wait_unwell(host, "it has said STOPPING=1")
+        variables = dict(line.partition("=")[::2] for line in (data / "env").read_text().splitlines())
+        assert variables["NOTIFY_SOCKET"].startswith("@") and "WATCHDOG_USEC" not in variables, variables
+        host.kill()
+        say(host, "READY=1")
+        restart(host)
+        wait_well(host)
+        os.kill(status(host)["worker"]["pid"], signal.SIGKILL)
+        wait_unwell(host, "it hasn't said READY=1")
+
+
+def test_word_of_a_stranger_does_not_count() -> None:
+    need_notify()
+    if os.geteuid() != 0:
+        raise Skip("NOT CHECKED: sending as another user needs root")
+    with Host([]) as host:
+        ready(host)
+        edgectl(host, "activate", pack(host, "1", f"systemd-notify --ready; {NOTIFIES}", probe={"notify": True}))
+        wait_for("the worker's pipe", (host.artifact("web") / "data/say").exists)
+        address = (host.artifact("web") / "data/env").read_text().split("NOTIFY_SOCKET=")[1].split()[0]
+        subprocess.run(["systemd-notify", "STOPPING=1"], env={**os.environ, "NOTIFY_SOCKET": address}, user="nobody", check=True)
+        assert steady(lambda: bool(status(host)["well"]))
+
+
+def test_watchdog_that_is_not_fed_is_told() -> None:
+    feeds = """import os, socket, time
+out, address = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), "\\0" + os.environ["NOTIFY_SOCKET"][1:]
+out.sendto(b"READY=1\\nSTATUS=serving", address)
+while True:
+    out.sendto(b"WATCHDOG=1", address)
+    time.sleep(int(os.environ["WATCHDOG_USEC"]) / 1e7)"""
+    with Host([]) as host:
+        ready(host)
+        edgectl(host, "activate", pack(host, "1", "", command=[sys.executable, "-c", feeds], probe={"notify": True, "watchdog": "1s"}))
+        worker = status(host)["worker"]["pid"]
+        os.kill(worker, signal.SIGSTOP)
+        wait_unwell(host, "it hasn't said WATCHDOG=1 in time: serving")
+        os.kill(worker, signal.SIGCONT)
+        wait_well(host)
+
+
+def test_slow_starter_gets_its_time_also_from_those_that_wait_for_it() -> None:
+    slow = "rm -f $EDGED_DATA/up; sleep 2; touch $EDGED_DATA/up; exec sleep 1000"
+    probe = {"command": ["/bin/sh", "-c", "test -e $EDGED_DATA/up"], "every": "100ms"}
+    with Host([], limits={"start_seconds": 1}) as host:
+        ready(host)
+        assert "it wasn't up within 1 s" in edgectl(host, "activate", pack(host, "1", "exec sleep 1000", "db", probe=probe), code=1)
+        edgectl(host, "activate", pack(host, "2", slow, "db", probe=probe, start_within="1m"))
+        notes = "ls $EDGED_DATA/../../db/data >>$EDGED_DATA/said; echo . >>$EDGED_DATA/said; exec sleep 1000"
+        edgectl(host, "activate", pack(host, "1", notes, probe={"command": ["/bin/true"]}, start_after=["db"], start_within="1m"))
+        host.stop()
+        host.clean()
+        (host.artifact("db") / "data/up").unlink()
+        restart(host)
+        said = host.artifact("web") / "data/said"
+        wait_for("its second start", lambda: said.read_text().count(".") == 2)
+        assert said.read_text().split() == ["up", ".", "up", "."]
+
+
+if __name__ == "__main__":
+    main(globals())

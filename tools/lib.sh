@@ -20,7 +20,7 @@ packages() {
     if [ "${1:-}" = tests ]; then
         printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema libjson-validator-perl openapi-specification nodejs \
-            man-db groff-base bash bash-completion zsh fish \
+            man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle sudo \
             clang-tidy cppcheck shellcheck flake8 mypy
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi

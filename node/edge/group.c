@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 
 #define GROUP_AGENT      "edged-agent"
+#define GROUP_SYSTEMD    ".control" /* where it runs ExecStopPost= */
 #define FOLDERS_OPEN_MAX 16
 #define NAME_BYTES       1024u /* of a home; what is below it fits into a path */
 
@@ -70,7 +71,7 @@ void group_home(struct group *out)
     const bool beside_version_1 = access("/sys/fs/cgroup/cgroup.controllers", F_OK) != 0;
     name_of(getpid(), out->name);
     char *last = strrchr(out->name, '/');
-    if (last && strcmp(last + 1, GROUP_AGENT) == 0)
+    if (last && (strcmp(last + 1, GROUP_AGENT) == 0 || strcmp(last + 1, GROUP_SYSTEMD) == 0))
         *last = '\0';
     if (strlen(out->name) < 2 || strlen(out->name) > NAME_BYTES)
         *out = (struct group){0};
@@ -96,8 +97,7 @@ void group_find(const char *run, struct group *out)
     group_below(&home, name, out);
 }
 
-/** A controller that a worker passed on to groups of its own would keep systemd from starting the agent again: that needs
- * the home without any. */
+/** A controller that a worker passed on to groups of its own couldn't be turned off: see group_limits.h. */
 void group_make(const struct group *self)
 {
     char path[PATH_TEXT_BYTES];

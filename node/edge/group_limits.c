@@ -53,12 +53,11 @@ static enum error_code turn_on(const char *controller, struct error *error)
         return ERROR_OK;
     if (!home.name[0])
         return error_set(error, ERROR_UNAVAILABLE,
-                         "the agent has no control group of its own; run it as a service with Delegate=yes");
+                         "the agent has no control group of its own; run it as the package's service");
     if (!lists_controller(&home, "cgroup.controllers", controller))
-        return error_set(
-            error, ERROR_UNAVAILABLE,
-            "the agent's control group has no %s controller; that needs cgroup v2 and Delegate=yes",
-            controller);
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the agent's control group has no %s controller; the host must use cgroup v2 alone",
+                         controller);
     snprintf(word, sizeof word, "+%s", controller);
     do {
         clock_sleep(rounds * MOVE_PAUSE_MS);
@@ -67,7 +66,7 @@ static enum error_code turn_on(const char *controller, struct error *error)
     } while (reason == EBUSY && moved && ++rounds < MOVE_ROUNDS);
     if (reason == 0)
         return ERROR_OK;
-    return error_set(error, ERROR_UNAVAILABLE, "%s; run it as a service with Delegate=yes",
+    return error_set(error, ERROR_UNAVAILABLE, "%s; run it as the package's service",
                      reason == EBUSY ? "the agent shares its control group with other processes"
                                      : "the agent may not divide its control group");
 }
@@ -77,6 +76,14 @@ enum error_code group_limits_allow(const struct artifact_limits *limits, struct 
     if (limits->memory_bytes > 0 && turn_on("memory", error) != ERROR_OK)
         return error->code;
     return limits->cpu_percent > 0 ? turn_on("cpu", error) : ERROR_OK;
+}
+
+void group_limits_release(void)
+{
+    struct group home;
+    group_home(&home);
+    (void)group_write(&home, "cgroup.subtree_control", "-memory");
+    (void)group_write(&home, "cgroup.subtree_control", "-cpu");
 }
 
 /* --- limits --- */

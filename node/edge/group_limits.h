@@ -1,8 +1,11 @@
 /* `worker.limits`: what the kernel lets the processes in a worker's control group use.
  *
- * The agent turns the controllers on, and the keeper sets the limits before each start. systemd turns the controllers
- * off whenever it starts the agent, which takes the limits from workers that run: the agent sets them again. The kernel
- * then counts only the memory that is taken from there on, so the keeper adds up all of it until that worker ends.
+ * The agent turns the controllers on, and the keeper sets the limits before each start.
+ *
+ * systemd starts the agent in the home itself, and the kernel lets no process into a group that has controllers turned on.
+ * So they are turned off whenever the agent ends, which takes the limits from workers that run: the next agent sets them
+ * again. The kernel then counts only the memory that is taken from there on, so the keeper adds up all of it from the
+ * agent's end until the worker's.
  *
  * Threads: any; one for each struct. */
 #pragma once
@@ -14,6 +17,8 @@
 /** For the agent: turns on the controllers that these limits need. Without limits nothing is touched.
  * @return ERROR_UNAVAILABLE: this host can't apply them, and why */
 enum error_code group_limits_allow(const struct artifact_limits *limits, struct error *error) MUST_USE;
+/** Turns them off, so that the next agent can be started. */
+void group_limits_release(void);
 /** Sets those that the group hasn't yet. Fine when there is no such group. */
 enum error_code group_limits_set(const struct group *group, const struct artifact_limits *limits,
                                  struct error *error) MUST_USE;

@@ -17,7 +17,7 @@
 #include "base/logger.h"
 #include "node/edge/control.h"
 #include "node/edge/flags_http.h"
-#include "node/edge/group.h"
+#include "node/edge/group_limits.h"
 #include "node/edge/keeper.h"
 #include "node/edge/keeper_log.h"
 #include "node/edge/metrics.h"
@@ -196,6 +196,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     serve_close(metrics);
     relay_close(relay.relay);
     agent_close(running);
+    group_limits_release();
     curl_global_cleanup();
     return error->code == ERROR_OK ? EXIT_CLEAN : exit_code_of(error->code);
 }
@@ -210,6 +211,10 @@ int main(int argc, char **argv)
     logger_open();
     if (argc > 1 && strcmp(argv[1], "keep") == 0)
         return keeper_main(argc - 1, argv + 1);
+    if (argc == 2 && strcmp(argv[1], "release") == 0) { /* the service does it for an agent that was killed */
+        group_limits_release();
+        return EXIT_CLEAN;
+    }
     int code = read_arguments(argc, argv, &config, &check);
     if (code >= 0)
         return code;

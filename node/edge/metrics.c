@@ -10,7 +10,7 @@ struct family {
     const char *name, *type, *help;
     struct bytes samples;
 };
-enum { WELL, FAILED, STARTED, EXITS, RESTARTS, FAMILIES };
+enum { WELL, FAILED, STARTED, EXITS, RESTARTS, MEMORY, FAMILIES };
 
 static void add_sample(struct family *family, const char *artifact, uint64_t value)
 {
@@ -27,6 +27,7 @@ static void add_artifact(void *context, const struct unit_report *report)
     add_sample(&families[STARTED], report->name, report->worker.started_ms / 1000);
     add_sample(&families[EXITS], report->name, report->worker.exits);
     add_sample(&families[RESTARTS], report->name, report->worker.restarts);
+    add_sample(&families[MEMORY], report->name, report->sample.memory_mb << 20);
 }
 
 static void put_artifacts(struct agent *agent, struct bytes *out)
@@ -40,6 +41,7 @@ static void put_artifacts(struct agent *agent, struct bytes *out)
                    "How often the worker of this version has ended by itself."},
         [RESTARTS] = {"edged_worker_restarts", "gauge",
                       "The same since it last ran for an hour; 0: fewer than three times."},
+        [MEMORY] = {"edged_worker_memory_bytes", "gauge", "What its processes use, as a monitor hears it."},
     };
     for (size_t i = 0; i < FAMILIES; i++)
         bytes_init(&families[i].samples, 0);

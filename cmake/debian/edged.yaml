@@ -6,6 +6,9 @@
 # Where the agent's lines go: stderr is the journal; file: `log` in run_dir.
 log: stderr
 
+# What workers print goes to the journal, too, under the artifact's name.
+#journal: true
+
 # The host's name in the fleet; the machine's own when it is left out.
 #name: web-1
 

@@ -23,12 +23,13 @@ class Client:
         self.answers: Counter[str] = Counter()
         self.faults: list[str] = []
         self.ended = threading.Event()
+        self.asking = threading.Lock()
         self.thread = threading.Thread(target=self.run)
 
     def run(self) -> None:
         while not self.ended.wait(0.01):
             try:
-                with socket.create_connection(("127.0.0.1", self.port), PATIENCE_S) as connection:
+                with self.asking, socket.create_connection(("127.0.0.1", self.port), PATIENCE_S) as connection:
                     connection.sendall(b"GET / HTTP/1.1\r\nHost: worker\r\n\r\n")
                     text = b"".join(iter(lambda c=connection: c.recv(4096), b"")).decode()  # type: ignore[misc]
                 self.answers[text.split("\r\n\r\n")[1].split(",")[0]] += 1
@@ -69,7 +70,9 @@ def test_no_client_is_refused() -> None:
             host.stop()
             assert host.processes("keeper"), "an agent that leaves during an update has started the next worker"
             old = worker(host)
-            os.kill(old, signal.SIGKILL)
+            with client.asking:  # a connection that it has accepted would end with it
+                os.kill(old, signal.SIGKILL)
+                wait_for("its end", lambda: worker(host) != old)
             wait_for("the next worker", lambda: worker(host) not in (0, old))
             restart(host)
             edgectl(host, "revert", "web", "1")

@@ -11,6 +11,7 @@ import tempfile
 from collections.abc import Iterator
 
 from harness import BIN, ROOT, Skip
+from released import last_released
 from unpacked import unpacked
 
 SILENCE_S = 300
@@ -51,15 +52,15 @@ def make_root(root: pathlib.Path) -> pathlib.Path:
     """Returns the archive that the kernel starts from."""
     busybox = next(unpacked("busybox-static").rglob("bin/busybox"))
     programs = {**{path: pathlib.Path(path) for path in PROGRAMS if os.path.exists(path)}, "/usr/sbin/edged": BIN / "edged",
-                "/bin/edgectl": BIN / "edgectl", "/bin/busybox": busybox}
+                "/usr/sbin/edged.released": last_released("edged"), "/bin/edgectl": BIN / "edgectl", "/bin/busybox": busybox}
     for place, program in programs.items():
         copy_program(root, program, place)
     for name in subprocess.check_output([busybox, "--list"], text=True).split():
         if not (root / "bin" / name).exists():
             (root / "bin" / name).symlink_to("busybox")
     unit = (ROOT / "cmake/debian/edged.service.in").read_text()
-    for name, value in (("edged_path", "/usr/sbin/edged"), ("edged_config", "/etc/autonomy/edged.yaml"), ("CMAKE_INSTALL_FULL_SYSCONFDIR", "/etc"),
-                        ("CMAKE_INSTALL_FULL_DATADIR", "/usr/share")):
+    for name, value in (("edged_path", "/usr/sbin/edged"), ("edged_config", "/etc/autonomy/edged.yaml"),
+                        ("CMAKE_INSTALL_FULL_SYSCONFDIR", "/etc"), ("CMAKE_INSTALL_FULL_DATADIR", "/usr/share")):
         unit = unit.replace(f"@{name}@", value)
     for name, text in {**FILES, f"{UNITS}/edged.service": unit}.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)

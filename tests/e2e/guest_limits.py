@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`worker.limits` and `journal` with a kernel that has the controllers, and the agent's unit under systemd. It takes minutes, so it isn't in the gate:
+"""`worker.limits` and `journal` with a kernel that has the controllers, and the agent's unit under systemd. Too long for the gate:
 
   python3 tests/e2e/guest_limits.py
 """
@@ -16,6 +16,7 @@ from harness import main, wait_for
 
 HOME = "/sys/fs/cgroup/system.slice/edged.service"
 DATA = "/var/lib/edged/artifacts/{}/data"
+NOTIFY = {"notify": True}
 KILLED = "an out-of-memory kill at its limit of 64 MiB"
 # Each file "take" makes a child of the worker hold so many more MiB.
 TAKES = """cd $EDGED_DATA; echo started; systemd-notify --ready
@@ -23,8 +24,9 @@ while sleep 0.5; do if test -e take; then size=$(<take); rm take; dd if=/dev/zer
 
 
 def activate(guest: Guest, name: str, script: str, **worker: Any) -> None:
-    about = {"name": name, "version": "1", "worker": {"command": ["/bin/bash", "-c", script], "probe": {"notify": True}, **worker}}
-    guest.run(f"cd /tmp && printf %s {shlex.quote(json.dumps(about))} >artifact.yaml && tar cf {name}.tar artifact.yaml && edgectl activate {name}.tar")
+    about = {"name": name, "version": "1", "worker": {"command": ["/bin/bash", "-c", script], **worker}}
+    guest.run(f"cd /tmp && printf %s {shlex.quote(json.dumps(about))} >artifact.yaml && tar cf new.tar artifact.yaml")
+    guest.run("edgectl activate /tmp/new.tar")
 
 
 def until(what: str, condition: Callable[[], Any]) -> Any:
@@ -35,7 +37,8 @@ def status(guest: Guest, name: str) -> Json:
     """Once the agent answers, and has looked at it."""
     def ask() -> Any:
         said = guest.run("edgectl status --output json", None)
-        return said.startswith("{") and next((found for found in json.loads(said)["artifacts"] if found["name"] == name and found["worker"]), None)
+        artifacts = json.loads(said)["artifacts"] if said.startswith("{") else []
+        return next((found for found in artifacts if found["name"] == name and found["worker"]), None)
     found: Json = until(f"a look at {name}", ask)
     return found
 
@@ -61,9 +64,19 @@ def wait_killed(guest: Guest, exits: int) -> None:
     assert worker["last_exit"] == KILLED, worker
 
 
+def upgrade_agent(guest: Guest) -> None:
+    """The last release leaves a keeper and its worker in the service's own group, where they are in the way of controllers."""
+    guest.run("cd /etc/autonomy; mv edged.yaml new.yaml; grep -v '^journal\\|^metrics' new.yaml >edged.yaml")
+    guest.run("cd /usr/sbin; mv edged edged.new; mv edged.released edged; systemctl start edged")
+    until("the agent", lambda: "guest" in guest.run("edgectl status", None))
+    activate(guest, "plain", "exec sleep 100000")
+    guest.run("mv /etc/autonomy/new.yaml /etc/autonomy/edged.yaml; mv /usr/sbin/edged.new /usr/sbin/edged; systemctl restart edged")
+    assert group_of(guest, "plain") == HOME
+
+
 def check_memory(guest: Guest) -> None:
     """Only a child takes too much, and all of the worker ends."""
-    activate(guest, "eats", TAKES, limits={"memory": "64MiB"})
+    activate(guest, "eats", TAKES, probe=NOTIFY, limits={"memory": "64MiB"})
     assert guest.run(f"cat {group_of(guest, 'eats')}/memory.max") == str(64 << 20)
     take(guest, 40)
     wait_sampled(guest, 40)
@@ -72,7 +85,7 @@ def check_memory(guest: Guest) -> None:
 
 
 def check_cpu(guest: Guest) -> None:
-    activate(guest, "spins", "systemd-notify --ready; while :; do :; done", limits={"cpu": "20%"})
+    activate(guest, "spins", "systemd-notify --ready; while :; do :; done", probe=NOTIFY, limits={"cpu": "20%"})
     measure = f"head -1 {group_of(guest, 'spins')}/cpu.stat | cut -d' ' -f2; cut -d' ' -f1 /proc/uptime"
     used, began, used_then, ended = map(float, guest.run(f"{measure}; sleep 10; {measure}").split())
     share = (used_then - used) / 1e6 / (ended - began)
@@ -110,9 +123,7 @@ def check_stopped(guest: Guest, exits: int) -> None:
 def test_limits_hold_under_systemd() -> None:
     with booted() as guest:
         print(f"# Linux {guest.run('uname -r')}, {guest.run('systemctl --version | head -1')}", flush=True)
-        guest.run("systemctl start edged")
-        until("the agent", lambda: "guest" in guest.run("edgectl status", None))
-        activate(guest, "plain", "systemd-notify --ready; exec sleep 100000")
+        upgrade_agent(guest)
         assert guest.run(f"cat {HOME}/cgroup.subtree_control") == "", "nothing is turned on until a worker has limits"
         check_memory(guest)
         check_cpu(guest)

@@ -13,7 +13,7 @@ UP = {"command": ["/bin/true"]}
 def test_limits_that_cannot_be_applied_are_never_silent() -> None:
     """Without controllers a new version is refused, and what runs isn't touched. One that is in use already runs on, isn't well, and
     is still killed for its memory."""
-    grows = "until test -e $EDGED_DATA/grow; do sleep 0.1; done; rm $EDGED_DATA/grow; x=$(head -c 40000000 /dev/zero | tr '\\0' x); sleep 1000; true"
+    grows = "cd $EDGED_DATA; until test -e grow; do sleep 0.1; done; rm grow; x=$(head -c 40000000 /dev/zero | tr '\\0' x); sleep 1000; true"
     with Host([]) as host, group_for(host):
         ready(host)
         edgectl(host, "activate", pack(host, "1", grows, probe=UP))

@@ -53,7 +53,7 @@ def start_with_own_journal(host: Host) -> pathlib.Path:
     if os.geteuid() != 0:
         raise Skip("NOT CHECKED: a mount namespace needs root")
     (host.folder / "journal").mkdir()
-    mounts = f'mount -t tmpfs tmpfs /run && mkdir -p /run/systemd/journal && mount --bind {host.folder}/journal /run/systemd/journal && exec "$@"'
+    mounts = f'mount -t tmpfs tmpfs /run && mount --mkdir --bind {host.folder}/journal /run/systemd/journal && exec "$@"'
     ready(host)
     host.stop()
     host.start(through=("unshare", "--mount", "--propagation", "private", "sh", "-c", mounts, "sh"))

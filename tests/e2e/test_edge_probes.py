@@ -20,8 +20,8 @@ def pack(host: Host, version: str, script: str, name: str = "web", **worker: Any
 
 
 def status(host: Host, name: str = "web") -> Json:
-    found: list[Json] = [artifact for artifact in json.loads(edgectl(host, "status", "--output", "json"))["artifacts"] if artifact["name"] == name]
-    return found[0] if found else {}
+    artifacts: list[Json] = json.loads(edgectl(host, "status", "--output", "json"))["artifacts"]
+    return next((artifact for artifact in artifacts if artifact["name"] == name), {})
 
 
 def wait_unwell(host: Host, why: str) -> None:
@@ -108,7 +108,8 @@ def test_worker_says_when_it_is_ready() -> None:
         host.start({"NOTIFY_SOCKET": str(host.folder / "supervisor"), "WATCHDOG_USEC": "1000000"})
         ready(host)
         data = host.artifact("web") / "data"
-        why = edgectl(host, "activate", pack(host, "0", "systemd-notify STATUS=loading; sleep 1000", probe={"notify": True}, start_within="3s"), code=1)
+        loads = pack(host, "0", "systemd-notify STATUS=loading; sleep 1000", probe={"notify": True}, start_within="3s")
+        why = edgectl(host, "activate", loads, code=1)
         assert "it wasn't up within 3 s: it hasn't said READY=1: loading" in why, why
         first = "test -e $EDGED_DATA/env || systemd-notify --ready; "
         edgectl(host, "activate", pack(host, "1", first + NOTIFIES, probe={"notify": True}))

@@ -100,7 +100,8 @@ def kill_some(host: Host, group: pathlib.Path, chance: random.Random) -> None:
 
 def wait_answers(plane: ControlPlane, name: str, port: int) -> str:
     """Returns the version that the host reports, once that is the one that answers."""
-    return str(wait_for(f"{name} to answer", lambda: (runs := plane.artifact(name).get("version")) and get(port).startswith(f"v{runs} ") and runs))
+    return str(wait_for(f"{name} to answer",
+                        lambda: (runs := plane.artifact(name).get("version")) and get(port).startswith(f"v{runs} ") and runs))
 
 
 def play(plane: ControlPlane, host: Host, group: pathlib.Path, chance: random.Random) -> int:

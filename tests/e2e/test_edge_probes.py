@@ -24,8 +24,9 @@ def status(host: Host, name: str = "web") -> Json:
     return next((artifact for artifact in artifacts if artifact["name"] == name), {})
 
 
-def wait_unwell(host: Host, why: str) -> None:
-    wait_for(why, lambda: not (said := status(host))["well"] and why in (said["why"] or ""))
+def wait_unwell(host: Host, why: str) -> str:
+    """Returns the whole reason."""
+    return str(wait_for(why, lambda: not (said := status(host))["well"] and why in (said["why"] or "") and said["why"]))
 
 
 def wait_well(host: Host) -> None:
@@ -39,8 +40,8 @@ def test_port_is_probed() -> None:
     with Host([], values={"PORT": str(port)}) as host:
         ready(host)
         edgectl(host, "activate", pack(host, "1", serves, probe={"tcp": "127.0.0.1:${PORT}", "every": "100ms"}))
-        why = edgectl(host, "activate", pack(host, "2", serves, probe={"tcp": str(other)}, start_within="1s"), code=1)
-        assert f"it wasn't up within 1 s: {other}: Connection refused" in why, why
+        why = edgectl(host, "activate", pack(host, "2", serves, probe={"tcp": str(other)}, start_within="3s"), code=1)
+        assert f"it wasn't up within 3 s: {other}: Connection refused" in why, why
         why = edgectl(host, "activate", pack(host, "3", serves, probe={"tcp": "${PORT}"}, listen=[str(port)]), code=1)
         assert f"port {port} is in worker.listen" in why, why
         wait_well(host)
@@ -68,8 +69,7 @@ def test_command_is_bounded_and_leaves_nothing() -> None:
         for does, why in (("printf 'no \\377\\033answer\\nmore'; exit 3", "its probe ended with exit code 3: no ??answer"),
                           ("yes", "its probe took longer than probe.timeout: y")):
             (data / "does").write_text(does)
-            wait_unwell(host, why)
-            assert status(host)["why"] == why and len(strays(host)) <= 1
+            assert wait_unwell(host, why) == why and len(strays(host)) <= 1
         (data / "does").write_text("true")
         wait_well(host)
         assert status(host)["worker"]["exits"] == 0, "a probe ends no worker"

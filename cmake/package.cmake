@@ -48,5 +48,6 @@ install(TARGETS edged RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR} ${edge})
 install(TARGETS edgectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} ${edge})
 install(FILES ${CMAKE_BINARY_DIR}/edged.service DESTINATION lib/systemd/system ${edge})
 install(FILES ${debian}/edged.yaml DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy ${edge})
-install(FILES ${debian}/copyright docs/edge.md docs/workers.md docs/relay.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge ${edge})
+install(FILES ${debian}/copyright docs/edge.md docs/artifacts.md docs/workers.md docs/relay.md docs/relay-peers.md
+  DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge ${edge})
 configure_file(${CMAKE_CURRENT_LIST_DIR}/edge_package.cmake.in ${CMAKE_BINARY_DIR}/CPackEdge.cmake @ONLY)

@@ -100,12 +100,13 @@ def test_file_keeps_its_time_and_later_ones_of_its_name_are_numbered_in_order() 
         link.down()
         drop_old_recording(here, "clip.jpg")
         wait_for("the recording in the store", lambda: here.queue()["total"] == 1)
-        for i in range(2, 12):  # each repeats the one before last, so that they travel in many requests
-            assert here.put("evidence/clip.jpg", b"%d" % (i % 2) * 1000 * (1 + i % 2 * 200))[0] == 201
+        later = {f"clip~{i}.jpg": bytes(200_000) if i % 2 else b"small" for i in range(2, 12)}  # repeats travel in many requests
+        for content in later.values():
+            assert here.put("evidence/clip.jpg", content)[0] == 201
         here.restart()
         link.open = True
         here.wait_delivered(11)
-        assert there.arrived() == {"clip.jpg": b"long ago", **{f"clip~{i}.jpg": b"%d" % (i % 2) * 1000 * (1 + i % 2 * 200) for i in range(2, 12)}}
+        assert there.arrived() == {"clip.jpg": b"long ago", **later}
         assert (there.inbox / "web-1/evidence/clip.jpg").stat().st_mtime_ns == RECORDED_NS
         assert (there.inbox / "web-1/evidence/clip~2.jpg").stat().st_mtime >= here.config.stat().st_mtime, "PUT has no time of its own"
 

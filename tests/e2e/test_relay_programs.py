@@ -101,7 +101,8 @@ def test_upload_by_ftp() -> None:
 
     def upload(source: pathlib.Path, stream: pathlib.Path) -> None:
         port = free_port()
-        with serving(["/usr/bin/python3", "-m", "pyftpdlib", "--interface=127.0.0.1", f"--port={port}", "--write", f"--directory={stream}"], port):
+        server = ["/usr/bin/python3", "-m", "pyftpdlib", "--interface=127.0.0.1", f"--port={port}", "--write", f"--directory={stream}"]
+        with serving(server, port):
             for path in filter(pathlib.Path.is_file, source.rglob("*")):
                 subprocess.run(["curl", "-sS", "--noproxy", "*", "--ftp-create-dirs", "--limit-rate", f"{KB_PER_S}k", "-T", str(path),
                                 f"ftp://127.0.0.1:{port}/{path.relative_to(source.parent)}"], check=True, timeout=120)

@@ -21,6 +21,7 @@ packages() {
         printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle sudo \
+            rsync openssh-client openssh-sftp-server python3-pyftpdlib \
             clang-tidy cppcheck shellcheck flake8 mypy
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi

@@ -49,6 +49,13 @@ groups:
           summary: "{{ $labels.instance }} soon takes no more files, or takes none already"
           action: "edgectl relay status says why. Bring the link back, or raise relay.store_bytes while the disk has room."
 
+      - alert: EdgedRelayDropsFiles
+        expr: increase(edged_relay_dropped_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The store of {{ $labels.instance }} is full, and old files give way to new ones"
+          action: "edgectl relay deadletter list --state dropped says which; edgectl relay status why they didn't get away."
+
       - alert: EdgedRelaySuspended
         expr: edged_relay_suspended == 1
         for: 24h

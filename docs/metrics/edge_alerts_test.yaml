@@ -8,6 +8,7 @@ tests:
       - {series: 'edged_relay_peer_stalled{instance="web-1", peer="hub"}', values: "0x59 1x2000"}
       - {series: 'edged_relay_peer_stalled{instance="web-1", peer="archive"}', values: "0x2000"}
       - {series: 'edged_relay_peer_denied{instance="web-2", peer="archive"}', values: "1x2 0x6 1x2000"}
+      - {series: 'edged_relay_dropped_total{instance="web-1"}', values: "5x9 7x2000"}
       - {series: 'edged_relay_inbox_low{instance="hub"}', values: "0x9 1x2000"}
       - {series: 'edged_relay_suspended{instance="web-1"}', values: "0x2000"}
       - {series: 'edged_relay_suspended{instance="web-2"}', values: "1x2000"}
@@ -64,6 +65,14 @@ tests:
             exp_annotations:
               summary: "web-1 soon takes no more files, or takes none already"
               action: "edgectl relay status says why. Bring the link back, or raise relay.store_bytes while the disk has room."
+      - eval_time: 20m
+        alertname: EdgedRelayDropsFiles
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: web-1}
+            exp_annotations:
+              summary: "The store of web-1 is full, and old files give way to new ones"
+              action: "edgectl relay deadletter list --state dropped says which; edgectl relay status why they didn't get away."
+      - {eval_time: 80m, alertname: EdgedRelayDropsFiles, exp_alerts: []}
       - eval_time: 1441m
         alertname: EdgedRelaySuspended
         exp_alerts:

@@ -249,7 +249,7 @@ static enum exit run_list(const struct edgectl *self)
 {
     char path[EDGECTL_PATH_BYTES];
     if (self->state && !name_valid(self->state))
-        return edgectl_wrong_usage("--state takes scheduled, inflight, acked, failed or deadletter");
+        return edgectl_wrong_usage("--state takes scheduled, inflight, acked, failed, deadletter or dropped");
     if ((self->peer && !name_valid(self->peer)) || (self->stream && !name_valid(self->stream)))
         return edgectl_wrong_usage("--peer-id and --stream take a name");
     snprintf(path, sizeof path, PATH "deadletters?limit=%" PRIu64 "&state=%.40s%s%s%s%s", self->limit,

@@ -19,6 +19,8 @@ extern const struct schema rollback_target_shape, rollback_targets_shape, rollba
 /* host_view.c, host_report.c; node/http/routes_hosts.c */
 extern const struct schema host_shape, host_page_shape, host_removed_shape, host_orders_shape,
     fleet_adopted_shape, hosts_heard_shape;
+/* restart_view.c */
+extern const struct schema restart_shape, restart_page_shape, restart_trial_shape, restart_changed_shape;
 /* flag_view.c */
 extern const struct schema flag_shape, flag_page_shape, flag_changes_shape, flags_import_shape,
     kill_switch_shape, kill_switch_page_shape, flag_deleted_shape, kill_switch_deleted_shape;

@@ -50,7 +50,8 @@ struct command_entry {
     X(local_switch) /* switch_local.c: 54 */ \
     X(alert)        /* alert.c: 113 .. 115 */ \
     X(alert_rule)   /* alert_rule.c: 116, 117 */ \
-    X(approval)     /* switch_reset.c: 55, 56 */
+    X(approval)     /* switch_reset.c: 55, 56 */ \
+    X(restart)      /* restart.c: 160 .. 162 */
 /* clang-format on */
 #define COMMAND_MODULE_EXTERN(name)                                                                          \
     extern const struct command_entry name##_commands[];                                                     \

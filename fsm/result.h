@@ -61,7 +61,9 @@
     X(RESULT_ALERT_RULE_NOT_FOUND, "alert_rule_not_found", 404)                                              \
     X(RESULT_APPROVAL_PENDING, "approval_pending",                                                           \
       409) /* committed, and it takes effect with an approval */                                             \
-    X(RESULT_NOT_ASKED, "no_reset_asked", 409)
+    X(RESULT_NOT_ASKED, "no_reset_asked", 409)                                                               \
+    X(RESULT_RESTART_NOT_FOUND, "restart_not_found", 404)                                                    \
+    X(RESULT_RESTART_PHASE, "restart_phase", 409)
 
 #define RESULT_ENUM(code, name, status) code,
 enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };

@@ -16,6 +16,8 @@
  *   'u' recorded(1) time(8) plan_id      - (when a published or active plan last moved; is its stall recorded)
  *   'J' cluster_id                       - (clusters whose hosts this one has adopted)
  *   'h' host_id                          a host of the fleet: what it has, and what it should have
+ *   'Z' artifact                         its newest restart on all hosts
+ *   'Q' artifact                         - (restarts that have a turn to give)
  *   'y' artifact                         which hosts are still to be compared with its plans; without a name, for how many
  *   'e' artifact \0 number(8)            hosts that wait for it
  *   'x' kind(1) text \0 text \0 artifact  - (artifacts by the labels and names of hosts that their plans ask for)

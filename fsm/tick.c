@@ -2,6 +2,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/request.h"
 #include "fsm/rollout/plan.h"
 #include "fsm/trail/audit_store.h"
@@ -25,6 +26,7 @@ static void tick_apply(struct apply *apply, const void *data)
     store_entry_unbound(apply->store);
     request_expire(apply->store, apply->time_ms, REQUEST_EXPIRE_TICK_MAX);
     plan_tick(apply, body->stuck_after_ms);
+    restart_tick(apply);
     audit_sweep(apply);
     migration_sweep(apply);
 }
@@ -39,7 +41,8 @@ uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
 {
     const uint64_t plan_ms = plan_next_deadline_ms(self, stuck_after_ms);
     const uint64_t request_ms = request_next_deadline_ms(self);
-    if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0)
+    if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 ||
+        restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
     if (plan_ms == 0 || request_ms == 0)
         return plan_ms + request_ms;

@@ -15,6 +15,17 @@ const char *const host_health_names[HEALTH_COUNT] = {"well", "unwell", "silent"}
 #define VERSION_BYTES_MAX                128u
 #define ARTIFACT_TEXT(type, member, ...) ROW(type, member, FIELD_TEXT, __VA_ARGS__)
 
+static const char *const restart_outcome_names[HOST_RESTART_OUTCOME_COUNT] = {"restarted", "failed",
+                                                                              "skipped"};
+static const struct field restart_end_fields[] = {
+    ARTIFACT_TEXT(host_restart_end, restart_id, .max = HOST_OFFER_BYTES),
+    ROW(host_restart_end, outcome, FIELD_ENUM, .names = restart_outcome_names,
+        .names_count = HOST_RESTART_OUTCOME_COUNT),
+    ARTIFACT_TEXT(host_restart_end, detail, .max = HOST_RESTART_DETAIL_BYTES_MAX),
+};
+static const struct schema restart_end_schema =
+    SCHEMA("host restart end", struct host_restart_end, restart_end_fields);
+
 static const struct field told_fields[] = {
     ROW(host_told, name, FIELD_NAME, .required = true, .help = "the artifact"),
     ARTIFACT_TEXT(host_told, version, .max = VERSION_BYTES_MAX, .help = "what runs now, well; absent: none"),
@@ -37,6 +48,12 @@ static const struct field told_fields[] = {
         .help = "how often its worker has ended since it last ran for an hour, from the third time on"),
     ROW_AS(host_told, restarts_since_ms, "restarts_since", FIELD_TIME, .omit_empty = true,
            .level = LEVEL_WANTED, .help = "the first of these times"),
+    ARTIFACT_TEXT(host_told, waiting_id, .max = HOST_OFFER_BYTES, .omit_empty = true, .level = LEVEL_WANTED,
+                  .help = "an offer or a restart that the host has, and doesn't begin yet"),
+    ARTIFACT_TEXT(host_told, waits, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true, .level = LEVEL_WANTED,
+                  .help = "why not"),
+    ROW(host_told, restart, FIELD_STRUCT, .schema = &restart_end_schema, .omit_empty = true,
+        .level = LEVEL_WANTED, .help = "what came of the newest restart that was ordered"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -68,6 +85,7 @@ static const struct field artifact_fields[] = {
     ARTIFACT_TEXT(host_artifact, on, .max = VERSION_BYTES_MAX, .level = LEVEL_WANTED),
     ROW(host_artifact, by_hand_ms, FIELD_TIME, .level = LEVEL_WANTED),
     ROW(host_artifact, offered_ms, FIELD_TIME, .level = LEVEL_WANTED),
+    ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_WANTED),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -104,6 +122,8 @@ void host_told_limit(struct host_told *told, uint32_t level)
     told->by_hand = false;
     told->on = NULL;
     told->restarts = told->restarts_since_ms = 0;
+    told->waiting_id = told->waits = NULL;
+    told->restart = (struct host_restart_end){0};
 }
 
 const char *host_restarts_text(const struct host_told *told, struct arena *arena)
@@ -202,6 +222,26 @@ struct host_artifact *host_artifact(const struct host *host, const char *name)
         if (strcmp(host->artifacts[i].told.name, name) == 0)
             return &host->artifacts[i];
     return NULL;
+}
+
+const struct host_artifact *host_read_artifact(struct reader reader, const char *host_id, const char *name,
+                                               struct arena *arena)
+{
+    struct host host;
+    return host_read(reader, host_id, arena, &host) ? host_artifact(&host, name) : NULL;
+}
+
+const char *host_waits(const struct host_artifact *row)
+{
+    const char *id = row->told.waiting_id;
+    const bool stands =
+        text_given(id) && (host_text_same(id, row->offer_id) || host_text_same(id, row->restart_id));
+    return stands && text_given(row->told.waits) ? row->told.waits : NULL;
+}
+
+bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told)
+{
+    return row->restart_id != NULL && host_text_same(row->restart_id, told->restart.restart_id);
 }
 
 bool host_text_same(const char *a, const char *b)

@@ -26,16 +26,31 @@ struct apply;
 #define HOST_ROWS_MAX      (2 * HOST_ARTIFACTS_MAX) /* what it has, and what plans mean it to have */
 #define HOST_REPORTS_MAX   1000u                    /* hosts in one command */
 #define HOST_REPORT_BYTES_MAX                                                                                \
-    (COMMAND_BYTES_MAX - 4096u)   /* of all of them, packed; the envelope needs some, too */
-#define HOST_OFFER_BYTES      41u /* an offer's id: index and time of the entry that made it */
-#define HOST_DETAIL_BYTES_MAX 1000u
-#define HOST_SAMPLE_BYTES_MAX 1024u
-#define HOST_LETTERS_MAX      16u /* dead letters of its relay that it names; the others are only counted */
-#define HOST_RELAY_ORDERS_MAX 16u /* for its relay, without an outcome */
-#define HOST_AGENT_BYTES      65u /* of an agent's incarnation or version, with its NUL */
+    (COMMAND_BYTES_MAX - 4096u)           /* of all of them, packed; the envelope needs some, too */
+#define HOST_OFFER_BYTES              41u /* an offer's id: index and time of the entry that made it */
+#define HOST_DETAIL_BYTES_MAX         1000u
+#define HOST_SAMPLE_BYTES_MAX         1024u
+#define HOST_LETTERS_MAX              16u /* dead letters of its relay that it names; the others are only counted */
+#define HOST_RELAY_ORDERS_MAX         16u /* for its relay, without an outcome */
+#define HOST_WAITS_BYTES_MAX          200u
+#define HOST_RESTART_DETAIL_BYTES_MAX 400u
+#define HOST_AGENT_BYTES              65u /* of an agent's incarnation or version, with its NUL */
 
 enum host_action { HOST_ACTIVATE, HOST_REVERT, HOST_ACTION_COUNT };
 extern const char *const host_action_names[HOST_ACTION_COUNT];
+
+enum host_restart_outcome {
+    HOST_RESTARTED,
+    HOST_RESTART_FAILED,
+    HOST_RESTART_SKIPPED,
+    HOST_RESTART_OUTCOME_COUNT
+};
+/** What came of the newest restart that was ordered (restart.h). */
+struct host_restart_end {
+    const char *restart_id; /* NULL: there was none */
+    uint32_t outcome;       /* enum host_restart_outcome */
+    const char *detail;
+};
 
 /** What a host says of one artifact. */
 struct host_told {
@@ -51,6 +66,8 @@ struct host_told {
     struct span sample; /* what its worker counts, for a monitor (struct monitor_reading). Never in the log */
     uint64_t restarts;  /* how often its worker has ended since it last ran for long; 0: seldom */
     uint64_t restarts_since_ms;
+    const char *waiting_id, *waits;  /* an offer or a restart that it has, and why that doesn't begin */
+    struct host_restart_end restart; /* never in a record */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -100,6 +117,7 @@ struct host_artifact {
     const char *on;      /* the version that it runs, also while that isn't well; NULL: none */
     uint64_t by_hand_ms; /* the moment since which it has what somebody gave it on the host; 0: it hasn't */
     uint64_t offered_ms; /* the moment of the newest offer */
+    const char *restart_id; /* in which it is the host's turn; NULL: none */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {
@@ -136,6 +154,11 @@ const char *host_restarts_text(const struct host_told *told, struct arena *arena
 void host_told_limit(struct host_told *told, uint32_t level);
 /** @return NULL: the host has nothing to do with it */
 struct host_artifact *host_artifact(const struct host *host, const char *name);
+/** The same of a host that is yet to be read; also NULL: there is no such host. */
+const struct host_artifact *host_read_artifact(struct reader reader, const char *host_id, const char *name,
+                                               struct arena *arena);
+/** @return why it doesn't begin with its offer, or with its restart; NULL: it doesn't wait */
+const char *host_waits(const struct host_artifact *row);
 /** Has the host done what it was asked for, or given it up? */
 enum host_end {
     HOST_UNDECIDED,
@@ -191,6 +214,9 @@ struct host_orders {
     uint64_t sample_ms; /* a monitor wants to hear its samples so often; 0: none does */
     struct json_t *offers; /* [{offer_id, name, version, url, sha256, signature, action}]: a new reference */
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
+    struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
+    uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
+    bool withdrawn;              /* it waits with one that isn't among them */
 };
 /** @return ERROR_CONFLICT below level 2 */
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,

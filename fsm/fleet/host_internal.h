@@ -11,7 +11,9 @@ void host_uncount(struct apply *apply, const struct host *host);
 /** Absent and empty are the same. */
 bool host_text_same(const char *a, const char *b);
 bool host_labels_same(const struct host *host, const struct host_report *report);
+/** But for waits and restarts, which are no news to plans. */
 bool host_told_same(const struct host_told *a, const struct host_told *b);
+bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told);
 /** @return NULL: the host says nothing of it */
 const struct host_told *host_told_of(const struct host_report *report, const char *artifact);
 

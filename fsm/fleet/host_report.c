@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/plan.h"
 
 bool host_labels_same(const struct host *host, const struct host_report *report)
@@ -71,6 +72,13 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     const bool is_free = row->plan_id == NULL || (row->action == HOST_REVERT && after == HOST_DONE);
     return (struct news){
         .plan_id = after != before ? row->plan_id : NULL, .end = after, .free = is_free ? now->name : NULL};
+}
+
+static void take_waits(struct host_artifact *row, const struct host_told *told)
+{
+    row->told.waiting_id = told == NULL ? NULL : told->waiting_id;
+    row->told.waits = told == NULL ? NULL : told->waits;
+    row->told.restart = (struct host_restart_end){0};
 }
 
 /* Those that it had before, and behind them what is new. */
@@ -251,6 +259,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         const bool kept_ending = row->told.restarts != 0;
         const struct host_told *told = host_told_of(report, row->told.name);
         news[i] = take_told(apply, row, told);
+        take_waits(row, told);
         if (row->told.restarts != 0 && !kept_ending)
             note_ending(report, told, &noted->endings);
         if (known && row->told.changed_ms != changed_ms && row->told.changed_ms != 0)
@@ -258,6 +267,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         if (known && news[i].by_hand)
             note_by_hand(apply, report->host_id, row, news[i].had, &noted->changes);
     }
+    restart_hear(apply, &host, report);
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */
     if (!known)
@@ -333,6 +343,7 @@ static void remove_host(struct apply *apply, const void *body)
     plan_errands_close(apply, errands);
     apply_record_attempt(apply, NULL, 0);
     host_relay_drop(apply, &host);
+    restart_note_removed(apply, &host);
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 1);
     value_text(answer, "host_id", request->host_id);
@@ -360,6 +371,7 @@ static bool note_one_silent(struct apply *apply, const char *host_id)
                         host.silent_ms == 0;
     if (is_new) {
         host.silent_ms = apply->time_ms;
+        restart_note_silent(apply, &host);
         host_write(apply, &host);
     }
     apply_part_end(apply, &part);

@@ -8,11 +8,18 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/plan.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
 /* --- what a host should change --- */
+
+static bool row_differs(const struct host_artifact *row, const struct host_told *now)
+{
+    return !host_told_same(&row->told, now) || !host_text_same(row->told.waiting_id, now->waiting_id) ||
+           !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
+}
 
 static bool differs_from(const struct host *host, const struct host_report *report, uint32_t level)
 {
@@ -27,7 +34,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         told += now != NULL;
         struct host_told told_now = now == NULL ? nothing : *now;
         host_told_limit(&told_now, level);
-        if (!host_told_same(&host->artifacts[i].told, &told_now))
+        if (row_differs(&host->artifacts[i], &told_now))
             return true;
     }
     return told != report->artifact_count && host->artifact_count < HOST_ROWS_MAX;
@@ -57,17 +64,48 @@ static bool is_still_wanted(struct reader reader, const char *host_id, const str
            host_text_same(wish.version, row->version);
 }
 
-static void add_offer(struct reader reader, const char *host_id, const struct host_artifact *row,
+/* @return whether there is one */
+static bool add_offer(struct reader reader, const char *host_id, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
     const struct host_told nothing = {0};
     if (now != NULL && row->on != NULL && host_text_same(row->on, row->version))
-        return; /* it is there, and doesn't run well now */
+        return false; /* it is there, and doesn't run well now */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host_id, row, arena))
-        return;
-    out->news = out->news || row->action == HOST_ACTIVATE;
+        return false;
     json_array_append_new(out->offers, offer_json(reader, row, arena));
+    return true;
+}
+
+static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
+                        struct arena *arena, struct host_orders *out)
+{
+    json_t *order =
+        now == NULL || host_restart_has_ended(row, now) ? NULL : restart_order_json(reader, row, arena);
+    if (order == NULL)
+        return false;
+    if (out->restarts == NULL)
+        out->restarts = json_array();
+    json_array_append_new(out->restarts, order);
+    return true;
+}
+
+/* One for each artifact: an offer comes before a restart. A host that waits asks again before it begins. */
+static void add_order(struct reader reader, const char *host_id, const struct host_artifact *row,
+                      const struct host_told *now, struct arena *arena, struct host_orders *out)
+{
+    const bool is_offer = add_offer(reader, host_id, row, now, arena, out);
+    const char *id = is_offer                                    ? row->offer_id
+                     : add_restart(reader, row, now, arena, out) ? row->restart_id
+                                                                 : NULL;
+    const char *waiting_id = now == NULL ? NULL : now->waiting_id;
+    if (id != NULL && host_text_same(id, waiting_id)) {
+        out->waiting++;
+        return;
+    }
+    out->withdrawn = out->withdrawn || text_given(waiting_id);
+    out->news = out->news || (id != NULL && (!is_offer || row->action == HOST_ACTIVATE));
 }
 
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
@@ -89,7 +127,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        add_offer(reader, host.host_id, row, now, &one, &orders);
+        add_order(reader, host.host_id, row, now, &one, &orders);
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
         if (now != NULL && now->sample.bytes > 0 && row->plan_id != NULL)
             orders.sample_ms = plan_earlier(orders.sample_ms, plan_sample_ms(reader, row->plan_id, &one));
@@ -103,6 +141,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     else {
         json_decref(orders.offers);
         json_decref(orders.relay_orders);
+        json_decref(orders.restarts);
     }
     return code;
 }
@@ -169,6 +208,8 @@ static json_t *artifact_json(struct reader reader, const struct host_artifact *r
                              row->told.version, "wanted_version", row->version, "state", state_name(row),
                              "plan_id", row->plan_id, "detail", detail_of(&row->told, arena), "since",
                              json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
+    if (host_waits(row) != NULL)
+        json_object_set_new(json, "waits", json_string(host_waits(row)));
     return view_shown(reader.view, json, "artifact", row->told.name);
 }
 
@@ -263,6 +304,7 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("plan_id", .help = "whose offer is the newest", OR_NULL),
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
+    SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
     SHAPE_TEXT("why", .help = "it has this version, when one host is asked for", OR_LEFT_OUT),
 };
 static const struct schema artifact_shape = SHAPE("host artifact shown", artifact_fields);
@@ -318,6 +360,12 @@ static const struct field relay_order_fields[] = {
     SHAPE_WORD("strategy", strategies),
 };
 static const struct schema relay_order_shape = SHAPE("host relay order shown", relay_order_fields);
+static const struct field restart_order_fields[] = {
+    SHAPE_TEXT("restart_id"),
+    SHAPE_TEXT("name"),
+    SHAPE_COUNT("healthy_seconds", .help = "how long the new worker has to run well"),
+};
+static const struct schema restart_order_shape = SHAPE("host restart order", restart_order_fields);
 static const struct field orders_fields[] = {
     SHAPE_TEXT("cluster_id"),
     SHAPE_COUNT("generation"),
@@ -325,6 +373,9 @@ static const struct field orders_fields[] = {
     SHAPE_TEXT("hold", .help = "why nothing new may be activated now; null: it may", OR_NULL),
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
+    SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
+    SHAPE_COUNT("node_level",
+                .help = "the highest that this node understands; from 3 on it takes `waits` and `restart`"),
     SHAPE_COUNT("sync_after_ms", .help = "when to ask again"),
     SHAPE_TEXT("flags", .help = "a file of the flagd format, when the host's own differs", OR_LEFT_OUT),
     SHAPE_YES_NO("flags_killed_only",

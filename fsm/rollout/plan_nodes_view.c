@@ -4,19 +4,39 @@
 #include <string.h>
 
 #include "base/json_text.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_view.h"
+#include "fsm/rollout/wanted.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
+/* Why a host waits with the plan's offer is in its own record only: the plan isn't written for it. */
+static const char *detail_of(struct view *view, const struct plan *plan, const struct plan_node *node,
+                             struct arena *arena)
+{
+    if (node->state != NODE_OFFERED && (node->state != NODE_FAILED || node->late_ms == 0))
+        return node->detail;
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(view), node->node_id, plan->artifact.name, arena);
+    const char *waits = row != NULL && version_same(row->plan_id, plan->plan_id) ? host_waits(row) : NULL;
+    return waits == NULL                 ? node->detail
+           : node->state == NODE_OFFERED ? waits
+                                         : arena_printf(arena, "%s; %s", node->detail, waits);
+}
+
 json_t *plan_node_json(struct view *view, const struct plan *plan, const struct plan_node *node)
 {
+    struct arena arena;
+    arena_init(&arena, VIEW_ARENA_BYTES);
     const char *stage_id = node->stage < plan->stage_count ? plan->stages[node->stage].spec.stage_id : NULL;
-    json_t *object = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:b}", "node_id", node->node_id, "state",
-                               node_state_names[node->state], "stage_id", json_of_text(stage_id), "version",
-                               json_of_text(node->version), "detail", json_of_text(node->detail),
-                               "activated_at", json_of_time(node->activated_ms), "updated_at",
-                               json_of_time(node->updated_ms), "silent", plan_node_silent(plan, node));
+    json_t *object =
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:b}", "node_id", node->node_id, "state",
+                  node_state_names[node->state], "stage_id", json_of_text(stage_id), "version",
+                  json_of_text(node->version), "detail", json_of_text(detail_of(view, plan, node, &arena)),
+                  "activated_at", json_of_time(node->activated_ms), "updated_at",
+                  json_of_time(node->updated_ms), "silent", plan_node_silent(plan, node));
+    arena_done(&arena);
     return view_shown(view, object, "node", node->node_id);
 }
 
@@ -115,7 +135,8 @@ static bool name_awaited(void *context, struct span key, struct span value)
     const char *node_id = arena_text(&one, (const char *)key.data + self->head, key.bytes - self->head);
     if (plan_node_read(view_reader(self->view), self->plan, node_id, &one, &node) &&
         (node.state != NODE_ACTIVATED || node.unproven)) {
-        const char *why = text_given(node.detail) ? arena_printf(&one, " (%s)", node.detail) : "";
+        const char *detail = detail_of(self->view, self->plan, &node, &one),
+                   *why = text_given(detail) ? arena_printf(&one, " (%s)", detail) : "";
         self->names =
             arena_printf(self->arena, "%s%s%s%s", self->names, self->count++ == 0 ? "" : ", ", node_id, why);
     }

@@ -37,6 +37,8 @@ static const struct alert_kind kinds[] = {
      "Files of {artifact} were changed on host {resource}: {detail}"},
     {3, "host", "host.worker.ending", NULL, NULL, "autonomy.host.worker_ending", WARNING,
      "Workers keep ending: {workers}"},
+    {3, "host", "fleet.restart.failed", NULL, NULL, "autonomy.host.restart_failed", WARNING,
+     "The restart of {resource} has stopped: {reason}"},
     {2, "delivery", "alert.target.off", NULL, NULL, "autonomy.alerts.target_off", WARNING,
      "Alert target {resource} is switched off: {reason}"},
     {2, "delivery", ALERT_UNDELIVERED, NULL, NULL, "autonomy.alerts.undeliverable", WARNING,

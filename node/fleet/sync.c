@@ -112,8 +112,11 @@ static void fit_report(struct host_report *report, struct arena *arena)
         report->label_count = PLAN_LABELS_MAX;
     for (size_t bytes_max = HOST_DETAIL_BYTES_MAX;
          bytes_max >= TEXT_BYTES_MIN && bytes_in_log(report) > HOST_REPORT_BYTES_MAX; bytes_max /= 2) {
-        for (size_t i = 0; i < report->artifact_count; i++)
+        for (size_t i = 0; i < report->artifact_count; i++) {
             cut_text(arena, &report->artifacts[i].detail, bytes_max);
+            cut_text(arena, &report->artifacts[i].waits, bytes_max);
+            cut_text(arena, &report->artifacts[i].restart.detail, bytes_max);
+        }
         for (size_t i = 0; i < report->label_count; i++)
             cut_text(arena, &report->labels[i].value, bytes_max);
         for (size_t i = 0; i < report->relay.letter_count; i++)
@@ -220,6 +223,13 @@ static void drop_orders(const struct host_orders *orders)
 {
     json_decref(orders->offers);
     json_decref(orders->relay_orders);
+    json_decref(orders->restarts);
+}
+
+/* Offers and restarts that the host doesn't just wait with. */
+static bool has_work(const struct host_orders *orders)
+{
+    return json_array_size(orders->offers) + json_array_size(orders->restarts) > orders->waiting;
 }
 
 static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
@@ -251,7 +261,7 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
         .is_heard = self->is_heard,
         .is_asked = self->is_asked,
         .is_confirmed = self->unconfirmed == NULL,
-        .has_orders = json_array_size(orders->offers) + json_array_size(orders->relay_orders) > 0,
+        .has_orders = has_work(orders) || orders->withdrawn || json_array_size(orders->relay_orders) > 0,
         .has_news = orders->news,
         .differs = orders->differs,
         .time_is_up = service_now_ms(service) >= self->until_ms,
@@ -325,10 +335,13 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         drop_new(orders->offers, 0);
     }
     keep_readable(orders->offers, self->desk.arena);
-    const bool has_offers = json_array_size(orders->offers) > 0;
-    out->json = json_pack("{s:s, s:I, s:I, s:s?, s:o, s:o, s:i}", "cluster_id", node->cluster_id,
+    if (next->orders != SYNC_ORDERS_ALL)
+        json_array_clear(orders->restarts);
+    const bool has_offers = has_work(orders);
+    out->json = json_pack("{s:s, s:I, s:I, s:s?, s:o, s:o, s:o*, s:i, s:i}", "cluster_id", node->cluster_id,
                           "generation", (json_int_t)node->generation, "index", (json_int_t)out->index, "hold",
-                          hold, "offers", orders->offers, "relay_orders", relay_orders, "sync_after_ms",
+                          hold, "offers", orders->offers, "relay_orders", relay_orders, "restarts",
+                          orders->restarts, "node_level", (int)FSM_LEVEL, "sync_after_ms",
                           sync_after_ms(hold, has_offers, next->flags));
     if (next->flags < SYNC_FLAGS_KILLED)
         return;

@@ -64,6 +64,10 @@ void rollout_missing(struct request *request, struct view *view, const char *pla
 void host_sync(struct request *request);
 enum error_code host_list(struct request *request, struct view *view, json_t **out, struct error *error);
 enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error);
+enum error_code restart_check(struct request *request, struct error *error);
+enum error_code restart_trial(struct request *request, struct view *view, json_t **out, struct error *error);
+enum error_code restart_list(struct request *request, struct view *view, json_t **out, struct error *error);
+enum error_code restart_get(struct request *request, struct view *view, json_t **out, struct error *error);
 extern const struct schema hosts_heard_schema;
 /* routes_monitor.c */
 enum error_code monitor_list(struct request *request, struct view *view, json_t **out, struct error *error);

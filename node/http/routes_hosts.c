@@ -1,11 +1,14 @@
-/* Hosts ask what they should run, and people what hosts there are. */
+/* Hosts ask what they should run, and people what hosts there are and how their restarts go. */
 #include "base/check.h"
 #include "base/json_text.h"
 #include "base/refusal.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/restart.h"
+#include "fsm/result.h"
 #include "node/flags/flag_text.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
+#include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
 
@@ -101,4 +104,34 @@ enum error_code host_list(struct request *request, struct view *view, json_t **o
 enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     return view_host(view, request_parameter(request, "host_id"), out, error);
+}
+
+enum error_code restart_check(struct request *request, struct error *error)
+{
+    bool dry_run = false;
+    const enum error_code code = query_bool(request, "dry_run", &dry_run, error);
+    if (code != ERROR_OK || !dry_run)
+        return code;
+    request->parsed = flow_command(request, "fleet.restart", error);
+    return request->parsed != NULL ? ERROR_OK : error->code;
+}
+
+enum error_code restart_trial(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    const enum error_code code = view_restart_trial(view, request->parsed, out, error);
+    if (code != ERROR_CONFLICT)
+        return code;
+    problem_answer(request, result_status(RESULT_LEVEL_NOT_REACHED), result_name(RESULT_LEVEL_NOT_REACHED),
+                   "%s", error->message);
+    return ERROR_OK;
+}
+
+enum error_code restart_list(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    return view_restarts(view, request->parsed, out, error);
+}
+
+enum error_code restart_get(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    return view_restart(view, request_parameter(request, "artifact"), out, error);
 }

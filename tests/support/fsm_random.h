@@ -8,7 +8,7 @@
 struct fsm_random {
     uint64_t state;
     uint32_t level; /* of the cluster, from its first entry on; commands of later ones are not made. 0: 1 */
-    uint32_t made[160];    /* commands by type */
+    uint32_t made[200];    /* commands by type */
     uint32_t watched_plan; /* of the last monitor.start */
     uint32_t alert_target; /* of the last alert.target.set, and ... */
     uint32_t alert_number; /* ... where it stands in the log */
@@ -156,6 +156,23 @@ FIXTURE_FN const char *random_access(const struct draws a, char *json, size_t by
     }
 }
 
+/* Restarts, and hosts whose agents can do them. */
+FIXTURE_FN const char *random_restart(const struct draws *a, char *json, size_t bytes)
+{
+    if (a->d[1] % 3 != 0) {
+        snprintf(json, bytes, "{\"artifact\": \"%s\", \"reason\": \"r\"}",
+                 PICK(a->d[2], "app", "app", "own"));
+        return PICK(a->d[3], "fleet.restart", "fleet.restart.stop", "fleet.restart.resume");
+    }
+    snprintf(json, bytes,
+             "{\"hosts\": [{\"host_id\": \"e%u\", \"agent_version\": \"0.3.0\", \"artifacts\": [{\"name\": "
+             "\"app\", "
+             "\"version\": \"2.1\", \"waiting_id\": \"1.1\", \"waits\": \"busy\", "
+             "\"restart\": {\"restart_id\": \"1.1\", \"outcome\": \"failed\"}}]}]}",
+             a->d[2] % 12);
+    return "host.report";
+}
+
 /* What hosts say: versions that plans roll out, offers that they may have heard of, or never. */
 FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_log *log, char *json,
                                    size_t bytes)
@@ -180,6 +197,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12, a.d[2] % 3, PICK(a.d[3], "retry", "force", "purge"));
         return "rollback.execute";
     }
+    if (r->level >= 3 && a.d[0] % 16 >= 12)
+        return random_restart(&a, json, bytes);
     if (a.d[0] % 16 == 4) {
         snprintf(json, bytes,
                  "{\"hosts\": [{\"host_id\": \"e%u\", \"relay\": {\"deadletters\": 1, \"letters\": "

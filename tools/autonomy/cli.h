@@ -308,6 +308,10 @@ enum cli_exit run_fleet_adopt(struct cli *cli);
 enum cli_exit run_fleet_add(struct cli *cli);
 enum cli_exit run_fleet_describe(struct cli *cli);
 enum cli_exit run_fleet_remove(struct cli *cli);
+enum cli_exit run_fleet_restart(struct cli *cli); /* restarts.c */
+enum cli_exit run_restarts_list(struct cli *cli);
+enum cli_exit run_restarts_describe(struct cli *cli);
+enum cli_exit run_restarts_verb(struct cli *cli); /* stop, resume: the path's last word */
 enum cli_exit run_relay_status(struct cli *cli);
 enum cli_exit run_rbac_whoami(struct cli *cli);
 enum cli_exit run_rbac_check(struct cli *cli);

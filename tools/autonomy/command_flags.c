@@ -449,6 +449,30 @@ const struct flag with_host_add[] = {
     {.name = "labels", .type = FLAG_WORD, .value = "KEY=VALUE,...", .help = "what plans choose hosts by"},
     FOR_ROW("365d", "how long its token is good"),
     {0}};
+#define RESTART_ROW                                                                                          \
+    {                                                                                                        \
+        .name = "artifact", .type = FLAG_WORD, .required = true, .value = "NAME",                            \
+        .help = "whose worker is restarted"                                                                  \
+    }
+const struct flag with_restart_only[] = {RESTART_ROW, {0}};
+const struct flag with_restart[] = {RESTART_ROW,
+                                    {.name = "labels",
+                                     .type = FLAG_WORD,
+                                     .value = "KEY=VALUE,...",
+                                     .help = "only hosts that have all of these"},
+                                    {.name = "max-parallel",
+                                     .type = FLAG_NUMBER,
+                                     .value = "N",
+                                     .fallback = "1",
+                                     .help = "hosts at the same time, after the first one; up to 256"},
+                                    {.name = "healthy-for",
+                                     .type = FLAG_DURATION,
+                                     .value = "DURATION",
+                                     .fallback = "60s",
+                                     .help = "how long each new worker has to run well; up to 1h"},
+                                    REASON_OF_CHANGE_ROW,
+                                    DRY_RUN_ROW,
+                                    {0}};
 const struct flag with_break_glass[] = {FOR_ROW("30m", "when it ends by itself"), REASON_ROW(true), {0}};
 const struct flag with_credential_revoke[] = {
     {.name = "issued-before",

@@ -47,7 +47,7 @@ extern const struct flag with_flags_evaluate[];
 extern const struct flag with_mcp[];
 extern const struct flag with_role[];
 extern const struct flag with_credential[];
-extern const struct flag with_host_add[];
+extern const struct flag with_host_add[], with_restart[], with_restart_only[];
 extern const struct flag with_relay[];
 extern const struct flag with_break_glass[];
 extern const struct flag with_credential_revoke[];

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "tools/autonomy/alerts.h"
+#include "tools/autonomy/restarts.h"
 #include "tools/autonomy/switches.h"
 
 const struct command command_table[] = {
@@ -368,6 +369,7 @@ const struct command command_table[] = {
      .detail =
          "Plans wait for it no longer. If its agent still runs, the host is back with the next request.",
      .example = "autonomy fleet remove edge-17 --reason \"scrapped\""},
+    RESTART_COMMANDS,
     {.path = "relay status",
      .summary = "Files that hosts bring elsewhere, and which got stuck",
      .run = run_relay_status,

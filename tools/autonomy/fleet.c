@@ -21,6 +21,8 @@ static enum cli_exit hosts_get(struct cli *cli, json_t **out)
 static const char *state_text(struct cli *cli, const json_t *artifact)
 {
     const char *state = member_text(cli, artifact, "state");
+    if (strcmp(state, "changing") == 0 && member_text(cli, artifact, "waits")[0] != '\0')
+        return "waiting";
     return strcmp(state, "by_hand") == 0 ? "by hand" : state;
 }
 
@@ -132,6 +134,17 @@ static const char *host_path(struct cli *cli)
     return arena_printf(&cli->arena, "/v1/hosts/%s", cli_escape(cli, cli->positional[0]));
 }
 
+static void put_in_words(struct cli *cli, json_t *artifact)
+{
+    const char *waits = member_text(cli, artifact, "waits"), *detail = member_text(cli, artifact, "detail");
+    const char *state = state_text(cli, artifact);
+    if (waits[0] != '\0')
+        json_object_set_new(artifact, "detail",
+                            json_sprintf("%s%s%s%s", strcmp(state, "waiting") == 0 ? "" : "a restart waits: ",
+                                         waits, detail[0] != '\0' ? "; " : "", detail));
+    json_object_set_new(artifact, "state", json_string(state));
+}
+
 enum cli_exit run_fleet_describe(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "VERSION", "WANTED", "STATE",
@@ -144,8 +157,7 @@ enum cli_exit run_fleet_describe(struct cli *cli)
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
     json_t *artifacts = json_incref(json_object_get(answer, "artifacts"));
-    json_array_foreach(artifacts, i, artifact)
-        json_object_set_new(artifact, "state", json_string(state_text(cli, artifact)));
+    json_array_foreach(artifacts, i, artifact) put_in_words(cli, artifact);
     json_object_del(answer, "artifacts");
     (void)answer_print(cli, exit, answer);
     sentences_print(cli, artifacts, names, members, "the host has no artifacts");

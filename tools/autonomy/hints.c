@@ -51,6 +51,8 @@ static const struct {
     {"credential_not_found", "list them: autonomy rbac token list"},
     {"break_glass_not_found", "see whom nobody has looked at yet: autonomy ha status"},
     {"host_not_found", "list the hosts: autonomy fleet list"},
+    {"restart_not_found", "list them: autonomy fleet restarts list"},
+    {"restart_phase", "see how far it is: autonomy fleet restarts describe --artifact {artifact}"},
     {"host_name_taken", "give each host a `name` of its own in edged.yaml"},
     {"last_admin", "autonomy rbac assign WHO --role admin --reason REASON"},
     {"flag_in_use", "see which kill switch uses it: autonomy kill-switch list"},

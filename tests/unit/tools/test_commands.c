@@ -28,6 +28,13 @@ static const struct {
      "POST /v1/rollouts?publish=true&dry_run=true",
      "{\"artifact\":{\"name\":\"a\",\"version\":\"2\"},\"stages\":[{\"stage_id\":\"all\",\"target\":{"
      "\"percent\":100},\"gates\":[{\"kind\":\"manual\"}]}]}"},
+    {{"fleet", "restarts", "stop", "--artifact=web", "--reason=r"},
+     "POST /v1/restarts/web/stop",
+     "{\"reason\":\"r\"}"},
+    {{"fleet", "restarts", "resume", "--artifact=web", "--reason=r"},
+     "POST /v1/restarts/web/resume",
+     "{\"reason\":\"r\"}"},
+    {{"fleet", "restarts", "describe", "--artifact=web"}, "GET /v1/restarts/web", NULL},
     {{"rollout", "stuck", "--threshold=90m"}, "GET /v1/rollouts/stuck?threshold_seconds=5400", NULL},
     {{"rollout", "gate", "approve", "--plan-id=p", "--stage-id=s", "--reason=r"},
      "POST /v1/rollouts/p/stages/s/gates/approve",

@@ -1,0 +1,468 @@
+#include "fsm/fleet/restart.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/commands.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/plan.h"
+
+#define WHY_BYTES_MAX                                                                                        \
+    (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)
+
+const char *const restart_phase_names[RESTART_PHASE_COUNT] = {"running", "stopped", "completed"};
+
+/* --- the record --- */
+
+static const struct field request_fields[] = {
+    ROW(restart_request, artifact, FIELD_NAME, .required = true),
+    ROW(restart_request, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    ROW(restart_request, labels, FIELD_MAP, .count_offset = offsetof(struct restart_request, label_count),
+        .max = PLAN_LABELS_MAX, .help = "only hosts that have all of them"),
+    ROW(restart_request, max_parallel, FIELD_U64, .min = 1, .max = RESTART_PARALLEL_MAX,
+        .help = "hosts at the same time, once the first one was restarted; 1 by default"),
+    ROW(restart_request, healthy_seconds, FIELD_U64, .min = 1, .max = RESTART_HEALTHY_SECONDS_MAX,
+        .help = "how long each new worker has to run well; 60 by default"),
+};
+static const struct schema request_schema = SCHEMA("fleet.restart", struct restart_request, request_fields);
+
+static const struct field named_fields[] = {
+    ROW(restart_named, host_id, FIELD_NAME, .required = true),
+    ROW(restart_named, detail, FIELD_TEXT, .max = HOST_RESTART_DETAIL_BYTES_MAX),
+};
+static const struct schema named_schema = SCHEMA("restart host", struct restart_named, named_fields);
+
+static const struct field hosts_fields[] = {
+    ROW(restart_hosts, count, FIELD_U64),
+    ROW(restart_hosts, named, FIELD_LIST, .count_offset = offsetof(struct restart_hosts, named_count),
+        .schema = &named_schema, .max = RESTART_NAMED_MAX),
+};
+static const struct schema hosts_schema = SCHEMA("restart hosts", struct restart_hosts, hosts_fields);
+
+static const struct field restart_fields[] = {
+    ROW(restart, request, FIELD_STRUCT, .schema = &request_schema, .required = true),
+    ROW(restart, restart_id, FIELD_TEXT, .required = true, .max = HOST_OFFER_BYTES),
+    ROW(restart, started_by, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
+    ROW(restart, phase, FIELD_ENUM, .names = restart_phase_names, .names_count = RESTART_PHASE_COUNT),
+    ROW(restart, why_stopped, FIELD_TEXT, .max = WHY_BYTES_MAX),
+    ROW(restart, started_ms, FIELD_TIME),
+    ROW(restart, updated_ms, FIELD_TIME),
+    ROW(restart, after, FIELD_NAME),
+    ROW(restart, all_seen, FIELD_BOOL),
+    ROW(restart, turns, FIELD_TEXTS, .count_offset = offsetof(struct restart, turn_count),
+        .max = RESTART_PARALLEL_MAX),
+    ROW(restart, restarted, FIELD_U64),
+    ROW(restart, failed, FIELD_STRUCT, .schema = &hosts_schema),
+    ROW(restart, skipped, FIELD_STRUCT, .schema = &hosts_schema),
+};
+const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
+
+struct store_key restart_key(const char *artifact)
+{
+    return store_key1('Z', span_text(artifact));
+}
+
+static struct store_key due_key(const char *artifact)
+{
+    return store_key1('Q', span_text(artifact));
+}
+
+bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out)
+{
+    const struct store_key key = restart_key(artifact);
+    return reader_get_record(reader, &key, &restart_schema, arena, out);
+}
+
+static void record_event(struct apply *apply, const struct restart *self, const char *event_name,
+                         const char *action, enum audit_outcome outcome, const char *reason)
+{
+    struct field_pair fields[] = {{"failed", apply_number(apply, self->failed.count)},
+                                  {"restart_id", self->restart_id},
+                                  {"restarted", apply_number(apply, self->restarted)},
+                                  {"skipped", apply_number(apply, self->skipped.count)}};
+    apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
+                                               .outcome = outcome,
+                                               .event_name = event_name,
+                                               .action = action,
+                                               .reason = reason,
+                                               .resource_type = "artifact",
+                                               .resource = self->request.artifact,
+                                               .fields = fields,
+                                               .field_count = sizeof fields / sizeof fields[0]});
+}
+
+static bool has_turn_to_give(const struct restart *self)
+{
+    const uint64_t most = self->restarted == 0 ? 1 : self->request.max_parallel;
+    return self->phase == RESTART_RUNNING && !self->all_seen && self->turn_count < most;
+}
+
+static void save(struct apply *apply, struct restart *self)
+{
+    const struct store_key key = restart_key(self->request.artifact), due = due_key(self->request.artifact);
+    if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0) {
+        self->phase = RESTART_COMPLETED;
+        record_event(apply, self, "fleet.restart.completed", "complete", AUDIT_SUCCESS, NULL);
+    }
+    self->updated_ms = apply->time_ms;
+    store_put_record(apply->store, &key, &restart_schema, self);
+    if (has_turn_to_give(self))
+        store_put(apply->store, &due, span_of(NULL, 0));
+    else
+        store_delete(apply->store, &due);
+}
+
+/* --- whom it is about --- */
+
+struct restart_request restart_with_defaults(const struct restart_request *request)
+{
+    struct restart_request whole = *request;
+    if (whole.max_parallel == 0)
+        whole.max_parallel = 1;
+    if (whole.healthy_seconds == 0)
+        whole.healthy_seconds = PLAN_HEALTHY_SECONDS_DEFAULT;
+    return whole;
+}
+
+static bool has_label(const struct host *host, const struct field_pair *label)
+{
+    for (size_t i = 0; i < host->label_count; i++)
+        if (strcmp(host->labels[i].key, label->key) == 0)
+            return strcmp(host->labels[i].value, label->value) == 0;
+    return false;
+}
+
+bool restart_concerns(const struct restart_request *request, const struct host *host)
+{
+    const struct host_artifact *row = host_artifact(host, request->artifact);
+    for (size_t i = 0; i < request->label_count; i++)
+        if (!has_label(host, &request->labels[i]))
+            return false;
+    return row != NULL && host_version_on(row) != NULL;
+}
+
+/* Those before 0.3.0 pass the order over, and would never answer. */
+static bool agent_restarts(const char *version)
+{
+    char *rest = NULL;
+    if (!text_given(version) || strspn(version, "0123456789") == 0)
+        return false;
+    return strtoull(version, &rest, 10) > 0 || (rest[0] == '.' && strtoull(rest + 1, NULL, 10) >= 3);
+}
+
+const char *restart_obstacle(const struct host *host)
+{
+    return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
+           : host->silent_ms != 0               ? "it is silent"
+                                                : NULL;
+}
+
+void restart_name(struct restart_hosts *hosts, const char *host_id, const char *detail, struct arena *arena)
+{
+    hosts->count++;
+    if (hosts->named_count == RESTART_NAMED_MAX)
+        return;
+    struct restart_named *named = arena_new(arena, (hosts->named_count + 1) * sizeof *named);
+    if (hosts->named_count > 0)
+        memcpy(named, hosts->named, hosts->named_count * sizeof *named);
+    named[hosts->named_count++] = (struct restart_named){arena_printf(arena, "%s", host_id), detail};
+    hosts->named = named;
+}
+
+/* --- the end of a turn --- */
+
+static void note_failure(struct apply *apply, struct restart *self, const char *host_id, const char *detail)
+{
+    const char *why = arena_printf(apply->arena, "it failed on %s: %s", host_id, detail);
+    restart_name(&self->failed, host_id, detail, apply->arena);
+    if (self->phase != RESTART_RUNNING)
+        return;
+    self->phase = RESTART_STOPPED;
+    self->why_stopped = why;
+    record_event(apply, self, "fleet.restart.failed", "stop", AUDIT_FAILURE, why);
+}
+
+static void count_turn(struct apply *apply, struct restart *self, const char *host_id,
+                       enum host_restart_outcome outcome, const char *detail)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < self->turn_count; i++)
+        if (strcmp(self->turns[i], host_id) != 0)
+            self->turns[kept++] = self->turns[i];
+    self->turn_count = kept;
+    if (outcome == HOST_RESTARTED)
+        self->restarted++;
+    else if (outcome == HOST_RESTART_SKIPPED)
+        restart_name(&self->skipped, host_id, detail, apply->arena);
+    else
+        note_failure(apply, self, host_id, detail);
+    save(apply, self);
+}
+
+static void end_turn(struct apply *apply, const struct host *host, struct host_artifact *row,
+                     enum host_restart_outcome outcome, const char *detail)
+{
+    struct apply_part part;
+    struct restart restart;
+    apply_part_begin(apply, &part);
+    if (restart_read(apply_reader(apply), row->told.name, apply->arena, &restart))
+        count_turn(apply, &restart, host->host_id, outcome,
+                   text_given(detail) ? detail : "it gave no reason");
+    apply_part_end(apply, &part);
+    row->restart_id = NULL;
+}
+
+void restart_hear(struct apply *apply, struct host *host, const struct host_report *report)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_artifact *row = &host->artifacts[i];
+        if (row->restart_id == NULL)
+            continue;
+        const struct host_told *told = host_told_of(report, row->told.name);
+        if (told == NULL)
+            end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it no longer has the artifact");
+        else if (host_restart_has_ended(row, told))
+            end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
+        else if (restart_obstacle(host) != NULL)
+            end_turn(apply, host, row, HOST_RESTART_SKIPPED, restart_obstacle(host));
+    }
+}
+
+/* A host says that it waits no longer before it begins. Any other one may have died of its restart. */
+void restart_note_silent(struct apply *apply, struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_artifact *row = &host->artifacts[i];
+        if (row->restart_id != NULL && host_waits(row) != NULL)
+            end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it fell silent while it waited");
+        else if (row->restart_id != NULL)
+            end_turn(apply, host, row, HOST_RESTART_FAILED, "it fell silent, and its worker may be down");
+    }
+}
+
+void restart_note_removed(struct apply *apply, struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].restart_id != NULL)
+            end_turn(apply, host, &host->artifacts[i], HOST_RESTART_SKIPPED, "it was removed from the fleet");
+}
+
+/* --- giving turns --- */
+
+struct first_name {
+    char name[NAME_BYTES_MAX + 1];
+    bool found;
+};
+
+static bool take_first_name(void *context, struct span key, struct span value)
+{
+    struct first_name *first = context;
+    (void)value;
+    first->found = key.bytes > 1 && key.bytes <= sizeof first->name;
+    if (first->found)
+        memcpy(first->name, (const char *)key.data + 1, key.bytes - 1);
+    return false;
+}
+
+static struct first_name first_due(struct reader reader)
+{
+    const struct store_key all = due_key("");
+    struct first_name first = {0};
+    reader_scan(reader, &all, false, take_first_name, &first);
+    return first;
+}
+
+static struct first_name host_after(struct reader reader, const char *after)
+{
+    const struct store_key all = host_key(""), limit = store_key_after(&all);
+    struct store_key from = host_key(after == NULL ? "" : after);
+    struct first_name first = {0};
+    store_key_append_u8(&from, 0);
+    reader_scan_range(reader, &from, &limit, take_first_name, &first);
+    return first;
+}
+
+/* @param host_id  outlives the restart in memory */
+static void meet_host(struct apply *apply, struct restart *self, const char *host_id)
+{
+    struct apply_part part;
+    struct host host;
+    apply_part_begin(apply, &part);
+    const bool is_meant = host_read(apply_reader(apply), host_id, apply->arena, &host) &&
+                          restart_concerns(&self->request, &host);
+    const char *obstacle = is_meant ? restart_obstacle(&host) : NULL;
+    if (is_meant && obstacle == NULL) {
+        host_artifact(&host, self->request.artifact)->restart_id = self->restart_id;
+        host_write(apply, &host);
+        self->turns[self->turn_count++] = host_id;
+    }
+    apply_part_end(apply, &part);
+    if (obstacle != NULL)
+        restart_name(&self->skipped, host_id, obstacle, apply->arena);
+    self->after = host_id;
+}
+
+static void give_turns(struct apply *apply, struct restart *self, uint32_t *budget)
+{
+    const char **turns = arena_new(apply->arena, RESTART_PARALLEL_MAX * sizeof *turns);
+    if (self->turn_count > 0)
+        memcpy(turns, self->turns, self->turn_count * sizeof *turns);
+    self->turns = turns;
+    for (; *budget > 0 && has_turn_to_give(self) && !plan_wrote_enough(apply); --*budget) {
+        const struct first_name next = host_after(apply_reader(apply), self->after);
+        self->all_seen = !next.found;
+        if (next.found)
+            meet_host(apply, self, arena_printf(apply->arena, "%s", next.name));
+    }
+    save(apply, self);
+}
+
+void restart_tick(struct apply *apply)
+{
+    uint32_t budget = RESTART_TICK_HOSTS_MAX;
+    while (apply->level >= LEVEL_WANTED && budget-- > 1 && !plan_wrote_enough(apply) &&
+           !store_failed(apply->store)) {
+        const struct first_name due = first_due(apply_reader(apply));
+        struct apply_part part;
+        struct restart restart;
+        if (!due.found)
+            return;
+        apply_part_begin(apply, &part);
+        if (restart_read(apply_reader(apply), due.name, apply->arena, &restart))
+            give_turns(apply, &restart, &budget);
+        else
+            apply_damaged(apply, "a restart of \"%s\" is due, and there is none", due.name);
+        apply_part_end(apply, &part);
+    }
+}
+
+bool restart_wants_tick(struct view *view)
+{
+    return first_due(view_reader(view)).found;
+}
+
+/* --- commands --- */
+
+/* Whatever is written wakes the host. @param restart_id  NULL: their turns are over */
+static void write_turns(struct apply *apply, const struct restart *self, const char *restart_id)
+{
+    for (size_t i = 0; i < self->turn_count; i++) {
+        struct apply_part part;
+        struct host host;
+        apply_part_begin(apply, &part);
+        struct host_artifact *row = host_read(apply_reader(apply), self->turns[i], apply->arena, &host)
+                                        ? host_artifact(&host, self->request.artifact)
+                                        : NULL;
+        if (row != NULL) {
+            row->restart_id = restart_id;
+            host_write(apply, &host);
+        }
+        apply_part_end(apply, &part);
+    }
+}
+
+static void save_and_answer(struct apply *apply, struct restart *self)
+{
+    save(apply, self);
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 3);
+    value_text(answer, "artifact", self->request.artifact);
+    value_text(answer, "phase", restart_phase_names[self->phase]);
+    value_text(answer, "restart_id", self->restart_id);
+}
+
+static const char *labels_text(struct arena *arena, const struct restart_request *request)
+{
+    const char *text = request->label_count == 0 ? "any" : "";
+    for (size_t i = 0; i < request->label_count; i++)
+        text = arena_printf(arena, "%s%s%s=%s", text, i == 0 ? "" : ",", request->labels[i].key,
+                            request->labels[i].value);
+    return arena_text(arena, text, utf8_fit(text, REASON_BYTES_MAX));
+}
+
+static void start_restart(struct apply *apply, const void *body)
+{
+    const struct restart_request request = restart_with_defaults(body);
+    struct restart before = {.phase = RESTART_COMPLETED};
+    apply_attempt(apply, AUDIT_ROLLOUT, "fleet.restart.started", "restart", "artifact", request.artifact,
+                  request.reason);
+    if (!apply_named(apply, "restarting workers"))
+        return;
+    if (restart_read(apply_reader(apply), request.artifact, apply->arena, &before) &&
+        before.phase == RESTART_RUNNING) {
+        apply_refuse(apply, RESULT_RESTART_PHASE,
+                     "a restart of \"%s\" by %s is still running; wait for its end, or stop it",
+                     request.artifact, before.started_by);
+        return;
+    }
+    write_turns(apply, &before, NULL);
+    struct restart restart = {
+        .request = request,
+        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
+        .started_by = apply->principal,
+        .started_ms = apply->time_ms};
+    struct field_pair fields[] = {{"healthy_seconds", apply_number(apply, request.healthy_seconds)},
+                                  {"labels", labels_text(apply->arena, &request)},
+                                  {"max_parallel", apply_number(apply, request.max_parallel)},
+                                  {"restart_id", restart.restart_id}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    save_and_answer(apply, &restart);
+}
+
+struct restart_verb { /* fleet.restart.stop, .resume */
+    const char *artifact, *reason;
+};
+static const struct field verb_fields[] = {
+    ROW(restart_verb, artifact, FIELD_NAME, .required = true),
+    ROW(restart_verb, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+};
+static const struct schema verb_schema = SCHEMA("fleet.restart verb", struct restart_verb, verb_fields);
+
+static void change_phase(struct apply *apply, const struct restart_verb *verb, enum restart_phase from,
+                         enum restart_phase to)
+{
+    const bool stops = to == RESTART_STOPPED;
+    const char *event_name = stops ? "fleet.restart.stopped" : "fleet.restart.resumed",
+               *action = stops ? "stop" : "resume";
+    struct restart restart;
+    apply_attempt(apply, AUDIT_ROLLOUT, event_name, action, "artifact", verb->artifact, verb->reason);
+    if (!restart_read(apply_reader(apply), verb->artifact, apply->arena, &restart)) {
+        apply_refuse(apply, RESULT_RESTART_NOT_FOUND, "there is no restart of \"%s\"", verb->artifact);
+        return;
+    }
+    if (restart.phase != from) {
+        apply_refuse(apply, RESULT_RESTART_PHASE, "the restart of \"%s\" is %s; only one that is %s can %s",
+                     verb->artifact, restart_phase_names[restart.phase], restart_phase_names[from], action);
+        return;
+    }
+    restart.phase = to;
+    restart.why_stopped =
+        stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
+    write_turns(apply, &restart, restart.restart_id);
+    record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
+    save_and_answer(apply, &restart);
+}
+
+static void stop_restart(struct apply *apply, const void *body)
+{
+    change_phase(apply, body, RESTART_RUNNING, RESTART_STOPPED);
+}
+
+static void resume_restart(struct apply *apply, const void *body)
+{
+    change_phase(apply, body, RESTART_STOPPED, RESTART_RUNNING);
+}
+
+#define RESTART_COMMAND(number, command_name, body, class)                                                   \
+    {                                                                                                        \
+        .type = (number), .name = (command_name), .schema = &(body), .permission = "rollout:write",          \
+        .safety_class = (class), .level = LEVEL_WANTED                                                       \
+    }
+const struct command_entry restart_commands[] = {
+    {RESTART_COMMAND(160, "fleet.restart", request_schema, "terminal"), start_restart},
+    {RESTART_COMMAND(161, "fleet.restart.stop", verb_schema, "reversible"), stop_restart},
+    {RESTART_COMMAND(162, "fleet.restart.resume", verb_schema, "reversible"), resume_restart},
+};
+const size_t restart_command_count = sizeof restart_commands / sizeof restart_commands[0];

@@ -1,0 +1,215 @@
+/* Restarts as readers see them, what one would do, and what its hosts are told. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/schema/shape.h"
+#include "fsm/answers.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/restart.h"
+#include "fsm/rollout/plan.h"
+
+#define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
+
+json_t *restart_order_json(struct reader reader, const struct host_artifact *row, struct arena *arena)
+{
+    struct restart restart;
+    if (row->restart_id == NULL || !restart_read(reader, row->told.name, arena, &restart) ||
+        restart.phase != RESTART_RUNNING)
+        return NULL;
+    return json_pack("{s:s, s:s, s:I}", "restart_id", row->restart_id, "name", row->told.name,
+                     "healthy_seconds", (json_int_t)restart.request.healthy_seconds);
+}
+
+/* --- for people --- */
+
+static json_t *host_json(const char *host_id, const char *detail)
+{
+    return json_pack("{s:s, s:s?}", "host_id", host_id, "detail", detail);
+}
+
+static json_t *named_json(const struct restart_hosts *hosts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < hosts->named_count; i++)
+        json_array_append_new(list, host_json(hosts->named[i].host_id, hosts->named[i].detail));
+    return list;
+}
+
+static json_t *request_json(const struct restart_request *request)
+{
+    json_t *labels = json_object();
+    for (size_t i = 0; i < request->label_count; i++)
+        json_object_set_new(labels, request->labels[i].key, json_string(request->labels[i].value));
+    return json_pack("{s:s, s:o, s:I, s:I}", "artifact", request->artifact, "labels", labels, "max_parallel",
+                     (json_int_t)request->max_parallel, "healthy_seconds",
+                     (json_int_t)request->healthy_seconds);
+}
+
+static json_t *restart_json(struct view *view, const struct restart *self)
+{
+    const struct store_meta *meta = reader_meta(view_reader(view));
+    json_t *json = request_json(&self->request);
+    json_object_update_new(
+        json, json_pack("{s:s, s:s, s:s?, s:s, s:s, s:o, s:o, s:I, s:I, s:I, s:I}", "restart_id",
+                        self->restart_id, "phase", restart_phase_names[self->phase], "why_stopped",
+                        self->why_stopped, "reason", self->request.reason, "started_by", self->started_by,
+                        "started_at", json_of_time(store_wall_ms(meta, self->started_ms)), "updated_at",
+                        json_of_time(store_wall_ms(meta, self->updated_ms)), "restarted",
+                        (json_int_t)self->restarted, "current", (json_int_t)self->turn_count, "failed",
+                        (json_int_t)self->failed.count, "skipped", (json_int_t)self->skipped.count));
+    return view_shown(view, json, "restart", self->request.artifact);
+}
+
+static json_t *turns_json(struct reader reader, const struct restart *self)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < self->turn_count; i++) {
+        struct arena one;
+        arena_init(&one, VIEW_ARENA_BYTES);
+        const struct host_artifact *row =
+            host_read_artifact(reader, self->turns[i], self->request.artifact, &one);
+        json_array_append_new(list, host_json(self->turns[i], row == NULL ? NULL : host_waits(row)));
+        arena_done(&one);
+    }
+    return list;
+}
+
+enum error_code view_restart(struct view *self, const char *artifact, json_t **out, struct error *error)
+{
+    struct restart restart;
+    struct arena arena;
+    json_t *json = NULL;
+    arena_init(&arena, VIEW_ARENA_BYTES);
+    if (name_valid(artifact) && restart_read(view_reader(self), artifact, &arena, &restart)) {
+        json = restart_json(self, &restart);
+        json_object_set_new(json, "current_hosts", turns_json(view_reader(self), &restart));
+        json_object_set_new(json, "failed_hosts", named_json(&restart.failed));
+        json_object_set_new(json, "skipped_hosts", named_json(&restart.skipped));
+    }
+    arena_done(&arena);
+    if (view_result(self, error) != ERROR_OK) {
+        json_decref(json);
+        return error->code;
+    }
+    if (json == NULL)
+        return error_set(error, ERROR_NOT_FOUND, "there is no restart of \"%.128s\"", artifact);
+    *out = json;
+    return ERROR_OK;
+}
+
+static json_t *restart_item(void *context, struct view *view, struct span key, struct span value,
+                            struct arena *arena)
+{
+    struct restart restart;
+    (void)context, (void)key;
+    return view_unpack(view, &restart_schema, value, arena, &restart) ? restart_json(view, &restart) : NULL;
+}
+
+enum error_code view_restarts(struct view *self, const struct page *page, json_t **out, struct error *error)
+{
+    const struct store_key all = restart_key("");
+    return view_page(self, &all, page, restart_item, NULL, out, error);
+}
+
+/* --- what one would do --- */
+
+struct trial {
+    struct view *view;
+    struct arena *arena;
+    struct restart_request request;
+    struct restart_hosts meant, skipped;
+};
+
+static bool try_host(void *context, struct span key, struct span value)
+{
+    struct trial *self = context;
+    struct arena one;
+    struct host host;
+    (void)key;
+    arena_init(&one, VIEW_ARENA_BYTES);
+    const bool good = view_unpack(self->view, &host_schema, value, &one, &host);
+    if (good && restart_concerns(&self->request, &host)) {
+        const char *obstacle = restart_obstacle(&host);
+        restart_name(obstacle == NULL ? &self->meant : &self->skipped, host.host_id, obstacle, self->arena);
+    }
+    arena_done(&one);
+    return good;
+}
+
+static enum error_code try_restart(struct trial *self, json_t **out, struct error *error)
+{
+    const struct reader reader = view_reader(self->view);
+    const struct store_key hosts = host_key("");
+    struct restart before;
+    if (reader_meta(reader)->level < LEVEL_WANTED)
+        return error_set(error, ERROR_CONFLICT, "restarts need level %u, the cluster is at %u", LEVEL_WANTED,
+                         reader_meta(reader)->level);
+    const bool running =
+        restart_read(reader, self->request.artifact, self->arena, &before) && before.phase == RESTART_RUNNING;
+    view_scan(self->view, &hosts, false, try_host, self);
+    if (view_result(self->view, error) != ERROR_OK)
+        return error->code;
+    *out = request_json(&self->request);
+    json_object_update_new(
+        *out, json_pack("{s:b, s:I, s:o, s:I, s:o}", "running", running, "hosts",
+                        (json_int_t)self->meant.count, "first_hosts", named_json(&self->meant), "skipped",
+                        (json_int_t)self->skipped.count, "skipped_hosts", named_json(&self->skipped)));
+    return ERROR_OK;
+}
+
+enum error_code view_restart_trial(struct view *self, const struct restart_request *request, json_t **out,
+                                   struct error *error)
+{
+    struct arena arena;
+    struct trial trial = {.view = self, .arena = &arena, .request = restart_with_defaults(request)};
+    arena_init(&arena, VIEW_ARENA_BYTES);
+    const enum error_code code = try_restart(&trial, out, error);
+    arena_done(&arena);
+    return code;
+}
+
+/* --- what these answers are made of --- */
+
+static const struct field host_fields[] = {SHAPE_TEXT("host_id"), SHAPE_TEXT("detail", OR_NULL)};
+static const struct schema named_shape = SHAPE("restart host shown", host_fields);
+
+#define REQUEST_ROWS                                                                                         \
+    SHAPE_TEXT("artifact"), SHAPE_ANY("labels"), SHAPE_COUNT("max_parallel"), SHAPE_COUNT("healthy_seconds")
+static const struct field restart_fields[] = {
+    REQUEST_ROWS,
+    SHAPE_TEXT("restart_id"),
+    SHAPE_WORD("phase", restart_phase_names),
+    SHAPE_TEXT("why_stopped", OR_NULL),
+    SHAPE_TEXT("reason"),
+    SHAPE_TEXT("started_by"),
+    SHAPE_TIME("started_at"),
+    SHAPE_TIME("updated_at"),
+    SHAPE_COUNT("restarted", .help = "hosts whose new worker has run well for healthy_seconds"),
+    SHAPE_COUNT("current", .help = "hosts whose turn it is"),
+    SHAPE_COUNT("failed"),
+    SHAPE_COUNT("skipped", .help = "hosts that weren't restarted, such as silent ones"),
+    SHAPE_LIST("current_hosts", named_shape, .help = "with why they wait; not in a list", OR_LEFT_OUT),
+    SHAPE_LIST("failed_hosts", named_shape, .help = "the first ten; not in a list", OR_LEFT_OUT),
+    SHAPE_LIST("skipped_hosts", named_shape, .help = "the first ten; not in a list", OR_LEFT_OUT),
+};
+const struct schema restart_shape = SHAPE("restart", restart_fields);
+static const struct field page_fields[] = SHAPE_PAGE(restart_shape);
+const struct schema restart_page_shape = SHAPE("restart page", page_fields);
+
+static const struct field trial_fields[] = {
+    REQUEST_ROWS,
+    SHAPE_YES_NO("running", .help = "another restart of the artifact is, so this one would be refused"),
+    SHAPE_COUNT("hosts", .help = "that would get a turn"),
+    SHAPE_LIST("first_hosts", named_shape, .help = "the first ten, in their order"),
+    SHAPE_COUNT("skipped"),
+    SHAPE_LIST("skipped_hosts", named_shape, .help = "the first ten"),
+};
+const struct schema restart_trial_shape = SHAPE("restart tried", trial_fields);
+
+static const struct field changed_fields[] = {
+    SHAPE_TEXT("artifact"),
+    SHAPE_WORD("phase", restart_phase_names),
+    SHAPE_TEXT("restart_id"),
+};
+const struct schema restart_changed_shape = SHAPE("restart changed", changed_fields);

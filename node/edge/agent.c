@@ -228,6 +228,19 @@ void agent_want(struct agent *self, const struct offer *offers, uint32_t count, 
     pthread_mutex_unlock(&self->changing);
 }
 
+void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count)
+{
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < self->unit_count; i++) {
+        const struct restart_order *order = NULL;
+        for (uint32_t j = 0; j < count; j++)
+            if (strcmp(restarts[j].name, self->names[i]) == 0)
+                order = &restarts[j].order;
+        unit_order_restart(self->units[i], order);
+    }
+    pthread_mutex_unlock(&self->changing);
+}
+
 enum error_code agent_command(struct agent *self, const struct offer *offer, struct error *error)
 {
     pthread_mutex_lock(&self->changing);

@@ -70,6 +70,13 @@ void agent_contact(struct agent *self, struct contact *out);
 /** Calls `visit` for each artifact, in the order in which they came. It must call nothing here. @return whether all of them were looked at */
 bool agent_each(struct agent *self, void (*visit)(void *context, const struct unit_report *report),
                 void *context);
+/** A restart, and whose worker is meant. */
+struct agent_restart {
+    char name[NAME_BYTES_MAX + 1];
+    struct restart_order order;
+};
+/** In place of those before; agent_want() follows with the rest of the same answer. */
+void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held);
 /** Removes an old archive, or else an old version, of any artifact.

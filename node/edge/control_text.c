@@ -75,6 +75,13 @@ static json_t *data_json(const char *folder, const char *name)
     return any ? json_string(data) : json_null();
 }
 
+static json_t *waiting_json(const struct unit_report *report)
+{
+    return !report->hold.id[0]          ? json_null()
+           : report->waiting_version[0] ? json_sprintf("version %s", report->waiting_version)
+                                        : json_string("a restart");
+}
+
 static void add_artifact(void *context, const struct unit_report *report)
 {
     const struct list *list = context;
@@ -88,6 +95,8 @@ static void add_artifact(void *context, const struct unit_report *report)
     put(json, "why", text_or_null(report->why));
     put(json, "unmeasured", text_or_null(report->sample.unmeasured));
     put(json, "doing", json_string(unit_doing_names[report->doing]));
+    put(json, "waiting", waiting_json(report));
+    put(json, "waits", text_or_null(report->hold.reason));
     put(json, "activated_at", time_json(report->activated_ms));
     put(json, "worker", worker_json(&report->worker));
     put(json, "offer_id", text_or_null(report->offer_id));
@@ -305,13 +314,14 @@ static bool takes_a_file(const char *folder, struct error *error)
 
 static void check_disk(struct doctor *self, const struct edge_settings *settings)
 {
+    char free_text[SIZE_TEXT_BYTES], kept_text[SIZE_TEXT_BYTES];
     uint64_t free_bytes = 0;
     struct error error = {0};
     const bool known = disk_free_bytes(settings->state_dir, &free_bytes);
     check(self, "disk", known && free_bytes > 2 * settings->limits.free_bytes,
-          "make room there, or lower limits.free_bytes",
-          "%" PRIu64 " MiB are free in %s; %" PRIu64 " MiB stay free", free_bytes >> 20, settings->state_dir,
-          settings->limits.free_bytes >> 20);
+          "make room there, or lower limits.free_bytes", "%s are free in %s; %s stay free",
+          size_format(free_bytes, free_text), settings->state_dir,
+          size_format(settings->limits.free_bytes, kept_text));
     const bool writable = takes_a_file(settings->state_dir, &error);
     check(self, "folder", writable,
           error.code == ERROR_NO_SPACE ? "the disk is full: make room there, also for more files"

@@ -95,6 +95,8 @@ static void print_artifact(const json_t *artifact)
            edgectl_text(artifact, "activated_at"));
     if (rests && any && !well)
         printf("  why: %s\n", edgectl_text(artifact, "why"));
+    if (json_is_string(json_object_get(artifact, "waits")))
+        printf("  %s waits: %s\n", edgectl_text(artifact, "waiting"), edgectl_text(artifact, "waits"));
     if (json_is_string(json_object_get(artifact, "unmeasured")))
         printf("  its errors can't be counted: %s\n", edgectl_text(artifact, "unmeasured"));
     if (restarts > 0)

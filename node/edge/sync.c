@@ -168,7 +168,7 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
 static uint32_t wait_s(const struct sync *self)
 {
-    return !self->in_touch ? 0 : self->answer.offer_count > 0 ? OFFERED_WAIT_S : WAIT_S;
+    return !self->in_touch ? 0 : sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
 }
 
 /** A request that got no answer. */
@@ -225,6 +225,8 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
                         (int)(answer->length < 300 ? answer->length : 300),
                         answer->data ? (const char *)answer->data : "");
         outcome = OUTCOME_FAILED;
+        if (status == 422) /* it may be older than the node that answered last */
+            self->answer.node_level = 0;
         self->contact.fault = status == 401 || status == 403 ? CONTACT_TOKEN
                               : status == 409                ? CONTACT_NAME
                                                              : CONTACT_GOOD;
@@ -317,6 +319,14 @@ static void take_flags(struct sync *self)
         edge_flags_take(flags, answer->flags, answer->flags_killed_only);
 }
 
+static void take_orders(struct sync *self)
+{
+    const struct sync_answer *answer = &self->answer;
+    if (!answer->hold) /* a restart that waits goes on waiting */
+        agent_order_restarts(self->agent, answer->restarts, answer->restart_count);
+    agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
+}
+
 static void tell_unread(struct sync *self)
 {
     const char *unread = self->answer.unread;
@@ -366,7 +376,7 @@ static void turn(struct sync *self)
         relay_fleet_do(agent_relay(self->agent), &self->answer.relay_orders[i]);
     take_flags(self);
     if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
-        agent_want(self->agent, self->answer.offers, self->answer.offer_count, self->answer.hold != NULL);
+        take_orders(self);
     if (!self->answer.hold)
         keep_seen(self, &self->answer.seen);
     else /* another node may know more */

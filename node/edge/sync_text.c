@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -62,9 +63,28 @@ static void add_restarts(json_t *artifact, const struct keeper_status *worker)
     put_time(artifact, "restarts_since", worker->restarts_since_ms);
 }
 
+static void add_waits_and_restart(json_t *artifact, const struct unit_report *report)
+{
+    const struct restart_record *restart = &report->restart;
+    if (report->hold.told[0]) {
+        put(artifact, "waiting_id", json_string(report->hold.id));
+        put(artifact, "waits", json_string(report->hold.told));
+    }
+    if (restart->order.id[0] && restart->step != RESTART_BEGUN)
+        put(artifact, "restart",
+            json_pack("{s:s, s:s, s:s}", "restart_id", restart->order.id, "outcome",
+                      restart_step_names[restart->step], "detail", restart->detail));
+}
+
+struct listing {
+    json_t *artifacts;
+    uint64_t node_level;
+};
+
 static void add_artifact(void *context, const struct unit_report *report)
 {
-    json_t *list = context, *artifact = json_object();
+    const struct listing *listing = context;
+    json_t *artifact = json_object();
     put(artifact, "name", json_string(report->name));
     if (report->well)
         put(artifact, "version", json_string(report->now.version));
@@ -83,7 +103,9 @@ static void add_artifact(void *context, const struct unit_report *report)
         put(artifact, "sample", sample_json(report));
         add_restarts(artifact, &report->worker);
     }
-    const int failed = json_array_append_new(list, artifact);
+    if (listing->node_level >= LEVEL_WAITS)
+        add_waits_and_restart(artifact, report);
+    const int failed = json_array_append_new(listing->artifacts, artifact);
     CHECK(failed == 0, "out of memory");
 }
 
@@ -119,7 +141,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
                 const char *incarnation, uint64_t seq, struct bytes *out)
 {
     json_t *json = json_object(), *artifacts = json_array();
-    const bool looked = agent_each(agent, add_artifact, artifacts);
+    const bool looked = agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level});
     put(json, "incarnation", json_string(incarnation));
     put(json, "seq", json_integer((json_int_t)seq));
     put(json, "agent_version", json_string(AUTONOMY_VERSION));
@@ -140,12 +162,44 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     return looked;
 }
 
+struct waiting {
+    const struct sync_answer *answer;
+    uint32_t count;
+};
+
+static void count_waiting(void *context, const struct unit_report *report)
+{
+    struct waiting *self = context;
+    const struct sync_answer *answer = self->answer;
+    if (!report->hold.told[0])
+        return;
+    for (uint32_t i = 0; i < answer->offer_count; i++)
+        self->count += strcmp(answer->offers[i].name, report->name) == 0 &&
+                       strcmp(answer->offers[i].offer_id, report->hold.id) == 0;
+    for (uint32_t i = 0; i < answer->restart_count; i++)
+        self->count += strcmp(answer->restarts[i].name, report->name) == 0 &&
+                       strcmp(answer->restarts[i].order.id, report->hold.id) == 0;
+}
+
+bool sync_is_at_work(struct agent *agent, const struct sync_answer *last)
+{
+    struct waiting waiting = {.answer = last};
+    if (last->node_level >=
+        LEVEL_WAITS) /* else its node wouldn't end a long wait when an offer is withdrawn */
+        (void)agent_each(agent, count_waiting, &waiting);
+    return last->offer_count + last->restart_count > waiting.count;
+}
+
 /* --- the answer --- */
 
 struct offer_record {
     const char *offer_id, *name, *version, *url, *signature;
     struct span sha256;
     uint32_t action;
+};
+struct restart_order_record {
+    const char *restart_id, *name;
+    uint64_t healthy_seconds;
 };
 struct relay_order_record {
     const char *order_id, *segment_id, *peer_id, *strategy;
@@ -156,6 +210,9 @@ struct answer_record {
     uint64_t sync_after_ms;
     struct offer_record *offers;
     size_t offer_count;
+    struct restart_order_record *restarts;
+    size_t restart_count;
+    uint64_t node_level;
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
     const char *flags;
@@ -174,6 +231,14 @@ static const struct field offer_fields[] = {
     ROW(offer_record, action, FIELD_ENUM, .required = true, .names = actions, .names_count = 2),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
+
+static const struct field restart_fields[] = {
+    ROW(restart_order_record, restart_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
+    ROW(restart_order_record, name, FIELD_NAME, .required = true),
+    ROW(restart_order_record, healthy_seconds, FIELD_U64, .max = UINT32_MAX),
+};
+static const struct schema restart_schema =
+    SCHEMA("restart order", struct restart_order_record, restart_fields);
 
 static const struct field relay_order_fields[] = {
     ROW(relay_order_record, order_id, FIELD_TEXT, .required = true, .max = RELAY_ORDER_BYTES - 1),
@@ -203,6 +268,9 @@ static const struct field answer_fields[] = {
         .count_offset = offsetof(struct answer_record, relay_order_count), .max = RELAY_ORDERS_MAX),
     ROW(answer_record, flags, FIELD_TEXT, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, flags_killed_only, FIELD_BOOL),
+    ROW(answer_record, restarts, FIELD_LIST, .schema = &restart_schema,
+        .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
+    ROW(answer_record, node_level, FIELD_U64),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -213,6 +281,7 @@ static void leave_readable(json_t *list, const struct field *field, struct error
 {
     union {
         struct offer_record offer;
+        struct restart_order_record restart;
         struct relay_order_record order;
     } record;
     for (size_t i = json_array_size(list); i-- > 0;) {
@@ -264,6 +333,16 @@ static void offer_of(const struct offer_record *record, struct offer *out)
         hex_encode(record->sha256.data, record->sha256.bytes, out->release.sha256);
 }
 
+static void take_restarts(const struct answer_record *record, struct sync_answer *out)
+{
+    out->restart_count = record->hold ? 0 : (uint32_t)record->restart_count;
+    for (uint32_t i = 0; i < out->restart_count; i++) {
+        COPY(out->restarts[i].name, record->restarts[i].name);
+        COPY(out->restarts[i].order.id, record->restarts[i].restart_id);
+        out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
+    }
+}
+
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out, struct error *error)
 {
     struct answer_record record = {0};
@@ -286,6 +365,8 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     for (size_t i = 0; i < record.offer_count; i++)
         if (!record.hold || record.offers[i].action == 1) /* the way back is always open */
             offer_of(&record.offers[i], &out->offers[out->offer_count++]);
+    take_restarts(&record, out);
+    out->node_level = record.node_level;
     out->relay_order_count = (uint32_t)record.relay_order_count;
     for (size_t i = 0; i < record.relay_order_count; i++) {
         COPY(out->relay_orders[i].order_id, record.relay_orders[i].order_id);

@@ -12,6 +12,8 @@
 #include "node/edge/agent.h"
 #include "node/relay/relay_fleet.h"
 
+#define LEVEL_WAITS                                                                                          \
+    3u /* nodes that understand it take word of waits and restarts; others refuse the report */
 #define OFFERS_MAX       AGENT_ARTIFACTS_MAX
 #define RELAY_ORDERS_MAX 16u
 #define LABELS_MAX       32u /* that the control plane takes, of a host's */
@@ -28,6 +30,9 @@ struct sync_answer {
     uint64_t sync_after_ms;
     struct offer offers[OFFERS_MAX];
     uint32_t offer_count;
+    struct agent_restart restarts[OFFERS_MAX];
+    uint32_t restart_count;
+    uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];
     uint32_t relay_order_count;
     struct span flags; /* a file, whole; bytes 0: this host has it */
@@ -38,6 +43,8 @@ struct sync_answer {
 /** The request's body. @param out  appended to @return whether all artifacts were looked at since the start */
 bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
                 const char *incarnation, uint64_t seq, struct bytes *out);
+/** Whether the host is at work on something that this answer asks for; what waits is no work. */
+bool sync_is_at_work(struct agent *agent, const struct sync_answer *last);
 /** Members that this version doesn't know are left aside; what it knows must be as it should.
  * @param arena  gets the texts of `seen` and `hold` */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,

@@ -117,6 +117,11 @@ bool unit_is_pressed(struct unit *self, const struct release *coming)
 
 /* --- the thread --- */
 
+static bool is_waiting(const struct unit *self, const struct offer *offer)
+{
+    return offer->offer_id[0] && strcmp(offer->offer_id, self->report.hold.id) == 0;
+}
+
 /** Takes what is wanted next. @return false: nothing new */
 static bool take_offer(struct unit *self)
 {
@@ -187,7 +192,8 @@ static void pause_until(struct unit *self, uint64_t ms)
     const bool resting = self->journal.step == STEP_RESTING; /* else no wish can be followed yet */
     bool is_early = true;
     pthread_mutex_lock(&self->lock);
-    const bool wanted = self->wanted[WISH_HERE].name[0] || self->wanted[WISH_CONTROL_PLANE].name[0];
+    const struct offer *offered = &self->wanted[WISH_CONTROL_PLANE];
+    const bool wanted = self->wanted[WISH_HERE].name[0] || (offered->name[0] && !is_waiting(self, offered));
     while (!self->stopping && is_early && !(resting && wanted)) {
         is_early = clock_wait(&self->wake, &self->lock, until_ms);
         if (resting)
@@ -234,38 +240,79 @@ static void restart(struct unit *self)
     drop_offer(self);
 }
 
-static void deal(struct unit *self)
+static void note_download(void *context, const char *name)
+{
+    const char *end = strrchr(name, '.');
+    bool *found = context;
+    *found = *found || (end && strcmp(end, DOWNLOAD) == 0);
+}
+
+static bool may_have_download(const struct unit *self)
+{
+    struct error error = {0};
+    bool found = false;
+    return disk_list(self->folder, note_download, &found, &error) != ERROR_OK || found;
+}
+
+/** What was unpacked for an offer that waited, also before the agent's start, is of use to one that names its digest. */
+static void drop_waiting(struct unit *self)
 {
     const struct offer *offer = &self->offer;
-    struct journal *journal = &self->journal;
-    struct release release = {0};
-    struct error error = {0};
-    char detail[DETAIL_BYTES];
-    if (offer->unlock_seconds > 0) {
-        unlock(self);
-        return;
-    }
-    if (offer->restart) {
-        restart(self);
-        return;
-    }
-    if (offer->offer_id[0] && strcmp(offer->offer_id, journal->offer_id) == 0) {
-        drop_offer(self); /* the control plane hadn't heard yet */
-        return;
+    const bool has_waited = self->report.hold.id[0] != '\0';
+    hold_end(self);
+    if (offer->release.sha256[0] ? has_waited && strcmp(offer->release.sha256, self->prepared.sha256) != 0
+                                 : self->unswept && !may_have_download(self))
+        prepare_sweep(self);
+}
+
+/** An offer that waits was prepared before, unless its version has been swept away since. */
+static enum error_code prepare_once(struct unit *self, struct release *out, struct error *error)
+{
+    const struct offer *offer = &self->offer;
+    char version[PATH_TEXT_BYTES];
+    path_join(version, self->versions, self->prepared.sha256);
+    if (is_waiting(self, offer) && self->prepared.sha256[0] && disk_exists(version)) {
+        *out = self->prepared;
+        return ERROR_OK;
     }
     log_info("unit", "an offer", "artifact=%s version=%s offer=%s action=%s", self->name,
              offer->release.version, offer->offer_id,
              offer->remove   ? "remove"
              : offer->revert ? "revert"
                              : "activate");
-    enum error_code code = offer->remove ? ERROR_OK : prepare(self, offer, &release, &error);
-    if (code == ERROR_OK)
-        code = check_way_back(self, &error);
-    if (code == ERROR_CLOSED || (code == ERROR_OK && !wait_while_held(self))) {
+    if (offer->offer_id[0] && !is_waiting(self, offer))
+        drop_waiting(self);
+    return offer->remove ? ERROR_OK : prepare(self, offer, out, error);
+}
+
+/** Neither a rollback nor somebody on this host waits, and a first version disturbs nothing. */
+static bool must_wait(struct unit *self, const struct release *release)
+{
+    const struct offer *offer = &self->offer;
+    const struct release *now = &self->journal.now;
+    if (!offer->offer_id[0] || offer->revert || !now->version[0] || strcmp(release->sha256, now->sha256) == 0)
+        return false;
+    self->prepared = *release;
+    return !hold_is_over(self, offer->offer_id, unit_still_wants) || !unit_still_wants(self);
+}
+
+static void follow_offer(struct unit *self)
+{
+    const struct offer *offer = &self->offer;
+    struct journal *journal = &self->journal;
+    struct release release = {0};
+    struct error error = {0};
+    char detail[DETAIL_BYTES];
+    enum error_code code = prepare_once(self, &release, &error);
+    if (code == ERROR_CLOSED || (code == ERROR_OK && (!wait_while_held(self) || must_wait(self, &release)))) {
         self->unswept = true;
-        clock_sleep(HELD_PAUSE_MS); /* it may be wanted again already */
+        if (!is_waiting(self, offer))
+            clock_sleep(HELD_PAUSE_MS); /* it may be wanted again already */
         return;
     }
+    hold_end(self);
+    if (code == ERROR_OK)
+        code = check_way_back(self, &error);
     if (code != ERROR_OK) {
         activate_describe(detail, error.message, code == ERROR_CONFLICT ? self->keepers.check : NULL);
         activate_dealt(self, offer->offer_id, detail);
@@ -289,7 +336,20 @@ static void deal(struct unit *self)
     drop_offer(self);
 }
 
-/** Nothing is wanted: what lies there of an offer that was begun isn't gone on with. */
+static void deal(struct unit *self)
+{
+    const struct offer *offer = &self->offer;
+    if (offer->unlock_seconds > 0)
+        unlock(self);
+    else if (offer->restart)
+        restart(self);
+    else if (offer->offer_id[0] && strcmp(offer->offer_id, self->journal.offer_id) == 0)
+        drop_offer(self); /* the control plane hadn't heard yet */
+    else
+        follow_offer(self);
+}
+
+/** Nothing is offered: what lies there of an offer that was begun isn't gone on with. */
 static void sweep(struct unit *self)
 {
     pthread_mutex_lock(&self->lock);
@@ -318,6 +378,13 @@ static void give_room(struct unit *self)
     pthread_mutex_unlock(&self->lock);
 }
 
+static void follow_restart(struct unit *self)
+{
+    if (!restart_follow(self))
+        hold_end(self);
+    sweep(self);
+}
+
 static void *run(void *context)
 {
     struct unit *self = context;
@@ -328,10 +395,12 @@ static void *run(void *context)
         else if (take_offer(self))
             deal(self);
         else
-            sweep(self);
+            follow_restart(self);
         unit_publish(self, UNIT_RESTING);
         if (self->journal.step == STEP_RESTING)
             activate_watch(self);
+        if (self->journal.step == STEP_RESTING)
+            restart_watch(self);
         if (self->journal.step == STEP_RESTING)
             drift_look(self);
         if (self->journal.step == STEP_RESTING)
@@ -387,6 +456,7 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     pthread_mutex_init(&self->lock, NULL);
     pthread_cond_init(&self->wake, NULL);
     unit_publish(self, UNIT_RESTING);
+    restart_recall(self);
     const int failed = pthread_create(&self->thread, NULL, run, self);
     CHECK(failed == 0, "no thread for %s: %s", name, strerror(failed));
     *out = self;
@@ -414,25 +484,15 @@ void unit_free(struct unit *self)
     free(self);
 }
 
-static void note_download(void *context, const char *name)
-{
-    const char *end = strrchr(name, '.');
-    bool *found = context;
-    *found = *found || (end && strcmp(end, DOWNLOAD) == 0);
-}
-
 bool unit_is_unused(struct unit *self)
 {
-    struct error error = {0};
-    bool has_download = false;
     pthread_mutex_lock(&self->lock);
     const struct unit_report *report = &self->report;
     const bool has_offer = self->wanted[WISH_HERE].name[0] || self->wanted[WISH_CONTROL_PLANE].name[0],
                has_version = report->now.version[0] || report->kept[0].version[0];
     const bool unused = !has_offer && !has_version && report->doing == UNIT_RESTING;
     pthread_mutex_unlock(&self->lock);
-    return unused && keeper_pid(self->keepers.worker) == 0 &&
-           disk_list(self->folder, note_download, &has_download, &error) == ERROR_OK && !has_download;
+    return unused && keeper_pid(self->keepers.worker) == 0 && !may_have_download(self);
 }
 
 static void remove_all_but_data(void *context, const char *name)
@@ -464,11 +524,20 @@ void unit_want(struct unit *self, const struct offer *offer, bool held)
     self->heard = self->heard || !held;
     struct offer *wanted = &self->wanted[WISH_CONTROL_PLANE];
     self->held = held;
+    if (!held)
+        self->heard_ms = clock_monotonic_ms();
     if (offer && strcmp(offer->offer_id, self->report.offer_id) != 0)
         *wanted = *offer;
     else if (offer || !held)
         *wanted = (struct offer){0};
     pthread_cond_signal(&self->wake);
+    pthread_mutex_unlock(&self->lock);
+}
+
+void unit_order_restart(struct unit *self, const struct restart_order *order)
+{
+    pthread_mutex_lock(&self->lock);
+    self->ordered = order ? *order : (struct restart_order){0};
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -523,7 +592,12 @@ bool unit_report(struct unit *self, struct unit_report *out)
     const bool looked = self->looked;
     *out = self->report;
     out->commanded = self->wanted[WISH_HERE].name[0] != '\0';
-    out->offered = out->doing != UNIT_RESTING || self->wanted[WISH_CONTROL_PLANE].name[0];
+    const struct offer *offered = &self->wanted[WISH_CONTROL_PLANE];
+    const bool is_restarting = out->restart.order.id[0] && out->restart.step == RESTART_BEGUN;
+    out->offered =
+        (out->doing != UNIT_RESTING && !is_restarting) || (offered->name[0] && !is_waiting(self, offered));
+    if (is_waiting(self, offered))
+        memcpy(out->waiting_version, offered->release.version, sizeof out->waiting_version);
     out->repairing = self->repairs_asked != self->repairs_done;
     pthread_mutex_unlock(&self->lock);
     return looked;

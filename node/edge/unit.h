@@ -1,7 +1,7 @@
 /* One artifact on this host, with a thread of its own: brings it to what is wanted, and looks after it.
  *
- *     offer or command -> fetch -> unpack -> check -> | stop, switch `current`, start, wait for the probe -> runs
- *                          what fails here: refused   | what fails here: back to the version before
+ *     offer or command -> fetch -> unpack -> check -> hold.h -> | stop, switch `current`, start, wait for the probe -> runs
+ *                          what fails here: refused             | what fails here: back to the version before
  *
  * The bar is the journal's first record (journal.h). Before it an offer may be withdrawn at any moment; behind it
  * the switch comes to an end, one or the other.
@@ -16,6 +16,7 @@
  *   worker/, check/   see keeper.h           journal  see journal.h
  *   SHA256.part       a download             data/    the worker's own; never touched
  *   archives/SHA256   what it came from      seals/SHA256  what its files were
+ *   restart           see restart.h
  *
  * Threads: the functions here may be called from any; they wait for no disk and no worker, but for unit_open(),
  * unit_join(), unit_is_unused(), unit_forget() and unit_take_room(). */
@@ -23,7 +24,9 @@
 
 #include <stdbool.h>
 
+#include "node/edge/hold.h"
 #include "node/edge/keeper.h"
+#include "node/edge/restart.h"
 #include "node/edge/sample.h"
 #include "node/edge/settings.h"
 
@@ -65,7 +68,7 @@ struct unit_report {
     char detail[DETAIL_BYTES];
     uint64_t changed_ms;       /* as in the journal */
     bool by_hand;              /* likewise */
-    bool offered;              /* another version is on its way, or waits */
+    bool offered;              /* another version is on its way, and no hold or window keeps it waiting */
     bool commanded;            /* somebody on this host wants something, and has no answer yet */
     char answer[DETAIL_BYTES]; /* why the last of these failed; "": it didn't */
     uint64_t activated_ms;
@@ -73,6 +76,9 @@ struct unit_report {
     bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
     struct keeper_status worker;
     struct worker_sample sample;
+    struct hold_report hold;
+    char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
+    struct restart_record restart;                        /* the newest that the control plane has ordered */
     struct release kept[JOURNAL_KEPT_MAX];
 };
 
@@ -104,6 +110,8 @@ void unit_forget(struct unit *self);
 /** What the control plane wants from now on; NULL: nothing new. The same offer again changes nothing.
  * @param held  nothing new may be activated now: without an offer, what is on its way is prepared and waits */
 void unit_want(struct unit *self, const struct offer *offer, bool held);
+/** The restart that the control plane wants, with the answer that unit_want() gets next; NULL: none. An offer comes first. */
+void unit_order_restart(struct unit *self, const struct restart_order *order);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */
 enum error_code unit_command(struct unit *self, const struct offer *offer, struct error *error) MUST_USE;
 /** What an artifact is asked when the disk is full: how much could go; then the oldest archive that isn't in use is removed, or

@@ -75,6 +75,7 @@ static void check_answer(struct span text, struct arena *arena)
         return;
     }
     CHECK(answer->seen.cluster_id && answer->offer_count <= OFFERS_MAX, "%u offers", answer->offer_count);
+    CHECK(answer->restart_count <= (answer->hold ? 0 : OFFERS_MAX), "%u restarts", answer->restart_count);
     for (uint32_t i = 0; i < answer->offer_count; i++) {
         const struct offer *offer = &answer->offers[i];
         CHECK(name_valid(offer->name) && offer->offer_id[0], "an offer for \"%s\"", offer->name);

@@ -136,6 +136,13 @@ NAMED_ROUTES = {
                   '"artifacts":[{"name":"app","version":"1","offer_id":"3","failed":true,"detail":"d"}]}'),
     "hosts-2-list": ("GET /v1/hosts?limit=2", "", ""), "hosts-3-get": ("GET /v1/hosts/e1", "", ""),
     "hosts-3-undo": ("GET /v1/artifacts/app/undo?version=2", "", ""),
+    "hosts-3-restart-1": ("POST /v1/restarts/app?dry_run=true", OPERATOR, '{"reason":"r"}'),
+    "hosts-3-restart-2": ("POST /v1/restarts/app", OPERATOR, '{"reason":"r","labels":{"site":"lab"},"max_parallel":2,"healthy_seconds":5}'),
+    "hosts-3-restart-3": ("POST /v1/restarts/app/stop", OPERATOR, '{"reason":"r"}'),
+    "hosts-3-restart-4": ("POST /v1/restarts/app/resume", OPERATOR, '{"reason":"r"}'),
+    "hosts-3-restart-5": ("GET /v1/restarts/app", "", ""), "hosts-3-restart-6": ("GET /v1/restarts", "", ""),
+    "hosts-3-restart-7": ("POST /v1/hosts/e2/sync", OPERATOR, '{"agent_version":"0.3.0","artifacts":[{"name":"app","version":"2","waiting_id":"1.2",'
+                          '"waits":"busy","restart":{"restart_id":"1.1","outcome":"failed","detail":"d"}}]}'),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),
@@ -335,7 +342,7 @@ TEXTS["detect"] = {
 
 OFFER = '{"offer_id":"871","name":"app","version":"2","url":"http://h:1/a","sha256":"' + "ab" * 32 + '","signature":null,"action":"activate","x":1}'
 SYNC = ('{"cluster_id":"c","generation":1,"index":7,"hold":null,"offers":[' + OFFER + '],"relay_orders":[{"order_id":"1.2","segment_id":"abababab",'
-        '"peer_id":"hub","strategy":"retry"}],"sync_after_ms":250,"y":{}}')
+        '"peer_id":"hub","strategy":"retry"}],"restarts":[{"restart_id":"1.3","name":"app","healthy_seconds":5}],"node_level":3,"sync_after_ms":250,"y":{}}')
 TEXTS["edge"] = {
     "manifest": 'mname: app\nversion: 2.40\nworker: {command: [bin/x, --port, "1"], probe: {http: "http://h:1/", every: 2s}, stop_after: 15s, '
                 'environment: {A: b}, environment_file: /e, start_after: [db], listen: ["80", "[::1]:80"], metrics: {url: "http://h:1/m", errors: e, requests: r}}\n'

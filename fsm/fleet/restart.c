@@ -363,10 +363,8 @@ static void write_turns(struct apply *apply, const struct restart *self, const c
     }
 }
 
-static void save_and_answer(struct apply *apply, struct restart *self)
+static void answer_with(const struct restart *self, struct bytes *answer)
 {
-    save(apply, self);
-    struct bytes *answer = apply_answer(apply);
     value_map(answer, 3);
     value_text(answer, "artifact", self->request.artifact);
     value_text(answer, "phase", restart_phase_names[self->phase]);
@@ -408,7 +406,8 @@ static void start_restart(struct apply *apply, const void *body)
                                   {"max_parallel", apply_number(apply, request.max_parallel)},
                                   {"restart_id", restart.restart_id}};
     apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
-    save_and_answer(apply, &restart);
+    save(apply, &restart);
+    answer_with(&restart, apply_created(apply));
 }
 
 struct restart_verb { /* fleet.restart.stop, .resume */
@@ -442,7 +441,8 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
     write_turns(apply, &restart, restart.restart_id);
     record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
-    save_and_answer(apply, &restart);
+    save(apply, &restart);
+    answer_with(&restart, apply_answer(apply));
 }
 
 static void stop_restart(struct apply *apply, const void *body)

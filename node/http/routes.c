@@ -257,6 +257,7 @@ static const struct route routes[] = {
          ANSWERS(&restart_shape)),
     CHANGE("POST", "/v1/restarts/{artifact}", "fleet.restart", .query = "dry_run", .prepare = restart_check,
            .view = restart_trial, .tried = &restart_trial_shape, .id = "start_restart",
+           .location = "/v1/restarts/{artifact}",
            .about = "Restarts the artifact's worker on its hosts, a few at a time.",
            ANSWERS(&restart_changed_shape),
            EXAMPLE("{\"reason\": \"new database password\", \"max_parallel\": 5}")),

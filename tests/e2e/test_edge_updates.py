@@ -62,7 +62,7 @@ def read(cluster: Cluster, path: str) -> Any:
 
 def change(cluster: Cluster, path: str, **body: Any) -> None:
     answer = cluster.client().change("POST", path, {"reason": "test", **body})
-    assert answer.status == 200, answer
+    assert answer.status in (200, 201), answer
 
 
 def syncs(cluster: Cluster) -> int:

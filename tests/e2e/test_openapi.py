@@ -180,7 +180,7 @@ def use_rollouts(judge):
     ask("GET", "/v1/restarts/shop", status=404)
     ask("POST", "/v1/restarts/shop?dry_run=true", {"reason": "r"}, 200)
     wait_for("the host on record", lambda: judge.node.ask("GET", "/v1/hosts/edge-8").status == 200)
-    ask("POST", "/v1/restarts/shop", {"reason": "r"}, 200)
+    ask("POST", "/v1/restarts/shop", {"reason": "r"}, 201)
     ask("POST", "/v1/hosts/edge-8/sync?wait=10s", {"agent_version": "0.3.0", "artifacts": [{"name": "shop", "version": "1"}]}, 200)
     ask("POST", "/v1/restarts/shop/resume", {"reason": "r"}, 409)
     ask("POST", "/v1/restarts/shop/stop", {"reason": "r"}, 200)

@@ -141,8 +141,6 @@ NAMED_ROUTES = {
     "hosts-3-restart-3": ("POST /v1/restarts/app/stop", OPERATOR, '{"reason":"r"}'),
     "hosts-3-restart-4": ("POST /v1/restarts/app/resume", OPERATOR, '{"reason":"r"}'),
     "hosts-3-restart-5": ("GET /v1/restarts/app", "", ""), "hosts-3-restart-6": ("GET /v1/restarts", "", ""),
-    "hosts-3-restart-7": ("POST /v1/hosts/e2/sync", OPERATOR, '{"agent_version":"0.3.0","artifacts":[{"name":"app","version":"2","waiting_id":"1.2",'
-                          '"waits":"busy","restart":{"restart_id":"1.1","outcome":"failed","detail":"d"}}]}'),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),

@@ -128,7 +128,7 @@ static struct result command(struct fixture *fixture, const char *name, const ch
 
 static void start(struct fixture *fixture, const char *more)
 {
-    assert_result(command(fixture, "fleet.restart", more), RESULT_OK);
+    assert_result(command(fixture, "fleet.restart", more), RESULT_CREATED);
 }
 
 static void fall_silent(struct fixture *fixture, uint32_t host)
@@ -248,7 +248,8 @@ static void tick_looks_at_a_part_of_a_large_fleet(void **state)
         fixture_run(fixture, "host.report", arena_printf(&fixture->arena, "{\"hosts\": [%s]}", hosts)),
         RESULT_OK);
     run_ticks(fixture);
-    assert_result(run(fixture, "fleet.restart", "{\"artifact\": \"web\", \"reason\": \"r\"}"), RESULT_OK);
+    assert_result(run(fixture, "fleet.restart", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
     tick(fixture);
     assert_string_equal(ordered(fixture), "");
     tick(fixture);

@@ -12,6 +12,7 @@
 #define PAUSE_MAX_MS 10000u
 #define FREE_MS      10000u /* how long its "go ahead" is good */
 #define LINE_BYTES   160u
+#define OUTPUT_BYTES 16384u
 
 /* --- the rules --- */
 
@@ -114,13 +115,9 @@ static bool is_outside_window(struct unit *self, const char *id)
 /** As text that fits into a line of a table. */
 static void read_first_line(const char *run, char out[LINE_BYTES])
 {
-    char path[PATH_TEXT_BYTES];
-    path_join(path, run, "log");
-    FILE *file = fopen(path, "re");
-    if (!file || !fgets(out, LINE_BYTES, file))
-        out[0] = '\0';
-    if (file)
-        (void)fclose(file);
+    char lines[OUTPUT_BYTES];
+    keeper_last_lines(run, lines, sizeof lines);
+    snprintf(out, LINE_BYTES, "%.*s", (int)LINE_BYTES - 1, lines);
     out[strcspn(out, "\r\n")] = '\0';
     for (char *at = out; *at; at++)
         if ((unsigned char)*at < ' ' || *at == 0x7f)

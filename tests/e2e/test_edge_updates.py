@@ -10,17 +10,19 @@ from collections.abc import Callable
 from typing import Any
 
 import edge
-from edge import Archive, Host, Json, edgectl, manifest, ready, steady
+from edge import Archive, Host, Json, Probes, edgectl, manifest, ready, steady
 from harness import Cluster, cli, cli_env, main, wait_for
 from test_edge_fleet import enrol, fleet, publish
 
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.
 WORKER = 'echo $$ >>"$EDGED_DATA/starts"; test -e "$EDGED_DATA/broken" && { echo no database; exit 1; }; exec sleep 1000'
 HOLD = 'echo >>"$EDGED_DATA/asks"; ! cat "$EDGED_DATA/busy" 2>/dev/null'
+PROBES = Probes()  # without one, each start takes two seconds
 
 
 def version(folder: pathlib.Path, number: str, hold: list[str] | None = None) -> Archive:
-    return Archive(folder, {**manifest("web", number), "worker": {"command": ["sh", "-c", WORKER]}, "hold": hold or ["sh", "-c", HOLD]})
+    worker = {**PROBES.manifest("web")["worker"], "command": ["sh", "-c", WORKER]}
+    return Archive(folder, {**manifest("web", number), "worker": worker, "hold": hold or ["sh", "-c", HOLD]}, mode="w")
 
 
 def data(host: Host, name: str) -> pathlib.Path:

@@ -39,6 +39,8 @@ static const struct alert_kind kinds[] = {
      "Workers keep ending: {workers}"},
     {3, "host", "relay.trouble.detected", NULL, NULL, "autonomy.relay.trouble", WARNING,
      "Relays need attention (autonomy relay status): {troubles}"},
+    {3, "host", "fleet.restart.failed", NULL, NULL, "autonomy.host.restart_failed", WARNING,
+     "The restart of {resource} has stopped: {reason}"},
     {2, "delivery", "alert.target.off", NULL, NULL, "autonomy.alerts.target_off", WARNING,
      "Alert target {resource} is switched off: {reason}"},
     {2, "delivery", ALERT_UNDELIVERED, NULL, NULL, "autonomy.alerts.undeliverable", WARNING,

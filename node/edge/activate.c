@@ -441,7 +441,7 @@ bool activate_restart(struct unit *self, char reason[DETAIL_BYTES])
         activate_describe(reason, error.message, NULL);
         return false;
     }
-    log_info("unit", "the worker is restarted by hand", "artifact=%s version=%s", self->name, now->version);
+    log_info("unit", "the worker is restarted", "artifact=%s version=%s", self->name, now->version);
     if (wait_until_up(self, now, why)) {
         activate_look(self); /* the report says that it is well */
         return true;

@@ -55,7 +55,8 @@ struct keeper {
     uint64_t pauses;                         /* since it last ran for long */
     uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
     bool once, stopping, over;
-    bool alone; /* nothing descends from this process */
+    bool is_hold; /* it runs in the place of the check */
+    bool alone;   /* nothing descends from this process */
     int result;
 };
 
@@ -495,6 +496,10 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
     if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK ||
         artifact_fill(&self->artifact, &self->arena, error) != ERROR_OK)
         return EXIT_REFUSED;
+    if (self->is_hold) {
+        self->artifact.check = self->artifact.hold;
+        self->artifact.check_count = self->artifact.hold_count;
+    }
     if ((self->once ? self->artifact.check_count : self->artifact.worker.command_count) == 0 ||
         (limit && !parse_u64(limit, 86400, &seconds))) {
         (void)error_set(error, ERROR_INVALID, "there is nothing to keep in %s", self->version);
@@ -523,9 +528,13 @@ int keeper_main(int argc, char **argv)
 {
     struct keeper self = {0};
     struct error error = {0};
+    static char check[] = "check";
+    self.is_hold = argc > 2 && strcmp(argv[2], "hold") == 0;
+    if (self.is_hold)
+        argv[2] = check;
     if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
         (strcmp(argv[2], "worker") != 0 && strcmp(argv[2], "check") != 0)) {
-        fputs("edged keep FOLDER worker|check SHA256 [SECONDS]: the agent starts it\n", stderr);
+        fputs("edged keep FOLDER worker|check|hold SHA256 [SECONDS]: the agent starts it\n", stderr);
         return EXIT_USAGE;
     }
     sockets_inherit(&self.sockets);

@@ -1,7 +1,7 @@
-/* The process that looks after one worker: `edged keep FOLDER worker|check SHA256 [SECONDS]`.
+/* The process that looks after one worker: `edged keep FOLDER worker|check|hold SHA256 [SECONDS]`.
  *
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
- * and what it said. It lives on while the agent is restarted or upgraded. A check is a worker that runs once.
+ * and what it said. It lives on while the agent is restarted or upgraded. A check or a hold is a worker that runs once.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker
  *     agent <--status, log----- keeper <--exit, output-- worker

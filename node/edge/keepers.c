@@ -168,8 +168,8 @@ bool keepers_end_check(const struct keepers *self)
            (end_keeper(self->check, &child, SIGKILL, MARGIN_MS) && processes_end(self->check, 0) == 0);
 }
 
-enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t seconds,
-                              bool (*go_on)(void *context), void *context, struct error *error)
+static enum error_code run_once(struct keepers *self, const char *kind, const char *sha256, uint64_t seconds,
+                                bool (*go_on)(void *context), void *context, struct error *error)
 {
     char limit[24];
     struct keeper_status status = {0};
@@ -181,7 +181,7 @@ enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t
     keeper_status_clear(self->check);
     snprintf(limit, sizeof limit, "%" PRIu64, seconds);
     const uint64_t end_ms = clock_monotonic_ms() + seconds * 1000 + 2 * MARGIN_MS;
-    if (start(self, "check", sha256, limit, &(struct sockets){0}, &child, error) != ERROR_OK)
+    if (start(self, kind, sha256, limit, &(struct sockets){0}, &child, error) != ERROR_OK)
         return error->code;
     while (waitpid(child, &how, WNOHANG) == 0) {
         if (!stopped && (!go_on(context) || clock_monotonic_ms() > end_ms)) {
@@ -201,4 +201,16 @@ enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t
                      status.last[0]     ? status.last
                      : WIFSIGNALED(how) ? "its keeper was killed"
                                         : "it didn't start");
+}
+
+enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t seconds,
+                              bool (*go_on)(void *context), void *context, struct error *error)
+{
+    return run_once(self, "check", sha256, seconds, go_on, context, error);
+}
+
+enum error_code keepers_hold(struct keepers *self, const char *sha256, uint64_t seconds,
+                             bool (*go_on)(void *context), void *context, struct error *error)
+{
+    return run_once(self, "hold", sha256, seconds, go_on, context, error);
 }

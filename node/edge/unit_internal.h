@@ -29,6 +29,12 @@ struct unit {
     uint64_t room_until_ms; /* and not longer */
     uint64_t room_bytes;    /* the answer */
     struct unit_report report;
+    struct restart_order ordered; /* by the control plane */
+    uint64_t heard_ms;            /* when that last said all that it wants, by the steady clock */
+
+    struct hold hold;        /* the thread's own */
+    struct release prepared; /* of the offer that waits */
+    struct restart restart;
 
     struct offer offer; /* the thread's own, from here on: what it works on */
     struct journal journal;

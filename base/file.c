@@ -154,3 +154,12 @@ enum error_code file_make(const char *path, struct span content, unsigned mode, 
                ? error_set(error, ERROR_EXISTS, "%s is there already; nothing was changed", path)
                : code;
 }
+
+bool file_is_exposed(const char *path, struct error *warning)
+{
+    struct stat about;
+    if (!path || stat(path, &about) != 0 || !S_ISREG(about.st_mode) || !(about.st_mode & S_IROTH))
+        return false;
+    (void)error_set(warning, ERROR_DENIED, "other users can read the secret in %s: chmod o-r %s", path, path);
+    return true;
+}

@@ -25,6 +25,10 @@ enum error_code file_read_up_to(const char *path, size_t bytes_max, struct bytes
 enum error_code file_make(const char *path, struct span content, unsigned mode, bool replace,
                           struct error *error) MUST_USE;
 
+/** Whether every user of this machine may read a file that holds a secret. A group may: that is how services share one.
+ * @param warning  gets a sentence with the `chmod` that mends it */
+bool file_is_exposed(const char *path, struct error *warning);
+
 /** SHA-256 of a file, as hex digits. @param bytes  NULL, or gets its length */
 enum error_code file_digest(const char *path, char out[2 * DIGEST_BYTES + 1], uint64_t *bytes,
                             struct error *error) MUST_USE;

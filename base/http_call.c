@@ -105,11 +105,22 @@ void http_call_show(const char *url, char out[HTTP_CALL_SHOWN_BYTES])
     snprintf(out, HTTP_CALL_SHOWN_BYTES, "%.*s%.*s", (int)(host - url), url, (int)strcspn(rest, "?#"), rest);
 }
 
+/** @return NULL: libcurl doesn't say */
+static struct gnutls_session_int *session_of(CURL *curl)
+{
+    struct curl_tlssessioninfo *info = NULL;
+    return curl_easy_getinfo(curl, CURLINFO_TLS_SSL_PTR, &info) == CURLE_OK && info ? info->internals : NULL;
+}
+
 enum error_code http_call_authority(CURL *curl, struct bytes *pem, char pin[AUTHORITY_PIN_BYTES],
                                     struct error *error)
 {
-    struct curl_tlssessioninfo *info = NULL;
-    if (curl_easy_getinfo(curl, CURLINFO_TLS_SSL_PTR, &info) != CURLE_OK || !info || !info->internals)
-        return error_set(error, ERROR_DENIED, "libcurl doesn't say who is there");
-    return tls_authority_shown(info->internals, pem, pin, error);
+    return session_of(curl) ? tls_authority_shown(session_of(curl), pem, pin, error)
+                            : error_set(error, ERROR_DENIED, "libcurl doesn't say who is there");
+}
+
+void http_call_hosts(CURL *curl, struct bytes *out)
+{
+    if (session_of(curl))
+        tls_hosts_shown(session_of(curl), out);
 }

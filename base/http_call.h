@@ -60,3 +60,5 @@ void http_call_show(const char *url, char out[HTTP_CALL_SHOWN_BYTES]);
 /** In a `check`: which authority has signed the other end, as tls_authority_shown() tells it. */
 enum error_code http_call_authority(CURL *curl, struct bytes *pem, char pin[AUTHORITY_PIN_BYTES],
                                     struct error *error) MUST_USE;
+/** Likewise: for which hosts its certificate is, as tls_hosts_shown() tells it. */
+void http_call_hosts(CURL *curl, struct bytes *out);

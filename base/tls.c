@@ -1,5 +1,6 @@
 #include "base/tls.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
@@ -404,6 +405,23 @@ enum error_code tls_authority_shown(gnutls_session_t session, struct bytes *pem,
     return good ? ERROR_OK
                 : error_set(error, ERROR_DENIED,
                             "the other end shows no authority of a cluster: is it a node?");
+}
+
+void tls_hosts_shown(gnutls_session_t session, struct bytes *out)
+{
+    gnutls_x509_crt_t chain[CHAIN_MAX];
+    const unsigned count = read_chain(session, chain);
+    for (unsigned i = 0; count > 0 && i < 2 * AUTHORITY_HOSTS_MAX; i++) {
+        char name[256], address[INET6_ADDRSTRLEN];
+        size_t bytes = sizeof name;
+        const int kind = gnutls_x509_crt_get_subject_alt_name(chain[0], i, name, &bytes, NULL);
+        const char *host = kind == GNUTLS_SAN_DNSNAME ? name : NULL;
+        if (kind == GNUTLS_SAN_IPADDRESS && (bytes == 4 || bytes == 16))
+            host = inet_ntop(bytes == 4 ? AF_INET : AF_INET6, name, address, sizeof address);
+        if (host)
+            bytes_printf(out, "%s%s", out->length > 0 ? ", " : "", host);
+    }
+    free_chain(chain);
 }
 
 /* --- a session that another library drives --- */

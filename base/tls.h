@@ -65,6 +65,9 @@ enum error_code tls_check_node(struct tls *self, struct gnutls_session_int *sess
 enum error_code tls_authority_shown(struct gnutls_session_int *session, struct bytes *pem,
                                     char pin[AUTHORITY_PIN_BYTES], struct error *error) MUST_USE;
 
+/** Appends the names and addresses in the certificate that the other end shows, with ", " between them. */
+void tls_hosts_shown(struct gnutls_session_int *session, struct bytes *out);
+
 /* --- a server's connection whose session another library drives --- */
 
 struct tls_socket;

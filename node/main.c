@@ -14,6 +14,7 @@
 #include "node/offline/backup_command.h"
 #include "node/offline/enroll_command.h"
 #include "node/offline/recover_command.h"
+#include "node/security/identity.h"
 #include "node/split_brain/rejoin.h"
 #include "node/state/heap.h"
 
@@ -24,7 +25,7 @@ static const char usage[] =
     "  autonomyd --config FILE\n"
     "      run with this configuration\n"
     "  autonomyd --check-config --config FILE\n"
-    "      check the configuration and print every setting\n"
+    "      check the configuration and the keys that it names, and print every setting\n"
     "  autonomyd --dev [--port PORT] [--data-dir DIR]\n"
     "      run a single node for development: the API on 127.0.0.1:PORT (7101),\n"
     "      the port for other nodes on PORT+100, the data in DIR (./autonomy-dev)\n"
@@ -36,7 +37,7 @@ static const char usage[] =
     "      when every node ends while it applies the same entry of the log\n"
     "  autonomyd backup --help\n"
     "      list, verify and restore backups while no cluster runs\n"
-    "  autonomyd init | join | invite | issue --help\n"
+    "  autonomyd init | join | invite | pin | admin-token --help\n"
     "      set up a cluster with encryption and proven identity\n"
     "  autonomyd --version | --help\n"
     "\n"
@@ -216,7 +217,8 @@ int main(int argc, char **argv)
         complain(&error);
         return error.code == ERROR_IO ? EXIT_ENVIRONMENT : EXIT_REFUSED;
     }
-    if (arguments.check && config_check_folder(&config, &error) != ERROR_OK) {
+    if (arguments.check &&
+        (config_check_folder(&config, &error) != ERROR_OK || identity_check(&config, &error) != ERROR_OK)) {
         complain(&error);
         config_done(&config);
         return EXIT_REFUSED;

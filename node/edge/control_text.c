@@ -389,6 +389,11 @@ static void check_relay(struct doctor *self, const struct control_relay *relay)
     }
 }
 
+static void tell_exposed(void *context, const char *warning)
+{
+    check(context, "secrets", true, "", "warning: %s", warning);
+}
+
 json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
 {
     const struct edge_settings *settings = agent_settings(agent);
@@ -402,6 +407,7 @@ json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
         check(&self, "labels", false, "have fewer in edged.yaml",
               "plans see the first %u: %s and those after it are missing", LABELS_MAX,
               settings->labels[LABELS_MAX].key);
+    edge_settings_exposed(settings, tell_exposed, &self);
     check_flags(&self, agent);
     check_relay(&self, relay);
     (void)agent_each(agent, check_artifact, &self);

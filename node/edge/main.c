@@ -156,6 +156,12 @@ static enum error_code open_port(const char *setting, const char *address, struc
     return address ? serve_open(&options, out, error) : ERROR_OK;
 }
 
+static void log_exposed(void *context, const char *warning)
+{
+    (void)context;
+    log_warn("agent", "a secret isn't private", "why=\"%s\"", warning);
+}
+
 static int run(const struct edge_settings *settings, struct error *error)
 {
     char pid[PATH_TEXT_BYTES];
@@ -168,6 +174,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     if (agent_open(settings, &running, error) != ERROR_OK)
         return exit_code_of(error->code);
     catch_signals();
+    edge_settings_exposed(settings, log_exposed, NULL);
     if (prepare_run_dir(settings, error) == ERROR_OK)
         open_relay(settings, &relay);
     agent_set_relay(running, relay.relay);

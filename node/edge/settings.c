@@ -202,3 +202,18 @@ enum error_code edge_settings_load(const char *path, struct arena *arena, struct
     bytes_done(&text);
     return code;
 }
+
+void edge_settings_exposed(const struct edge_settings *self, void (*tell)(void *context, const char *warning),
+                           void *context)
+{
+    struct error warning = {0};
+    if (file_is_exposed(self->token_file, &warning))
+        tell(context, warning.message);
+    for (size_t i = 0; i < self->relay.peer_count; i++) {
+        const struct relay_peer *peer = &self->relay.peers[i];
+        const char *const paths[] = {peer->token_file, peer->password_file, peer->query_file};
+        for (size_t j = 0; j < sizeof paths / sizeof paths[0]; j++)
+            if (file_is_exposed(paths[j], &warning))
+                tell(context, warning.message);
+    }
+}

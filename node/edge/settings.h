@@ -71,3 +71,6 @@ enum error_code edge_settings_parse(const char *path, struct span text, struct a
  * @return ERROR_NOT_FOUND, ERROR_INVALID with a line for each fault */
 enum error_code edge_settings_load(const char *path, struct arena *arena, struct edge_settings *out,
                                    struct error *error) MUST_USE;
+/** Calls `tell` with a sentence for each file with a secret that the settings name, and that all users can read. */
+void edge_settings_exposed(const struct edge_settings *self, void (*tell)(void *context, const char *warning),
+                           void *context);

@@ -31,7 +31,7 @@
 #define VALID_MAX_MS (30 * DAY_MS)
 
 static const char usage[] =
-    "autonomyd init, join, invite, admin-token: who belongs to a cluster with encryption and proven "
+    "autonomyd init, join, invite, pin, admin-token: who belongs to a cluster with encryption and proven "
     "identity.\n"
     "\n"
     "Usage:\n"
@@ -43,11 +43,15 @@ static const char usage[] =
     "      on the host of a further node: get the authority from the node at URL, and make a configuration\n"
     "  autonomyd invite [--for 24h]\n"
     "      on any node: print that command again, with a new invitation\n"
+    "  autonomyd pin\n"
+    "      on any node: print the pin of the cluster's authority, which is no secret\n"
     "  autonomyd admin-token [--for 15m]\n"
     "      on any node: print a token with which you may do everything for a while, also without a leader:\n"
     "      AUTONOMY_TOKEN=$(sudo autonomyd admin-token) autonomy ...; the trail says admin-token@NODE\n"
     "\n"
     "  --host HOST      the name or address under which the others reach this host\n"
+    "  --invitation-file FILE  instead of --invitation, so that it isn't in the shell's history; -: standard "
+    "input\n"
     "  --dir DIR        where the configuration is (default /etc/autonomy)\n"
     "  --data-dir DIR   of the new node (default /var/lib/autonomy)\n"
     "  --api-port PORT  of the new node (default 7101)\n"
@@ -64,7 +68,7 @@ static const char usage[] =
     "Exit codes: 0 done; 1 refused, the message says why; 2 wrong usage; 3 environment (disk, network).\n";
 
 struct arguments {
-    const char *verb, *dir, *data_dir, *name, *host, *pin, *authority, *valid, *url;
+    const char *verb, *dir, *data_dir, *name, *host, *pin, *authority, *valid, *url, *invitation_file;
     char invitation[AUTHORITY_PERMIT_BYTES];
     uint64_t api_port, wire_port, valid_ms;
     char tls_dir[PATH_TEXT_BYTES]; /* of the new node */
@@ -88,7 +92,7 @@ static int fail(const struct arguments *arguments, const struct error *error)
 bool enroll_command_is(const char *verb)
 {
     return strcmp(verb, "init") == 0 || strcmp(verb, "join") == 0 || strcmp(verb, "invite") == 0 ||
-           strcmp(verb, "admin-token") == 0;
+           strcmp(verb, "pin") == 0 || strcmp(verb, "admin-token") == 0;
 }
 
 /** @return -1 to go on, else the exit code */
@@ -107,9 +111,12 @@ static int check_arguments(struct arguments *arguments)
         return wrong_usage(verb, "--host HOST is required: a name or an address, without a port");
     if (makes_node && colon && !strchr(colon + 1, ':')) /* an IPv6 address has more of them */
         return wrong_usage(verb, "--host HOST takes no port; see --api-port and --wire-port");
-    if (strcmp(verb, "join") == 0 && (!arguments->invitation[0] || !arguments->pin || !arguments->url))
+    if (strcmp(verb, "join") == 0 &&
+        ((!arguments->invitation[0] && !arguments->invitation_file) || !arguments->pin || !arguments->url))
         return wrong_usage(
             verb, "--invitation, --pin and the URL of a node are required: autonomyd invite prints them");
+    if (arguments->invitation[0] && arguments->invitation_file)
+        return wrong_usage(verb, "give --invitation or --invitation-file, not both");
     if (strcmp(verb, "join") != 0 && arguments->url)
         return wrong_usage(verb, "unexpected argument");
     if (arguments->authority && strcmp(verb, "init") != 0)
@@ -125,6 +132,7 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
                                             {"name", required_argument, NULL, 'n'},
                                             {"host", required_argument, NULL, 'H'},
                                             {"invitation", required_argument, NULL, 'i'},
+                                            {"invitation-file", required_argument, NULL, 'I'},
                                             {"pin", required_argument, NULL, 'p'},
                                             {"authority", required_argument, NULL, 'A'},
                                             {"for", required_argument, NULL, 'v'},
@@ -133,8 +141,8 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     const char **const texts[] = {
-        ['d'] = &out->dir, ['D'] = &out->data_dir,  ['n'] = &out->name, ['H'] = &out->host,
-        ['p'] = &out->pin, ['A'] = &out->authority, ['v'] = &out->valid};
+        ['d'] = &out->dir, ['D'] = &out->data_dir,  ['n'] = &out->name,  ['H'] = &out->host,
+        ['p'] = &out->pin, ['A'] = &out->authority, ['v'] = &out->valid, ['I'] = &out->invitation_file};
     int option;
     opterr = 0;
     out->verb = argv[0];
@@ -508,6 +516,28 @@ static enum error_code fetch_authority(const struct arguments *arguments, struct
     return error->code;
 }
 
+/** The file has the invitation alone, or all that `autonomyd invite` has printed. */
+static enum error_code read_invitation(struct arguments *arguments, struct error *error)
+{
+    const char *path = arguments->invitation_file;
+    char word[AUTHORITY_PERMIT_BYTES];
+    _Static_assert(sizeof word == 400, "the format below has its length");
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (!file)
+        return path_error(error, path);
+    while (!arguments->invitation[0] && fscanf(file, "%399s", word) == 1)
+        if (strncmp(word, PERMIT_JOIN "-", strlen(PERMIT_JOIN "-")) == 0)
+            memcpy(arguments->invitation, word, sizeof word);
+    explicit_bzero(word, sizeof word);
+    if (file != stdin)
+        (void)fclose(file);
+    return arguments->invitation[0]
+               ? ERROR_OK
+               : error_set(error, ERROR_INVALID,
+                           "%s has no invitation; autonomyd invite, on a node, prints one",
+                           strcmp(path, "-") == 0 ? "standard input" : path);
+}
+
 static int run_join(struct arguments *arguments)
 {
     struct error error = {0};
@@ -517,7 +547,8 @@ static int run_join(struct arguments *arguments)
     if (strncmp(arguments->url, "https://", 8) != 0)
         return wrong_usage(arguments->verb, "the URL of a node begins with https://");
     bytes_init(&config, 0);
-    if (check_free(arguments, &error) == ERROR_OK &&
+    if ((!arguments->invitation_file || read_invitation(arguments, &error) == ERROR_OK) &&
+        check_free(arguments, &error) == ERROR_OK &&
         make_config(arguments, arguments->url, &config, &error) == ERROR_OK &&
         fetch_authority(arguments, &authority, &error) == ERROR_OK &&
         forbid_founding(arguments->data_dir, &error) == ERROR_OK)
@@ -545,7 +576,11 @@ static int run_permit(struct arguments *arguments)
         config_done(&config);
         return fail(arguments, &error);
     }
-    if (strcmp(arguments->verb, "invite") == 0) {
+    char pin[AUTHORITY_PIN_BYTES];
+    authority_pin(authority, pin);
+    if (strcmp(arguments->verb, "pin") == 0) {
+        puts(pin);
+    } else if (strcmp(arguments->verb, "invite") == 0) {
         printf("On the new node's host:\n");
         print_invitation(authority, config.name, config.api_advertise_url,
                          arguments->valid ? arguments->valid_ms : DAY_MS);
@@ -554,9 +589,7 @@ static int run_permit(struct arguments *arguments)
         const struct permit permit = {.purpose = PERMIT_ADMIN,
                                       .holder = config.name,
                                       .until_s = (uint64_t)time(NULL) + valid_ms / 1000};
-        char pin[AUTHORITY_PIN_BYTES];
         authority_permit(authority, &permit, text);
-        authority_pin(authority, pin);
         printf("%s %s %s\n", text, pin, config.api_advertise_url);
     }
     authority_free(authority);

@@ -99,14 +99,15 @@ static enum error_code make_key(const char *path, struct bytes *pem, struct erro
     return file_make(path, bytes_span(pem), 0600, false, error);
 }
 
-static enum error_code load_key(struct identity *self, struct error *error)
+/** @param makes  one that is missing */
+static enum error_code load_key(struct identity *self, bool makes, struct error *error)
 {
     char path[PATH_TEXT_BYTES];
     path_join(path, self->config->data_dir, NODE_KEY);
     enum error_code code = file_read(path, &self->key, error);
     if (code == ERROR_NOT_FOUND) {
         *error = (struct error){0};
-        code = make_key(path, &self->key, error);
+        return makes ? make_key(path, &self->key, error) : ERROR_OK;
     }
     struct gnutls_x509_privkey_int *key = code == ERROR_OK ? key_read(bytes_span(&self->key)) : NULL;
     if (code == ERROR_OK && !key)
@@ -196,6 +197,55 @@ struct tls *identity_own_tls(const struct identity *self)
 
 /* --- life --- */
 
+static void warn_of_exposed_keys(const struct config *config)
+{
+    char authority[PATH_TEXT_BYTES], own[PATH_TEXT_BYTES];
+    const char *const paths[] = {authority, own, config->tls_listen ? config->tls_key : NULL};
+    path_join(authority, config->tls_dir, AUTHORITY_KEY);
+    path_join(own, config->data_dir, NODE_KEY);
+    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+        struct error warning = {0};
+        if (file_is_exposed(paths[i], &warning))
+            log_warn("security", "a key isn't private", "why=\"%s\"", warning.message);
+    }
+}
+
+/** @param starts  else nothing is written */
+static enum error_code read_files(struct identity *self, bool starts, struct error *error)
+{
+    const struct config *config = self->config;
+    struct authority *authority = NULL;
+    bytes_init(&self->key, 0);
+    if (authority_load(config->tls_dir, &authority, error) == ERROR_NOT_FOUND) {
+        const struct error missing = *error;
+        return error_set(
+            error, ERROR_INVALID,
+            "security: on, and there is no authority yet (%.300s): make one with autonomyd init, or "
+            "get that of the cluster with autonomyd join",
+            missing.message);
+    }
+    if (!authority)
+        return error_prefix(error, "security: on, and the authority can't be used");
+    authority_succeed(&self->office, authority);
+    if (starts && authority_show(authority, config->tls_dir, error) !=
+                      ERROR_OK) /* a crash came between key and certificate */
+        log_warn("security", "the authority's certificate can't be written", "error=\"%s\"", error->message);
+    *error = (struct error){0};
+    warn_of_exposed_keys(config);
+    return load_key(self, starts, error) == ERROR_OK ? open_own(self, error) : error->code;
+}
+
+enum error_code identity_check(const struct config *config, struct error *error)
+{
+    if (!config_is_secure(config))
+        return ERROR_OK;
+    struct identity *self = memory_zero(1, sizeof *self);
+    self->config = config;
+    const enum error_code code = read_files(self, false, error);
+    identity_close(self);
+    return code;
+}
+
 enum error_code identity_open(const struct config *config, struct identity **out, struct error *error)
 {
     struct bytes pem;
@@ -204,27 +254,8 @@ enum error_code identity_open(const struct config *config, struct identity **out
         return ERROR_OK;
     struct identity *self = memory_zero(1, sizeof *self);
     self->config = config;
-    bytes_init(&self->key, 0);
-    struct authority *authority = NULL;
-    if (authority_load(config->tls_dir, &authority, error) != ERROR_OK) {
-        identity_close(self);
-        if (error->code != ERROR_NOT_FOUND)
-            return error_prefix(error, "security: on, and the authority can't be used");
-        return error_set(
-            error, ERROR_INVALID,
-            "security: on, and there is no authority yet (%.300s): make one with autonomyd init, or get "
-            "that of the cluster with autonomyd join",
-            error->message);
-    }
-    authority_succeed(&self->office, authority);
-    if (authority_show(authority, config->tls_dir, error) !=
-        ERROR_OK) /* a crash came between key and certificate */
-        log_warn("security", "the authority's certificate can't be written", "error=\"%s\"", error->message);
-    *error = (struct error){0};
     bytes_init(&pem, 0);
-    enum error_code code = load_key(self, error);
-    if (code == ERROR_OK)
-        code = open_own(self, error);
+    enum error_code code = read_files(self, true, error);
     if (code == ERROR_OK)
         code = make_certificate(self, &pem, error);
     if (code == ERROR_OK)

@@ -21,6 +21,8 @@ struct worker;
 /** @param out  NULL with `security: off` */
 enum error_code identity_open(const struct config *config, struct identity **out,
                               struct error *error) MUST_USE;
+/** Reads the files that identity_open() reads, with the same errors and warnings, and writes none. */
+enum error_code identity_check(const struct config *config, struct error *error) MUST_USE;
 /** Renews the certificate when it is time. Call it now and then; NULL is fine, here and below.
  * @param worker  reads the operator's own certificate; closed before identity_close() */
 void identity_turn(struct identity *self, struct worker *worker);

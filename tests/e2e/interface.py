@@ -211,9 +211,14 @@ def refused_settings(settings: Dict[str, List[str]]) -> List[str]:
     found = []
     with tempfile.TemporaryDirectory() as folder:
         config = pathlib.Path(folder) / "config.yaml"
+        subprocess.run([str(BIN / "autonomyd"), "init", "--name", "n1", "--host", "127.0.0.1", "--dir", folder, "--data-dir", f"{folder}/first"],
+                       check=True, capture_output=True)
+        keys = {"tls.dir": f"{folder}/first/security", "tls.certificate": f"{folder}/first/security/authority.pem",
+                "tls.key": f"{folder}/first/security/authority.key"}  # the check opens them
         for i in range(max(len(values) for values in settings.values())):
             chosen: Json = {path: values[min(i, len(values) - 1)] for path, values in settings.items()}
             chosen.update({"data_dir": f"{folder}/data", "wire.listen": "127.0.0.1:7201", "join": settings["join"]})
+            chosen.update({path: file for path, file in keys.items() if chosen.get(path)})
             config.write_text(json.dumps(nested(chosen), indent=1))  # which is YAML, too
             run = subprocess.run([str(BIN / "autonomyd"), "--check-config", "--config", str(config)], capture_output=True, text=True,
                                  check=False, timeout=60)

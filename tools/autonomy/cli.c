@@ -55,6 +55,7 @@ static enum cli_exit run(struct cli *cli)
     if (exit != CLI_DONE || help)
         return exit;
     prepare_output(cli);
+    user_identity_warn(user_identity_file(), cli->err);
     progress_init(&cli->progress, cli->err);
     exit = cli_typed(cli, "watch") ? watch_run(cli) : cli->command->run(cli);
     progress_wipe(&cli->progress);

@@ -333,7 +333,8 @@ const struct command command_table[] = {
          "Prints shell commands: run them as root on the host, after installing autonomy-edge there. With "
          "security "
          "on, they "
-         "hold a token that is good for this host only. The host is on record as soon as its agent asks.",
+         "hold a token that is good for this host only. The host is on record as soon as its agent asks. A "
+         "host that is set up already keeps its settings, and gets only the new token.",
      .example = "autonomy fleet add edge-17 --labels region=eu"},
     {.path = "fleet adopt",
      .summary = "Take over the hosts of a cluster that was restored",

@@ -16,6 +16,7 @@
 #include "tools/autonomy/user_identity.h"
 
 #define SECRET_BYTES 32u
+#define ENDS_SOON_MS (14ull * 86400 * 1000)
 
 static uint64_t valid_s(const struct cli *cli)
 {
@@ -164,17 +165,39 @@ enum cli_exit run_credential_revoke(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
+/** By the clock of this machine, and only for people: what programs read has the date alone. */
+static void mark_ends(struct cli *cli, json_t *rows)
+{
+    const uint64_t now_ms = clock_utc_ms();
+    char left[DURATION_TEXT_BYTES];
+    uint64_t end_ms;
+    json_t *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        if (time_parse(member_text(cli, row, "expires_at"), &end_ms) == 0 && end_ms < now_ms + ENDS_SOON_MS)
+            json_object_set_new(
+                row, "end",
+                end_ms <= now_ms
+                    ? json_string("ENDED")
+                    : json_sprintf("ends in %s", duration_about((end_ms - now_ms) / 1000, left)));
+    }
+}
+
 enum cli_exit run_credential_list(struct cli *cli)
 {
-    static const char *const names[] = {"ID", "WHOSE", "KIND", "GOOD UNTIL", "ISSUED BY", "REASON", NULL};
+    static const char *const names[] = {"ID",        "WHOSE",  "KIND", "GOOD UNTIL",
+                                        "ISSUED BY", "REASON", "END",  NULL};
     static const char *const members[] = {"credential_id", "principal", "kind", "expires_at",
-                                          "added_by",      "reason",    NULL};
+                                          "added_by",      "reason",    "end",  NULL};
     json_t *rows = NULL;
     const enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/credentials"), 0, &rows);
-    if (exit == CLI_DONE && cli->json)
+    if (exit == CLI_DONE && cli->json) {
         json_print(cli, rows);
-    else if (exit == CLI_DONE)
+    } else if (exit == CLI_DONE) {
+        mark_ends(cli, rows);
         rows_print(cli, rows, names, members, "no token or certificate has been issued");
+    }
     json_decref(rows);
     return exit;
 }

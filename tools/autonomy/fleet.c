@@ -217,6 +217,24 @@ static enum cli_exit enrol(struct cli *cli, const char *host, char token[TOKEN_B
     return exit == CLI_DONE ? credential_issue(cli, who, reason, token, TOKEN_BYTES) : exit;
 }
 
+#define SETTINGS   "/etc/autonomy/edged.yaml"
+#define TOKEN_LINE "token_file: /etc/autonomy/edged.token"
+
+/* The host decides, since only it knows whether it is set up: the package's own file names no URLs. */
+static void print_settings_step(FILE *out, const char *host, const char *labels, const char *urls,
+                                bool proven)
+{
+    fputs("if grep -qs '^[^#]*urls' " SETTINGS "; then\n", out);
+    fprintf(out, "echo 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
+            labels[0] ? ", also the labels: change those there, then restart edged" : "");
+    if (proven)
+        fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n"
+              "{ echo 'They need this line, and edged a restart: " TOKEN_LINE "' >&2; exit 1; }\n",
+              out);
+    fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\nfi\n", host,
+            labels, urls, proven ? TOKEN_LINE "\n" : "");
+}
+
 enum cli_exit run_fleet_add(struct cli *cli)
 {
     const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "";
@@ -246,8 +264,7 @@ enum cli_exit run_fleet_add(struct cli *cli)
         fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
                 pin ? pin : "");
     }
-    fprintf(cli->out, "cat >/etc/autonomy/edged.yaml <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\n",
-            host, labels, urls, proven ? "token_file: /etc/autonomy/edged.token\n" : "");
+    print_settings_step(cli->out, host, labels, urls, proven);
     fputs("systemctl enable --now edged\n", cli->out);
     explicit_bzero(token, sizeof token);
     return CLI_DONE;

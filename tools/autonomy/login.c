@@ -2,7 +2,9 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <termios.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/authority.h"
@@ -20,6 +22,7 @@
 #include "tools/autonomy/user_identity.h"
 
 #define TOKEN_BYTES_MAX 512u
+#define CLOCKS_APART_S  3600 /* less is no reason: a certificate holds from a day before it was made */
 #define CONNECT_MS      10000u
 
 /* --- the cluster's authority --- */
@@ -30,6 +33,7 @@ struct look {
     char pin[AUTHORITY_PIN_BYTES];
     bool believed; /* by this system, before anybody was asked */
     bool reached;
+    struct bytes hosts; /* in its certificate */
     struct error error;
 };
 
@@ -40,8 +44,10 @@ static int on_reached(void *context, char *remote, char *local, int remote_port,
     struct look *look = context;
     (void)remote, (void)local, (void)remote_port, (void)local_port;
     look->reached = true;
-    if (!look->believed)
-        (void)!http_call_authority(look->curl, &look->pem, look->pin, &look->error);
+    if (look->believed)
+        return CURL_PREREQFUNC_ABORT;
+    (void)!http_call_authority(look->curl, &look->pem, look->pin, &look->error);
+    http_call_hosts(look->curl, &look->hosts);
     return CURL_PREREQFUNC_ABORT;
 }
 
@@ -95,14 +101,63 @@ static enum cli_exit believe(struct cli *cli, const char *url, const char *pin, 
             url, look->pin);
     if (!isatty(STDIN_FILENO) && !isatty(STDERR_FILENO))
         return cli_fail(cli, CLI_USAGE,
-                        "--pin is required where nobody can be asked; autonomyd invite, on a node, shows it");
-    return confirm(
-        cli,
-        arena_printf(&cli->arena,
-                     "lets you trust %s, whose authority has the pin\n  %s\nautonomyd invite, on a "
-                     "node, shows the right one",
-                     url, look->pin),
-        "yes");
+                        "--pin is required where nobody can be asked; autonomyd pin, on a node, shows it");
+    return confirm(cli,
+                   arena_printf(&cli->arena,
+                                "lets you trust %s, whose authority has the pin\n  %s\nautonomyd pin, on a "
+                                "node, shows the right one",
+                                url, look->pin),
+                   "yes");
+}
+
+/** Asks for the node's health, which needs no token. @param authority  PEM, believed as later commands believe it; NULL: anybody
+ * is, since the answer only words a message @param date  gets the node's time, or -1 */
+static CURLcode ask_health(struct cli *cli, const char *url, const struct span *authority, time_t *date)
+{
+    struct http_call call = {
+        .url = arena_printf(&cli->arena, "%s/v1/health", url), .proxy = true, .timeout_ms = CONNECT_MS};
+    struct curl_header *header = NULL;
+    char path[32];
+    const int file =
+        authority ? memfd_create("authority", MFD_CLOEXEC) : -1; /* libcurl with GnuTLS wants a file */
+    snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+    call.trust = authority ? TRUST_HOST : TRUST_ANYBODY;
+    call.ca_file = authority ? path : NULL;
+    CURL *curl = http_call_prepare(NULL, &call);
+    const CURLcode code = authority && (file < 0 || !file_write(file, authority->data, authority->bytes))
+                              ? CURLE_WRITE_ERROR
+                              : curl_easy_perform(curl);
+    *date = curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &header) == CURLHE_OK
+                ? curl_getdate(header->value, NULL)
+                : -1;
+    curl_easy_cleanup(curl);
+    if (file >= 0)
+        close(file);
+    return code;
+}
+
+/** A pin says nothing of dates and names. Later commands look at both, so a login that didn't would be of no use. */
+static enum cli_exit check_as_later(struct cli *cli, const char *url, const struct look *look)
+{
+    const struct span authority = bytes_span(&look->pem);
+    char apart[DURATION_TEXT_BYTES];
+    time_t date;
+    if (look->believed || ask_health(cli, url, &authority, &date) != CURLE_PEER_FAILED_VERIFICATION)
+        return CLI_DONE; /* another fault comes again with the token's request, which tells it */
+    (void)ask_health(cli, url, NULL, &date);
+    const time_t ahead_s = date < 0 ? 0 : time(NULL) - date;
+    const char *clocks =
+        llabs(ahead_s) < CLOCKS_APART_S
+            ? ""
+            : arena_printf(
+                  &cli->arena, "this machine's clock is %s %s the node's, so set the one that is wrong; and ",
+                  duration_about((uint64_t)llabs(ahead_s), apart), ahead_s > 0 ? "ahead of" : "behind");
+    return cli_fail(
+        cli, CLI_DENIED,
+        "%s has the right authority, but its certificate isn't valid here, so nothing was kept: %sthe URL's "
+        "host must be one of: %s",
+        url, clocks,
+        printable(cli, arena_text(&cli->arena, (const char *)look->hosts.data, look->hosts.length)));
 }
 
 /** From a file that is named, or from the node, if somebody knows it. */
@@ -111,6 +166,7 @@ static enum cli_exit find_authority(struct cli *cli, const char *url, struct loo
     struct error error = {0};
     const char *path = cli_from_environment("AUTONOMY_CA_FILE");
     bytes_init(&look->pem, 0);
+    bytes_init(&look->hosts, 0);
     if (path)
         return file_read(path, &look->pem, &error) == ERROR_OK
                    ? CLI_DONE
@@ -118,7 +174,8 @@ static enum cli_exit find_authority(struct cli *cli, const char *url, struct loo
     const char *pin = cli_value(cli, "pin") ? cli_value(cli, "pin") : user_identity_pin();
     if (fetch_authority(url, pin != NULL, look) != ERROR_OK)
         return cli_fail(cli, look->reached ? CLI_DENIED : CLI_UNREACHABLE, "%s", look->error.message);
-    return believe(cli, url, pin, look);
+    const enum cli_exit exit = believe(cli, url, pin, look);
+    return exit == CLI_DONE ? check_as_later(cli, url, look) : exit;
 }
 
 /* --- the token --- */
@@ -135,6 +192,7 @@ static enum cli_exit read_token(struct cli *cli, char out[TOKEN_BYTES_MAX])
     }
     if (!file)
         return cli_fail(cli, CLI_USAGE, "%s can't be read", path);
+    user_identity_warn(path, cli->err);
     const bool typed = !path && isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &before) == 0;
     if (typed) {
         interrupt_catch(); /* the terminal has to show again what is typed */
@@ -231,6 +289,7 @@ enum cli_exit run_login(struct cli *cli)
         exit = take_office(cli, url, token, &look);
     explicit_bzero(token, sizeof token);
     bytes_done(&look.pem);
+    bytes_done(&look.hosts);
     return exit;
 }
 

@@ -20,6 +20,7 @@
 static struct {
     struct access_token token;
     const char *authority, *certificate; /* files; NULL: none */
+    const char *kept;                    /* the file that the token came from; NULL: none */
     bool follows; /* the authority is the one that `login` has kept: when it is replaced, so is the file */
 } own;
 
@@ -53,6 +54,7 @@ static enum error_code load_login(struct arena *arena, struct error *error)
     bytes_forget(&text);
     const char *token = json_string_value(json_object_get(json, "token"));
     const char *owner = json_string_value(json_object_get(json, "operator"));
+    own.kept = token ? path : NULL;
     if (token)
         own.token.text = arena_text(arena, token, strlen(token));
     if (owner && !cli_from_environment("AUTONOMY_OPERATOR"))
@@ -76,12 +78,25 @@ static void take_token(struct arena *arena, const char *text)
 enum error_code user_identity_load(struct arena *arena, struct error *error)
 {
     take_token(arena, cli_from_environment("AUTONOMY_TOKEN"));
+    own.kept = NULL;
     own.authority = cli_from_environment("AUTONOMY_CA_FILE");
     own.certificate = cli_from_environment("AUTONOMY_CERTIFICATE_FILE");
     if (check_file("AUTONOMY_CA_FILE", own.authority, error) != ERROR_OK ||
         check_file("AUTONOMY_CERTIFICATE_FILE", own.certificate, error) != ERROR_OK)
         return error->code;
     return own.token.text || own.certificate ? ERROR_OK : load_login(arena, error);
+}
+
+void user_identity_warn(const char *path, FILE *out)
+{
+    struct error warning = {0};
+    if (file_is_exposed(path, &warning))
+        fprintf(out, "autonomy: warning: %s\n", warning.message);
+}
+
+const char *user_identity_file(void)
+{
+    return own.certificate ? own.certificate : own.kept;
 }
 
 void user_identity_take(struct arena *arena, const char *text, const char *authority)

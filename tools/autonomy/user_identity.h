@@ -5,6 +5,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdio.h>
 
 #include "base/arena.h"
 #include "base/bytes.h"
@@ -15,6 +16,10 @@
 /** Reads them; what they hold lives in the arena. Whoever gives no other name acts in his own: sets
  * AUTONOMY_OPERATOR. @return ERROR_INVALID, ERROR_IO naming the file or variable */
 enum error_code user_identity_load(struct arena *arena, struct error *error) MUST_USE;
+/** The file that the token or the certificate came from; NULL: none. */
+const char *user_identity_file(void);
+/** Says so if other users can read this file. @param path  NULL is fine */
+void user_identity_warn(const char *path, FILE *out);
 /** Takes these instead. @param text  a token; that of `autonomyd admin-token` has the pin of the authority and
  * the URL of the node behind it. @param authority  a file; NULL: by the pin */
 void user_identity_take(struct arena *arena, const char *text, const char *authority);

@@ -153,7 +153,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     put(json, "artifacts", artifacts);
     add_flags(agent, json);
     if (agent_relay(agent))
-        put(json, "relay", relay_fleet_report(agent_relay(agent)));
+        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_WAITS));
     else if (last->relay_order_count > 0)
         put(json, "relay", refused_orders(last));
     const bool written = json_text(json, JSON_COMPACT, out);

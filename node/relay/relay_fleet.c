@@ -184,7 +184,7 @@ static json_t *ends_json(struct relay *self)
     return list;
 }
 
-json_t *relay_fleet_report(struct relay *self)
+json_t *relay_fleet_report(struct relay *self, bool with_figures)
 {
     uint64_t counts[RECORD_STATES];
     ledger_counts(self->ledger, counts);
@@ -196,7 +196,7 @@ json_t *relay_fleet_report(struct relay *self)
                                behind, "letters", letters_json(self), "ends", ends_json(self));
     CHECK(report, "the relay's report has no JSON form");
     pthread_mutex_lock(&self->lock);
-    json_t *figures = json_deep_copy(self->told.figures);
+    json_t *figures = with_figures ? json_deep_copy(self->told.figures) : NULL;
     pthread_mutex_unlock(&self->lock);
     if (figures)
         (void)json_object_update_new(report, figures);

@@ -65,6 +65,10 @@ static void check_settings(struct span text, struct arena *arena)
         fuzz_reached("schema relay peer");
     if (settings.relay.accept.host_count > 0)
         fuzz_reached("schema relay accept");
+    if (settings.relay.bandwidth_count > 0)
+        fuzz_reached("schema relay bandwidth");
+    if (settings.window_count > 0)
+        fuzz_reached("schema hours");
 }
 
 static void check_answer(struct span text, struct arena *arena)

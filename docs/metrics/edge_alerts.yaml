@@ -23,7 +23,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Files wait on {{ $labels.instance }}, and {{ $labels.peer }} has taken none for too long"
-          action: "edgectl relay status there says why. Nothing is lost meanwhile."
+          action: "edgectl relay status there says why. The files stay while the store has room."
 
       - alert: EdgedRelayDenied
         expr: edged_relay_peer_denied == 1

@@ -40,7 +40,7 @@ tests:
           - exp_labels: {severity: ticket, instance: web-1, peer: hub}
             exp_annotations:
               summary: "Files wait on web-1, and hub has taken none for too long"
-              action: "edgectl relay status there says why. Nothing is lost meanwhile."
+              action: "edgectl relay status there says why. The files stay while the store has room."
       - {eval_time: 12m, alertname: EdgedRelayDenied, exp_alerts: []}
       - eval_time: 16m
         alertname: EdgedRelayDenied

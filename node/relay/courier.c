@@ -162,6 +162,7 @@ bool courier_perform(struct courier_request *request, struct courier_result *out
     out->denied = request->status == 401 || request->status == 403;
     if (request->code == CURLE_OK)
         return true;
+    request->courier->broke = true;
     out->timed_out = request->timed_out;
     out->contact = request->courier->held || atomic_load(&request->courier->pace->break_off) ? CONTACT_OURS
                    : request->sent > 0                                                       ? CONTACT_BROKEN
@@ -193,27 +194,32 @@ void courier_probe(struct courier *self, size_t peer, uint32_t patience, struct 
     (is_agent(self, peer) ? courier_ask_nothing : courier_probe_endpoint)(self, peer, patience, out);
 }
 
-/** What was sent counts where the peer keeps it: another agent does that with a transfer that broke off, too. */
+/** The quota counts what the peer keeps. Another agent keeps what reached it of a transfer that broke off, and nobody knows
+ * how much that is: all of it counts. */
 static void end_transfer(struct courier *self, const struct parcels *parcels,
                          const struct courier_result *result)
 {
     struct transfer *transfer = &self->transfer;
-    const bool broke =
-        (result->contact == CONTACT_BROKEN || result->contact == CONTACT_OURS) && !result->timed_out;
+    const bool keeps_parts = is_agent(self, self->peer);
+    const uint64_t charged = self->charged + transfer->sent - self->repeated;
+    uint64_t kept = 0;
     size_t delivered = 0;
     for (size_t i = 0; i < parcels->count; i++) {
         if (parcels->items[i].fate != PARCEL_DELIVERED)
             continue;
         delivered++;
-        transfer->useful += parcels->items[i].record.segment.bytes;
+        kept += parcels->items[i].record.segment.bytes;
     }
+    if (kept > transfer->sent || (keeps_parts && (self->broke || delivered == parcels->count)))
+        kept = transfer->sent;
     transfer->delivered = delivered > 0;
-    if (transfer->useful > transfer->sent ||
-        (is_agent(self, self->peer) && (broke || delivered == parcels->count)))
-        transfer->useful = transfer->sent;
-    throttle_refund(self->pace->throttle, self->charged, transfer->sent - transfer->useful);
+    transfer->advanced =
+        delivered > 0 || (kept > 0 && !result->timed_out &&
+                          (result->contact == CONTACT_BROKEN || result->contact == CONTACT_OURS));
+    throttle_refund(self->pace->throttle, charged - kept, transfer->sent - kept);
+    throttle_release(self->pace->throttle, keeps_parts ? 0 : charged);
     meter_end(&self->pace->meters[self->peer], now_ms(self), transfer);
-    self->charged = 0;
+    self->charged = self->repeated = 0;
     self->held = false;
 }
 
@@ -222,6 +228,7 @@ void courier_send(struct courier *self, size_t peer, uint32_t patience, struct p
 {
     *out = (struct courier_result){.contact = CONTACT_GOOD};
     self->peer = peer;
+    self->broke = false;
     self->transfer = (struct transfer){.began_ms = now_ms(self)};
     for (size_t i = 0; i < parcels->count; i++) {
         parcels->items[i].fate = PARCEL_BROKEN_OFF;

@@ -33,8 +33,10 @@ struct courier {
     /* Of the parcels that it is sending: */
     size_t peer;
     struct transfer transfer;
-    uint64_t charged; /* to the quota, and not sent yet */
-    bool held;        /* the quota or the hour has ended it */
+    uint64_t charged;  /* to the quota, and not sent yet */
+    uint64_t repeated; /* bytes that went a second time on one charge */
+    bool broke;        /* a request ended without an answer */
+    bool held;         /* the quota or the hour has ended it */
 };
 void courier_init(struct courier *self, struct pace *pace);
 void courier_done(struct courier *self);

@@ -60,6 +60,10 @@ static int begin_anew(void *context, curl_off_t offset, int origin)
     if (offset != 0 || origin != SEEK_SET)
         return CURL_SEEKFUNC_CANTSEEK;
     hash_finish(self->hash, digest);
+    if (self->at > 0) { /* the file was charged as a whole, and that holds for this time, too */
+        self->request.courier->charged += self->at;
+        self->request.courier->repeated += self->at;
+    }
     self->at = 0;
     return CURL_SEEKFUNC_OK;
 }
@@ -216,11 +220,22 @@ static bool follow_redirect(const struct courier_request *request, struct bytes 
     return true;
 }
 
+/** Some endpoints quote the request in their refusal. */
+static void hide_secrets(const struct courier_request *request, char reason[ENDPOINT_REASON_BYTES])
+{
+    const char *url = NULL;
+    (void)curl_easy_getinfo(request->courier->curl, CURLINFO_EFFECTIVE_URL, &url);
+    endpoint_hide(reason, url ? strchr(url, '?') : NULL);
+    for (const struct curl_slist *header = request->headers; header; header = header->next)
+        endpoint_hide(reason, strchr(header->data, ':'));
+}
+
 static const char *describe_answer(const struct courier_request *request, struct arena *arena)
 {
     char reason[ENDPOINT_REASON_BYTES], shown[HTTP_CALL_SHOWN_BYTES];
     const char *location = find_location(request->courier);
     endpoint_reason(bytes_span(&request->answer), reason);
+    hide_secrets(request, reason);
     if (!location)
         return arena_printf(arena, "it answers %ld%s%s", request->status, reason[0] ? ": " : "", reason);
     http_call_show(location, shown);

@@ -123,6 +123,14 @@ void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool den
     pthread_mutex_unlock(&self->lock);
 }
 
+void dispatch_acquit(struct dispatch *self, size_t peer)
+{
+    pthread_mutex_lock(&self->lock);
+    self->peers[peer].denied = false;
+    self->peers[peer].why[0] = '\0';
+    pthread_mutex_unlock(&self->lock);
+}
+
 void dispatch_idle(struct dispatch *self, uint64_t now_ms, size_t peer)
 {
     pthread_mutex_lock(&self->lock);

@@ -61,6 +61,8 @@ void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum c
                      bool timed_out, const char *why);
 /** Before the report: what the peer said besides. @param retry_after_ms  the pause that it asks for; 0: none */
 void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool denied, uint64_t retry_after_ms);
+/** What it refused last no longer counts. */
+void dispatch_acquit(struct dispatch *self, size_t peer);
 /** There was nothing for it. The job ends. */
 void dispatch_idle(struct dispatch *self, uint64_t now_ms, size_t peer);
 /** There may be something for all of them; with `now`, those that didn't answer are asked at once. */

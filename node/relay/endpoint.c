@@ -6,8 +6,9 @@
 
 #include "base/file.h"
 
-#define BLANKS " \t\r"
-#define BOM    "\xef\xbb\xbf"
+#define BLANKS           " \t\r"
+#define SECRET_BYTES_MIN 8u /* a shorter word is no secret, and may be any word of a sentence */
+#define BOM              "\xef\xbb\xbf"
 
 /* --- where --- */
 
@@ -159,4 +160,17 @@ void endpoint_reason(struct span answer, char out[ENDPOINT_REASON_BYTES])
     out[has_words ? length : 0] = '\0';
     utf8_mend(out);
     text_disarm(out);
+}
+
+void endpoint_hide(char reason[ENDPOINT_REASON_BYTES], const char *secrets)
+{
+    for (const char *word = secrets; word && *word;) {
+        const size_t length = strcspn(word, " :?&=");
+        char *quoted =
+            length < SECRET_BYTES_MIN ? NULL : memmem(reason, strlen(reason), word, SECRET_BYTES_MIN);
+        if (quoted)
+            memcpy(quoted, "...", sizeof "...");
+        word += length + (word[length] != '\0');
+    }
+    utf8_mend(reason);
 }

@@ -31,3 +31,5 @@ enum error_code endpoint_headers_parse(char *text, void (*visit)(void *context, 
 
 /** The first line of an answer that has words, without XML's or HTML's tags; "": there is none. */
 void endpoint_reason(struct span answer, char out[ENDPOINT_REASON_BYTES]);
+/** Ends the reason where it begins to quote a word of `secrets`, a query or a header's value. @param secrets  NULL: none */
+void endpoint_hide(char reason[ENDPOINT_REASON_BYTES], const char *secrets);

@@ -38,6 +38,10 @@ struct tally {
     uint64_t counts[RECORD_STATES];
     uint64_t bytes; /* of those that wait */
 };
+static inline uint64_t tally_waiting(const struct tally *self)
+{
+    return self->counts[RECORD_SCHEDULED] + self->counts[RECORD_INFLIGHT] + self->counts[RECORD_FAILED];
+}
 /** @param peer  its place in the settings */
 void ledger_tally(struct ledger *self, size_t peer, struct tally *out);
 /** When the oldest segment that waits for it was taken in, since 1970; 0: there is none, or it can't be read. */

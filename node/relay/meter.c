@@ -1,5 +1,6 @@
 #include "node/relay/meter.h"
 
+#define BUFFERED_BYTES    (256ull * 1024) /* so much may leave though nobody reads it */
 #define BATCH_MS          10000u
 #define BATCH_BYTES_MIN   (64ull * 1024)
 #define BATCH_BYTES_FIRST (128ull * 1024)
@@ -37,7 +38,7 @@ void meter_add(struct meter *self, uint64_t now_ms, uint64_t sent, uint64_t skip
         self->began_ms = now_ms;
     self->sent[self->second % METER_SECONDS] += sent;
     self->under_way += sent + skipped;
-    if (sent > 0 && !self->fruitless)
+    if (sent > 0 && self->under_way > self->in_vain + BUFFERED_BYTES)
         self->taken_ms = now_ms;
     pthread_mutex_unlock(&self->lock);
 }
@@ -54,10 +55,13 @@ static uint64_t next_batch_bytes(uint64_t before, uint64_t sent, uint64_t took_m
 void meter_end(struct meter *self, uint64_t now_ms, const struct transfer *transfer)
 {
     pthread_mutex_lock(&self->lock);
-    self->under_way -= transfer->sent + transfer->skipped;
-    self->fruitless = transfer->useful == 0 && !transfer->delivered;
-    if (!self->fruitless)
+    if (transfer->advanced) {
         self->taken_ms = now_ms;
+        self->in_vain = 0;
+    } else if (self->in_vain < self->under_way) {
+        self->in_vain = self->under_way;
+    }
+    self->under_way -= transfer->sent + transfer->skipped;
     if (transfer->delivered)
         self->batch_bytes = next_batch_bytes(self->batch_bytes, transfer->sent, now_ms - transfer->began_ms);
     pthread_mutex_unlock(&self->lock);
@@ -75,8 +79,9 @@ void meter_look(struct meter *self, uint64_t now_ms, struct meter_view *out)
     pthread_mutex_lock(&self->lock);
     const uint64_t sum = sum_recent(self, now_ms), kept_ms = (METER_SECONDS - 1) * 1000ull + now_ms % 1000;
     const uint64_t busy_ms = now_ms > self->began_ms + 1000 ? now_ms - self->began_ms : 1000;
-    *out = (struct meter_view){.bytes_per_second =
-                                   self->fruitless ? 0 : sum * 1000 / (busy_ms < kept_ms ? busy_ms : kept_ms),
+    *out = (struct meter_view){.bytes_per_second = self->in_vain > 0 && self->under_way == 0
+                                                       ? 0
+                                                       : sum * 1000 / (busy_ms < kept_ms ? busy_ms : kept_ms),
                                .under_way = self->under_way,
                                .stalled_ms = now_ms > self->taken_ms ? now_ms - self->taken_ms : 0,
                                .batch_bytes = self->batch_bytes};

@@ -12,10 +12,10 @@
 struct meter {
     pthread_mutex_t lock;
     uint64_t second, sent[METER_SECONDS];
-    uint64_t began_ms;    /* the first bytes after a time without any */
-    uint64_t under_way;   /* bytes of the transfers that go on now, as far as they have come */
-    uint64_t taken_ms;    /* when the peer last took something, or nothing was due */
-    bool fruitless;       /* the last transfer brought nothing: that bytes leave proves nothing now */
+    uint64_t began_ms;  /* the first bytes after a time without any */
+    uint64_t under_way; /* bytes of the transfers that go on now, as far as they have come */
+    uint64_t taken_ms;  /* when the peer last took something, or nothing was due */
+    uint64_t in_vain; /* so far the last transfer came, and brought nothing: to come as far proves nothing */
     uint64_t batch_bytes; /* for one transfer */
 };
 
@@ -30,8 +30,8 @@ struct transfer {
     uint64_t began_ms;
     uint64_t skipped; /* bytes that the peer had from an earlier one */
     uint64_t sent;
-    uint64_t useful; /* of those: the peer keeps them */
-    bool delivered;  /* something, if only an empty file */
+    bool advanced;  /* the peer has more than before, as far as anybody can tell */
+    bool delivered; /* something, if only an empty file */
 };
 
 void meter_init(struct meter *self, uint64_t now_ms);

@@ -9,11 +9,6 @@
 #define INBOX_PLENTY_BYTES (10ull << 30)
 #define FRAME_BYTES        64u /* about what goes to an agent with each file, besides its content */
 
-static uint64_t count_waiting(const struct tally *tally)
-{
-    return tally->counts[RECORD_SCHEDULED] + tally->counts[RECORD_INFLIGHT] + tally->counts[RECORD_FAILED];
-}
-
 static bool is_suspended(struct relay *relay)
 {
     pthread_mutex_lock(&relay->lock);
@@ -31,7 +26,7 @@ uint64_t outlook_turn(struct relay *relay)
         struct tally tally;
         struct meter_view meter;
         ledger_tally(relay->ledger, i, &tally);
-        if (count_waiting(&tally) == 0 || suspended || throttle_rate(&relay->throttle, i) == RELAY_PAUSED)
+        if (tally_waiting(&tally) == 0 || suspended || throttle_rate(&relay->throttle, i) == RELAY_PAUSED)
             meter_excuse(&relay->meters[i], now_ms);
         meter_look(&relay->meters[i], now_ms, &meter);
         longest_ms = meter.stalled_ms > longest_ms ? meter.stalled_ms : longest_ms;
@@ -66,7 +61,7 @@ void outlook_of(struct relay *relay, size_t peer, struct outlook *out)
     ledger_tally(relay->ledger, peer, &tally);
     meter_look(&relay->meters[peer], ledger_now_ms(relay->ledger), &meter);
     dispatch_look(&relay->dispatch, peer, &state);
-    *out = (struct outlook){.files = count_waiting(&tally),
+    *out = (struct outlook){.files = tally_waiting(&tally),
                             .bytes = tally.bytes,
                             .deadletters = tally.counts[RECORD_DEADLETTER],
                             .oldest_ms = ledger_oldest_ms(relay->ledger, peer),

@@ -35,6 +35,7 @@ static const struct field orders_fields[] = {
     ROW(relay_orders, quota, FIELD_U64),
     ROW(relay_orders, settings_rate, FIELD_U64),
     ROW(relay_orders, settings_quota, FIELD_U64),
+    ROW(relay_orders, rate_ordered, FIELD_BOOL),
 };
 static const struct schema orders_schema = SCHEMA("relay orders", struct relay_orders, orders_fields);
 
@@ -52,7 +53,8 @@ static void follow(struct relay *self, const struct relay_orders *orders)
     self->orders = *orders;
     atomic_store(&self->pace.break_off, self->stopping || orders->suspended == 2);
     pthread_mutex_unlock(&self->lock);
-    throttle_set(&self->throttle, orders->rate, orders->quota);
+    throttle_set(&self->throttle, orders->rate, orders->rate_ordered || orders->rate != orders->settings_rate,
+                 orders->quota);
     relay_wake(self, false);
 }
 
@@ -92,6 +94,7 @@ static void recall(struct relay *self)
     if (!known || orders.settings_rate != settings->bytes_per_second ||
         orders.settings_quota != settings->daily_quota_bytes) {
         orders.rate = orders.settings_rate = settings->bytes_per_second;
+        orders.rate_ordered = false;
         orders.quota = orders.settings_quota = settings->daily_quota_bytes;
     }
     bytes_clear(&text);
@@ -147,6 +150,15 @@ static uint64_t batch_bytes(struct relay *self, size_t peer)
     return rate * BATCH_S > BATCH_BYTES_MIN ? rate * BATCH_S : BATCH_BYTES_MIN;
 }
 
+/** Only a file tells whether an endpoint takes any, so without one its last refusal would stand for ever. */
+static void acquit_endpoint(struct relay *self, size_t peer)
+{
+    struct tally tally;
+    ledger_tally(self->ledger, peer, &tally);
+    if (self->settings->peers[peer].type == RELAY_PEER_ENDPOINT && tally_waiting(&tally) == 0)
+        dispatch_acquit(&self->dispatch, peer);
+}
+
 static void send_some(struct relay *self, struct courier *courier, struct parcels *parcels, size_t peer)
 {
     const struct relay_peer *to = &self->settings->peers[peer];
@@ -164,6 +176,7 @@ static void send_some(struct relay *self, struct courier *courier, struct parcel
     if (code != ERROR_OK)
         log_error("relay", "the ledger can't be read or written", "why=\"%s\"", error.message);
     if (code != ERROR_OK || parcels->count == 0) {
+        acquit_endpoint(self, peer);
         dispatch_idle(&self->dispatch, ledger_now_ms(self->ledger), peer);
         return;
     }

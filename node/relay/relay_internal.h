@@ -17,6 +17,7 @@ struct relay_orders {
     bool by_rate;                           /* a rate of 1 did it, and any other one undoes it */
     uint64_t rate, quota;                   /* what he set ... */
     uint64_t settings_rate, settings_quota; /* ... while the settings said this: a change there counts more */
+    bool rate_ordered;                      /* though it may be that of the settings */
 };
 
 /** What the control plane is told; see relay_fleet_changed(). */

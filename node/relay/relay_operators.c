@@ -239,6 +239,7 @@ enum error_code relay_set_bandwidth(struct relay *self, uint64_t bytes_per_secon
                "`edgectl relay resume`";
     } else {
         orders.rate = bytes_per_second;
+        orders.rate_ordered = true;
         if (was && (orders.by_rate || bytes_per_second == 0)) {
             orders.suspended = 0;
             orders.by_rate = false;

@@ -22,10 +22,11 @@ void throttle_done(struct throttle *self)
     pthread_mutex_destroy(&self->lock);
 }
 
-void throttle_set(struct throttle *self, uint64_t rate, uint64_t quota)
+void throttle_set(struct throttle *self, uint64_t rate, bool ordered, uint64_t quota)
 {
     pthread_mutex_lock(&self->lock);
     self->rate = rate;
+    self->ordered = ordered;
     self->quota = quota;
     self->host = (struct bucket){.at_ms = clock_now_ms(&self->clock)};
     pthread_mutex_unlock(&self->lock);
@@ -50,7 +51,7 @@ static uint64_t host_rate(const struct throttle *self, uint32_t minute)
 {
     const struct relay_settings *settings = self->settings;
     const uint64_t rate = rate_at(settings->bandwidth, settings->bandwidth_count, minute, self->rate);
-    return self->rate == settings->bytes_per_second ? rate : lower_rate(rate, self->rate);
+    return self->ordered ? lower_rate(rate, self->rate) : rate;
 }
 
 static uint64_t own_rate(const struct throttle *self, size_t peer, uint32_t minute)
@@ -151,22 +152,35 @@ uint64_t throttle_charge(struct throttle *self, uint64_t wanted, bool whole)
         self->quota == 0 ? wanted : self->quota - least(self->quota, sum_of_day(self->used));
     const uint64_t granted = whole && room < wanted ? 0 : least(wanted, room);
     self->used[self->hour % THROTTLE_HOURS] += granted;
+    self->reserved += whole ? granted : 0;
     self->throttled += granted < wanted;
     pthread_mutex_unlock(&self->lock);
     return granted;
 }
 
-void throttle_refund(struct throttle *self, uint64_t unused, uint64_t wasted)
+void throttle_release(struct throttle *self, uint64_t bytes)
 {
-    uint64_t left = unused + wasted;
+    pthread_mutex_lock(&self->lock);
+    self->reserved -= least(self->reserved, bytes);
+    pthread_mutex_unlock(&self->lock);
+}
+
+/** From the newest hour backwards: a transfer may have begun hours ago. */
+static void take_back(uint64_t used[THROTTLE_HOURS], uint64_t hour, uint64_t bytes)
+{
+    for (uint64_t back = 0; back < THROTTLE_HOURS; back++) {
+        uint64_t *of_hour = &used[(hour + THROTTLE_HOURS - back) % THROTTLE_HOURS];
+        const uint64_t part = least(*of_hour, bytes);
+        *of_hour -= part;
+        bytes -= part;
+    }
+}
+
+void throttle_refund(struct throttle *self, uint64_t bytes, uint64_t wasted)
+{
     pthread_mutex_lock(&self->lock);
     pass_hours(self);
-    for (uint64_t back = 0; back < THROTTLE_HOURS; back++) { /* the transfer may have begun hours ago */
-        uint64_t *used = &self->used[(self->hour + THROTTLE_HOURS - back) % THROTTLE_HOURS];
-        const uint64_t part = least(*used, left);
-        *used -= part;
-        left -= part;
-    }
+    take_back(self->used, self->hour, bytes);
     self->wasted[self->hour % THROTTLE_HOURS] += wasted;
     pthread_mutex_unlock(&self->lock);
 }
@@ -236,12 +250,16 @@ static uint64_t *kept_number(struct throttle *self, size_t place)
 void throttle_write(struct throttle *self, struct bytes *out)
 {
     uint8_t raw[8];
+    struct throttle kept = {0};
     pthread_mutex_lock(&self->lock);
+    for (size_t i = 0; i < KEPT_NUMBERS; i++)
+        *kept_number(&kept, i) = *kept_number(self, i);
+    take_back(kept.used, kept.hour, self->reserved);
+    pthread_mutex_unlock(&self->lock);
     for (size_t i = 0; i < KEPT_NUMBERS; i++) {
-        put_u64(raw, *kept_number(self, i));
+        put_u64(raw, *kept_number(&kept, i));
         bytes_append(out, raw, sizeof raw);
     }
-    pthread_mutex_unlock(&self->lock);
 }
 
 void throttle_read(struct throttle *self, struct span text)

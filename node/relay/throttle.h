@@ -26,6 +26,8 @@ struct throttle {
     struct clock clock;
     pthread_mutex_t lock;
     uint64_t rate, quota; /* of the settings, or of an operator; 0: no bound */
+    bool ordered;         /* the rate is an operator's */
+    uint64_t reserved;    /* of `used`: for whole files that are under way */
     struct bucket host, peers[RELAY_PEERS_MAX];
     uint64_t hour, used[THROTTLE_HOURS], wasted[THROTTLE_HOURS];
     uint64_t throttled; /* how often a transfer had to wait */
@@ -38,8 +40,8 @@ struct throttle_view {
 
 void throttle_init(struct throttle *self, const struct relay_settings *settings, const struct clock *clock);
 void throttle_done(struct throttle *self);
-/** A rate that isn't that of the settings is an operator's: no hour of the day lifts it. */
-void throttle_set(struct throttle *self, uint64_t rate, uint64_t quota);
+/** @param ordered  the rate is an operator's: no hour of the day lifts it */
+void throttle_set(struct throttle *self, uint64_t rate, bool ordered, uint64_t quota);
 void throttle_look(struct throttle *self, struct throttle_view *out);
 
 /* --- rates --- */
@@ -53,10 +55,13 @@ void throttle_return(struct throttle *self, size_t peer, uint64_t bytes);
 
 /* --- the quota --- */
 
-/** @param whole  all of it or nothing @return how many of the wanted bytes it had room for */
+/** @param whole  all of it or nothing; until throttle_release(), a crash refunds it
+ * @return how many of the wanted bytes it had room for */
 uint64_t throttle_charge(struct throttle *self, uint64_t wanted, bool whole);
-/** @param unused  bytes that never left @param wasted  those that left, and brought nothing */
-void throttle_refund(struct throttle *self, uint64_t unused, uint64_t wasted);
+/** The transfer that was charged so much as a whole is over. */
+void throttle_release(struct throttle *self, uint64_t bytes);
+/** @param bytes  that were charged, and that no peer has @param wasted  those that left, and brought nothing */
+void throttle_refund(struct throttle *self, uint64_t bytes, uint64_t wasted);
 
 /** Whether the hour or the quota keep so many bytes from this peer. @param why  says which, and until when */
 bool throttle_holds(struct throttle *self, size_t peer, uint64_t bytes, char why[THROTTLE_WHY_BYTES]);

@@ -191,6 +191,26 @@ def test_redirects_keep_the_file_and_give_no_secret_away() -> None:
             assert sum(put.path.endswith("/circle") for put in server.puts) == 4
 
 
+def test_redirect_needs_room_in_the_quota_for_one_copy() -> None:
+    with Server(lambda put: Answer() if put.path == "/moved" else Answer(307, {"Location": "/moved"})) as server, \
+            sending_to(server.url, daily_quota_bytes=150_000) as site:
+        site.drop("report", bytes(100_000))
+        site.wait_delivered(1)
+        bandwidth = json.loads(site.relay("config", "get", "--output", "json"))["bandwidth"]
+        assert (len(server.puts), bandwidth["daily_used_bytes"], bandwidth["daily_wasted_bytes"]) == (2, 100_000, 100_000), bandwidth
+
+
+def test_refusal_that_quotes_a_secret_is_cut_and_ends_with_its_file() -> None:
+    with Server(lambda put: Answer(403, body=f"no route for PUT {put.path}".encode())) as server, sending_to(f"{server.url}?sig={SECRET}") as site:
+        site.drop("a", b"content")
+        wait_for("the refusal", lambda: peer_of(site)["why"] == "it answers 403: no route for PUT /evidence/a?sig=...")
+        site.relay("suspend")
+        entry = wait_for("the file", lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])[0]
+        site.relay("deadletter", "force", entry["segment_id"], "archive")
+        site.relay("resume")
+        wait_for("an end of the refusal", lambda: not peer_of(site)["denied"])
+
+
 def test_pause_that_is_asked_for_is_kept() -> None:
     answers = [Answer(429, {"Retry-After": "3"})]
     with Server(lambda _: answers.pop() if answers else Answer()) as server, sending_to(server.url) as site:

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Everybody sees what waits: on the host, in metrics, from the control plane, in alerts; and deals with many dead letters at once."""
 import json
+import socket
+import threading
 import time
 import urllib.request
 
@@ -54,9 +56,24 @@ def test_hours_and_quota_say_when_it_goes_on() -> None:
         wait_for("the quota", lambda: (peers_of(here)["hub"]["why"] or "").startswith("the quota is used up; it goes on at "))
         here.restart()
         assert steady(lambda: link.passed < 230_000, 1) and here.queue()["acked"] == 0
-        here.relay("config", "set-bandwidth", "--bytes-per-second", "2", "--daily-quota-bytes", "1MB")
+        here.relay("config", "set-bandwidth", "--bytes-per-second", "0", "--daily-quota-bytes", "1MB")
         here.wait_delivered(1)
         assert there.arrived() == {"report": bytes(300_000)}
+
+
+def test_quota_holds_on_a_link_that_hangs() -> None:
+    with pair(daily_quota_bytes="1MB", ack_timeout_seconds=1) as (here, _, link):
+        hung = threading.Event()
+
+        def hang_once(direction: int, _: int) -> None:
+            if direction == 0 and link.passed > 600_000 and not hung.is_set():
+                hung.set()
+                time.sleep(20)
+        link.pause = hang_once  # type: ignore[assignment]
+        link.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+        here.drop("large", bytes(1_500_000))
+        wait_for("the end of the quota", lambda: (peers_of(here)["hub"]["why"] or "").startswith("the quota is used up"))
+        assert hung.is_set() and link.passed < 1_050_000 and here.queue()["acked"] == 0, link.passed
 
 
 def test_dead_letters_by_peer_by_stream_and_all() -> None:

@@ -181,7 +181,7 @@ static void day_of_throttling_is_a_day_of_waiting(void **state)
     const uint64_t end = self->now_ms + DAY_MS;
     uint64_t sent = 0, wait_ms = 0;
     struct throttle_view view;
-    throttle_set(&self->throttle, 7, 0);
+    throttle_set(&self->throttle, 7, false, 0);
     while (self->now_ms < end) {
         const uint64_t granted = throttle_take(&self->throttle, 0, 65536, &wait_ms);
         sent += granted;

@@ -42,7 +42,7 @@ static int set_up(void **state)
                                              .bandwidth = &self->night,
                                              .bandwidth_count = 1};
     throttle_init(&self->throttle, &self->settings, &(struct clock){read_clock, read_clock, self});
-    throttle_set(&self->throttle, 1000, 0);
+    throttle_set(&self->throttle, 1000, false, 0);
     *state = self;
     return 0;
 }
@@ -82,11 +82,11 @@ static void host_and_peer_have_their_rates_by_the_hour(void **state)
 static void no_hour_lifts_the_bound_of_an_operator(void **state)
 {
     struct site *self = *state;
-    throttle_set(&self->throttle, 50, 0);
+    throttle_set(&self->throttle, 50, true, 0);
     assert_int_equal(throttle_rate(&self->throttle, 0), 50);
-    throttle_set(&self->throttle, 1000, 0);
-    assert_int_equal(throttle_rate(&self->throttle, 0), 0);
-    throttle_set(&self->throttle, 0, 0); /* as runbooks resume */
+    throttle_set(&self->throttle, 1000, true, 0); /* the number of the settings */
+    assert_int_equal(throttle_rate(&self->throttle, 0), 1000);
+    throttle_set(&self->throttle, 0, true, 0); /* as runbooks resume */
     self->now_ms = 9 * HOUR_MS;
     assert_int_equal(throttle_rate(&self->throttle, 0), 0);
     assert_int_equal(throttle_rate(&self->throttle, 1), RELAY_PAUSED);
@@ -96,7 +96,7 @@ static void what_holds_says_until_when(void **state)
 {
     struct site *self = *state;
     char why[THROTTLE_WHY_BYTES];
-    throttle_set(&self->throttle, 1000, 1000);
+    throttle_set(&self->throttle, 1000, false, 1000);
     self->now_ms = 9 * HOUR_MS + 60000;
     assert_false(throttle_holds(&self->throttle, 0, 1000, why));
     assert_true(throttle_holds(&self->throttle, 1, 1, why));
@@ -125,7 +125,8 @@ static void waste_is_counted_apart_and_both_outlive_a_restart(void **state)
     struct bytes kept;
     assert_int_equal(throttle_charge(&self->throttle, 1000, false), 1000);
     self->now_ms = 2 * HOUR_MS;
-    throttle_refund(&self->throttle, 100, 600);
+    throttle_refund(&self->throttle, 700, 600);
+    assert_int_equal(throttle_charge(&self->throttle, 5000, true), 5000); /* under way at the crash */
     bytes_init(&kept, 0);
     throttle_write(&self->throttle, &kept);
     for (size_t numbers = 2 + THROTTLE_HOURS; numbers <= kept.length / 8; numbers += THROTTLE_HOURS) {

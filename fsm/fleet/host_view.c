@@ -57,26 +57,32 @@ static json_t *offer_json(struct reader reader, const struct host_artifact *row,
 
 /* Nobody is told a version after the entry that took it back, or that paused its plan. */
 static bool is_still_wanted(struct reader reader, const char *host_id, const struct host_artifact *row,
-                            struct arena *arena)
+                            struct arena *arena, struct plan_wish *wish)
 {
-    struct plan_wish wish;
     if (reader_meta(reader)->level < LEVEL_WANTED)
         return row->action == HOST_REVERT || plan_offers(reader, row->plan_id, arena);
-    return plan_wanted(reader, host_id, row->told.name, arena, &wish) &&
-           host_text_same(wish.version, row->version);
+    return plan_wanted(reader, host_id, row->told.name, arena, wish) &&
+           host_text_same(wish->version, row->version);
 }
 
-/* @return whether there is one */
+/* A rollback may send a host on to another plan's version. That is an activation, and mustn't wait for a window either.
+ * @return whether there is an offer */
 static bool add_offer(struct reader reader, const char *host_id, const struct host_artifact *row,
-                      const struct host_told *now, struct arena *arena, struct host_orders *out)
+                      const struct host_told *now, struct arena *arena, struct host_orders *out,
+                      bool *at_once)
 {
     const struct host_told nothing = {0};
+    struct plan_wish wish = {0};
     if (now != NULL && row->on != NULL && host_text_same(row->on, row->version))
         return false; /* it is there, and doesn't run well now */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
-        !is_still_wanted(reader, host_id, row, arena))
+        !is_still_wanted(reader, host_id, row, arena, &wish))
         return false;
-    json_array_append_new(out->offers, offer_json(reader, row, arena));
+    json_t *offer = offer_json(reader, row, arena);
+    *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
+    if (*at_once)
+        json_object_set_new(offer, "at_once", json_true());
+    json_array_append_new(out->offers, offer);
     return true;
 }
 
@@ -97,12 +103,13 @@ static bool add_restart(struct reader reader, const struct host_artifact *row, c
 static void add_order(struct reader reader, const char *host_id, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
-    const bool is_offer = add_offer(reader, host_id, row, now, arena, out);
+    bool at_once = false;
+    const bool is_offer = add_offer(reader, host_id, row, now, arena, out, &at_once);
     const char *id = is_offer                                    ? row->offer_id
                      : add_restart(reader, row, now, arena, out) ? row->restart_id
                                                                  : NULL;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;
-    if (id != NULL && host_text_same(id, waiting_id)) {
+    if (id != NULL && !at_once && host_text_same(id, waiting_id)) {
         out->waiting++;
         return;
     }
@@ -357,6 +364,9 @@ static const struct field offer_fields[] = {
     SHAPE_TEXT("sha256", OR_NULL),
     SHAPE_TEXT("signature", OR_NULL),
     SHAPE_WORD("action", host_action_names),
+    SHAPE_YES_NO("at_once",
+                 .help = "what the host runs was taken back: neither its window nor a hold applies",
+                 OR_LEFT_OUT),
 };
 static const struct schema offer_shape = SHAPE("host offer", offer_fields);
 static const char *const strategies[] = {"retry", "force", "purge"};

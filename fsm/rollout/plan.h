@@ -368,6 +368,7 @@ bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena)
 struct plan_wish {
     const char *version; /* NULL: nothing */
     const char *why;
+    bool leaves_bad; /* what it runs now was taken back */
 };
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out);

@@ -52,7 +52,9 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
         const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
         const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
         *out = (struct plan_wish){.version = version == NULL ? NULL : arena_printf(arena, "%s", version),
-                                  .why = say_why(&seats, &wanted, arena)};
+                                  .why = say_why(&seats, &wanted, arena),
+                                  .leaves_bad = seats.is.on != NULL &&
+                                                wanted_adrift(seats.plans, seats.count, &seats.is)};
     }
     arena_done(&own);
     return there;

@@ -237,7 +237,7 @@ static bool is_up(struct unit *self, const struct keeper_status *status, pid_t *
     return false;
 }
 
-static uint64_t start_ms_of(const struct unit *self, const struct artifact_worker *worker)
+uint64_t activate_start_ms(const struct unit *self, const struct artifact_worker *worker)
 {
     return worker->start_within_ms > 0 ? worker->start_within_ms
                                        : self->owner.settings->limits.start_seconds * 1000;
@@ -246,7 +246,7 @@ static uint64_t start_ms_of(const struct unit *self, const struct artifact_worke
 /** @return true: up; false with `reason`, which is empty when the agent stops */
 static bool wait_until_up(struct unit *self, const struct release *release, char reason[KEEPER_REASON_BYTES])
 {
-    const uint64_t start_ms = start_ms_of(self, &self->artifact.worker),
+    const uint64_t start_ms = activate_start_ms(self, &self->artifact.worker),
                    end_ms = clock_monotonic_ms() + start_ms;
     struct error unlimited = {0}; /* told once it is up */
     pid_t answered = 0;
@@ -430,6 +430,17 @@ void activate_finish(struct unit *self)
         prepare_sweep(self);
 }
 
+/** Nobody looks at it until it is up, and that may take long. */
+static void report_restarting(struct unit *self)
+{
+    pthread_mutex_lock(&self->lock);
+    self->report.well = false;
+    self->report.worker = (struct keeper_status){0};
+    snprintf(self->report.why, sizeof self->report.why, "it is being restarted");
+    pthread_mutex_unlock(&self->lock);
+    self->owner.changed(self->owner.context);
+}
+
 bool activate_restart(struct unit *self, char reason[DETAIL_BYTES])
 {
     const struct release *now = &self->journal.now;
@@ -437,6 +448,8 @@ bool activate_restart(struct unit *self, char reason[DETAIL_BYTES])
     struct error error = {0};
     if (activate_load(self, now, &error) == ERROR_OK && self->artifact.worker.command_count == 0)
         (void)error_set(&error, ERROR_CONFLICT, "%s %s has no worker", self->name, now->version);
+    if (error.code == ERROR_OK)
+        report_restarting(self);
     if (error.code != ERROR_OK || keepers_stop(&self->keepers, &error) != ERROR_OK) {
         activate_describe(reason, error.message, NULL);
         return false;
@@ -464,7 +477,7 @@ static uint64_t start_ms_of_other(const struct unit *self, const char *name)
     arena_init(&arena, ARTIFACT_MEMORY);
     (void)!artifact_read(path, &arena, &other, &error);
     arena_done(&arena);
-    return start_ms_of(self, &other.worker);
+    return activate_start_ms(self, &other.worker);
 }
 
 /** When the host starts, those come first that the worker needs, if they come up in time. */

@@ -163,8 +163,8 @@ static bool is_busy(struct unit *self, const char *id, bool (*go_on)(void *unit)
         return false;
     if (self->report.well || hold->unwell_since_ms == 0)
         hold->unwell_since_ms = self->report.well ? 0 : now_ms;
-    const char *overruled =
-        hold_overruled(hold, self->report.worker.restarts, limits->start_seconds * 1000, now_ms);
+    const char *overruled = hold_overruled(hold, self->report.worker.restarts,
+                                           activate_start_ms(self, &self->artifact.worker), now_ms);
     if (overruled) {
         log_warn("unit", "its hold is passed over", "artifact=%s why=\"%s\"", self->name, overruled);
         return false;

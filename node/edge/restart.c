@@ -183,7 +183,7 @@ static bool has_failed(const struct unit *self, uint64_t now_ms, char reason[DET
 {
     const struct restart *restart = &self->restart;
     const struct unit_report *report = &self->report;
-    const bool is_late = now_ms > restart->watched_ms + self->owner.settings->limits.start_seconds * 1000;
+    const bool is_late = now_ms > restart->watched_ms + activate_start_ms(self, &self->artifact.worker);
     const bool has_ended = report->worker.exits > 0;
     char sentence[ERROR_MESSAGE_BYTES];
     if (!has_ended && (report->well || (restart->well_ms == 0 && !is_late)))

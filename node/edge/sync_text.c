@@ -196,6 +196,7 @@ struct offer_record {
     const char *offer_id, *name, *version, *url, *signature;
     struct span sha256;
     uint32_t action;
+    bool at_once;
 };
 struct restart_order_record {
     const char *restart_id, *name;
@@ -231,6 +232,7 @@ static const struct field offer_fields[] = {
     ROW(offer_record, sha256, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
     ROW(offer_record, signature, FIELD_TEXT, .max = SIGNATURE_TEXT_BYTES - 1),
     ROW(offer_record, action, FIELD_ENUM, .required = true, .names = actions, .names_count = 2),
+    ROW(offer_record, at_once, FIELD_BOOL),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
@@ -328,7 +330,7 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
 
 static void offer_of(const struct offer_record *record, struct offer *out)
 {
-    *out = (struct offer){.revert = record->action == 1};
+    *out = (struct offer){.revert = record->action == 1, .at_once = record->at_once};
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
     COPY(out->url, record->url);

@@ -104,9 +104,12 @@ bool unit_still_wants(void *context)
 bool unit_is_pressed(struct unit *self, const struct release *coming)
 {
     const char *offer_id = self->journal.next_offer;
+    const struct restart_record *restart = &self->restart.record;
+    const bool is_ordered = offer_id[0] || (self->journal.step == STEP_RESTING && restart->order.id[0] &&
+                                            restart->step == RESTART_BEGUN && self->restart.watched_ms == 0);
     pthread_mutex_lock(&self->lock);
     const struct offer *here = &self->wanted[WISH_HERE], *there = &self->wanted[WISH_CONTROL_PLANE];
-    const bool person = here->name[0] && here->unlock_seconds == 0 && !here->restart && offer_id[0] &&
+    const bool person = here->name[0] && here->unlock_seconds == 0 && !here->restart && is_ordered &&
                         strcmp(here->release.sha256, coming->sha256) != 0,
                way_back = there->name[0] && there->revert && strcmp(there->offer_id, offer_id) != 0 &&
                           strcmp(there->release.version, coming->version) != 0,
@@ -290,7 +293,8 @@ static bool must_wait(struct unit *self, const struct release *release)
 {
     const struct offer *offer = &self->offer;
     const struct release *now = &self->journal.now;
-    if (!offer->offer_id[0] || offer->revert || !now->version[0] || strcmp(release->sha256, now->sha256) == 0)
+    if (!offer->offer_id[0] || offer->revert || offer->at_once || !now->version[0] ||
+        strcmp(release->sha256, now->sha256) == 0)
         return false;
     self->prepared = *release;
     return !hold_is_over(self, offer->offer_id, unit_still_wants) || !unit_still_wants(self);

@@ -39,6 +39,7 @@ struct offer {
     char url[OFFER_URL_BYTES];     /* "": likewise */
     char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
     bool revert;
+    bool at_once;            /* no revert, but what runs was taken back */
     bool remove;             /* no version at all: only from this host */
     bool restart;            /* the worker of the version in use, and nothing else is wanted; likewise */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */

@@ -85,6 +85,8 @@ bool activate_knows(const struct unit *self);
  * was being done is lost; the control plane offers again what it wants. @param fault  why it can't be read */
 void rebuild_journal(struct unit *self, const struct error *fault);
 
+/** How long this worker may take until its probe answers. */
+uint64_t activate_start_ms(const struct unit *self, const struct artifact_worker *worker);
 /** Plans the switch to `next`; activate_finish() does it. @param is_back  it ran before, and somebody reverts to it */
 void activate_begin(struct unit *self, const struct release *next, const char *offer_id, bool is_back);
 /** Brings what the journal has begun to its end. It may be ended by unit_is_stopping(), and goes on after the

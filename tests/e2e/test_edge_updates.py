@@ -129,6 +129,35 @@ def test_person_on_the_host_does_not_wait() -> None:
         assert not any("waits" in artifact for report in plane.reports for artifact in report["artifacts"])
 
 
+def test_rollback_that_leads_to_a_newer_plan_does_not_wait() -> None:
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        for number, before in (("1", None), ("2", "1")):
+            publish(cluster, version(host.folder, number), before)
+            wait_runs(host, number)
+            cli(cli_env(cluster), "rollout", "gate", "approve", "--plan-id", f"p-{number}", "--stage-id", "all", "--reason", "test")
+        say_busy(host, "a call")
+        publish(cluster, version(host.folder, "3"), "2")
+        wait_for("the wait on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0].get("waits"))
+        change(cluster, "/v1/rollouts/p-2/recover", strategy="rollback")
+        wait_runs(host, "3")
+
+
+def test_restart_that_does_not_come_up_is_not_well_and_gives_way_to_a_person() -> None:
+    with fleet(0, nodes=1) as (cluster, _), \
+            Host([cluster.nodes[0].url], name="web-0", limits={"crash_seconds": 1}, **enrol(cluster, "web-0")) as host:
+        slow = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", '! test -e "$EDGED_DATA/broken"']}, "start_within": "30m"}
+        ready(host)
+        for about in (PROBES.manifest("web"), {**manifest("web", "2"), "worker": slow}):
+            edgectl(host, "activate", str(Archive(host.folder, about, mode="w").path))
+        wait_for("it on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0]["version"] == "2")
+        wait_for("the end of its trial", lambda: steady(lambda: status(host)["well"], 2))
+        data(host, "broken").touch()
+        change(cluster, "/v1/restarts/web", healthy_seconds=1)
+        wait_for("the restart", lambda: (now := status(host))["doing"] == "switching" and not now["well"])
+        wait_for("the truth on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0]["version"] is None)
+        assert "web 1 is active" in edgectl(host, "revert", "web")
+
+
 def test_doctor_tells_sizes_with_units() -> None:
     with Host([], limits={"free_bytes": "1536KiB"}) as host:
         ready(host)

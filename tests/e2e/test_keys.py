@@ -112,8 +112,11 @@ def test_host_that_is_added_again_keeps_its_settings() -> None:
         assert mine.startswith("name: web-1\n")
         settings.write_text(mine)
         assert "stay as they are" in add() and settings.read_text() == mine and token.read_text() != first
-        settings.write_text(json.dumps({"urls": ["http://127.0.0.1:1"]}))
-        assert "They need this line" in add(code=1)
+        second = token.read_text()
+        for text, words in ((mine.replace("web-1", '"web-10"'), "another name"), (mine.replace("https", "http"), "no node of this cluster"),
+                            (json.dumps({"urls": [cluster.nodes[0].url]}), "lacks the line")):
+            settings.write_text(text)
+            assert words in add(code=1) and token.read_text() == second
 
         token.chmod(0o644)
         with Host([cluster.nodes[0].url], token_file=str(token)) as host:

@@ -232,24 +232,44 @@ static enum cli_exit enrol(struct cli *cli, const char *host, char token[TOKEN_B
 #define SETTINGS   "/etc/autonomy/edged.yaml"
 #define TOKEN_LINE "token_file: /etc/autonomy/edged.token"
 
-/* The host decides, since only it knows whether it is set up: the package's own file names no URLs. */
-static void print_settings_step(FILE *out, const char *host, const char *labels, const char *urls,
-                                bool proven)
+/* Only the host knows whether it is set up: the package's own file names no URLs. */
+#define IS_SET_UP "grep -qs '^[^#]*urls' " SETTINGS
+
+static void print_stop(FILE *out, const char *what)
 {
-    fputs("if grep -qs '^[^#]*urls' " SETTINGS "; then\n", out);
-    fprintf(out, "echo 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
+    fprintf(out,
+            "{ echo 'Nothing was changed: " SETTINGS
+            " %s. Mend or remove that file, then run this again.' >&2; exit 1; }\n",
+            what);
+}
+
+/* Settings that stay must fit the new token, or the host would lose one that works. @param patterns  for grep: the nodes' URLs */
+static void print_checks(FILE *out, const char *host, const char *patterns, bool proven)
+{
+    fputs("if " IS_SET_UP "; then\n", out);
+    fprintf(out, "! grep '^name:' " SETTINGS " | grep -qvE '^name:[^[:alnum:]]*%s([^[:alnum:]._-]|$)' ||\n",
+            host);
+    print_stop(out, "gives this host another name");
+    fprintf(out, "grep -qF%s " SETTINGS " ||\n", patterns);
+    print_stop(out, "names no node of this cluster");
+    if (proven) {
+        fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n", out);
+        print_stop(out, "lacks the line " TOKEN_LINE);
+    }
+    fputs("fi\n", out);
+}
+
+static void print_settings(FILE *out, const char *host, const char *labels, const char *urls, bool proven)
+{
+    fprintf(out, "if " IS_SET_UP "; then\necho 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
             labels[0] ? ", also the labels: change those there, then restart edged" : "");
-    if (proven)
-        fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n"
-              "{ echo 'They need this line, and edged a restart: " TOKEN_LINE "' >&2; exit 1; }\n",
-              out);
     fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\nfi\n", host,
             labels, urls, proven ? TOKEN_LINE "\n" : "");
 }
 
 enum cli_exit run_fleet_add(struct cli *cli)
 {
-    const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "";
+    const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "", *patterns = "";
     char token[TOKEN_BYTES] = "";
     json_t *members = NULL, *member;
     size_t i;
@@ -263,20 +283,23 @@ enum cli_exit run_fleet_add(struct cli *cli)
     json_array_foreach(members, i, member)
     {
         const char *url = member_text(cli, member, "url");
-        if (url[0] != '\0')
-            urls = arena_printf(&cli->arena, "%s%s\"%s\"", urls, urls[0] == '\0' ? "" : ", ", url);
+        if (url[0] == '\0' || strpbrk(url, "'\"\n") != NULL) /* it goes into a script for root */
+            continue;
+        urls = arena_printf(&cli->arena, "%s%s\"%s\"", urls, urls[0] == '\0' ? "" : ", ", url);
+        patterns = arena_printf(&cli->arena, "%s -e '%s'", patterns, url);
     }
     json_decref(members);
     const bool proven = user_identity_is_proven(NULL);
     if (proven && (exit = enrol(cli, host, token)) != CLI_DONE)
         return exit;
     fputs("set -e\ninstall -d -m 755 /etc/autonomy\n", cli->out);
+    print_checks(cli->out, host, patterns, proven);
     if (proven) {
         const char *pin = user_identity_authority_pin(&cli->arena);
         fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
                 pin ? pin : "");
     }
-    print_settings_step(cli->out, host, labels, urls, proven);
+    print_settings(cli->out, host, labels, urls, proven);
     fputs("systemctl enable --now edged\n", cli->out);
     explicit_bzero(token, sizeof token);
     return CLI_DONE;

@@ -9,7 +9,7 @@
  * is a newer one by then, or after a crash, it is taken in from there, before all others. CTIME is the time of the one
  * that was taken in, which the rename changes: by it that one is known again.
  *
- * When there is no room in the store, files stay where they are, unless ledger_begin_segment() makes some.
+ * When there is no room in the store, files stay where they are, unless older ones may be dropped; see ledger_begin_segment().
  *
  * Threads: the one that calls intake_look(); intake_put() any. */
 #pragma once

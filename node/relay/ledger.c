@@ -90,7 +90,8 @@ static void index_open(struct change *change, const struct record *record, uint6
     record_age_key(record, &by_age);
     if (there) {
         kv_batch_put(change->batch, span_of(by_name, sizeof by_name), span_text(record->peer));
-        kv_batch_put(change->batch, bytes_span(&by_age), record->segment.id);
+        if (record->segment.bytes > 0)
+            kv_batch_put(change->batch, bytes_span(&by_age), record->segment.id);
     } else {
         kv_batch_delete(change->batch, span_of(by_name, sizeof by_name));
         kv_batch_delete(change->batch, bytes_span(&by_age));
@@ -105,6 +106,8 @@ static void index_change(struct change *change, const struct record *record, boo
     put_u64(name, record_name(record));
     if (record->state == RECORD_DEADLETTER)
         index_dead(change, record, there);
+    if (record->state == RECORD_DEADLETTER && !there) /* it may have pinned a segment */
+        memset(change->ledger->pinned_below, 0, sizeof change->ledger->pinned_below);
     if (record_is_open(record->state))
         index_open(change, record, get_u64(name), there);
     bytes_init(&key, 0);

@@ -52,15 +52,16 @@ void ledger_dropped(struct ledger *self, struct ledger_dropped *out);
 
 /* --- intake --- */
 
-/** segment_store_begin(). With `when_full: drop_oldest` it first makes room, if that is possible at all: of what waits in
- * this stream and in those that are no more important, the least important and oldest goes.
- * @param bytes  0: unknown, and nothing is dropped for it */
+/** segment_store_begin(). With `when_full: drop_oldest` the draft may pass the store's ceiling by as much as could be
+ * dropped for it. Nothing is dropped yet: its content may never come, or turn out to be known.
+ * @param bytes  0: unknown, and it stays below the ceiling */
 enum error_code ledger_begin_segment(struct ledger *self, const char *stream, uint64_t bytes,
                                      struct segment_draft **out, struct error *error) MUST_USE;
 
 /** Schedules segments that the store has, for each peer that wants their stream. One that is known stays as it is;
- * a dead letter is tried again.
- * @param count  at most LEDGER_BATCH_MAX
+ * a dead letter is tried again, and so is one that was dropped for room. With `when_full: drop_oldest` it then makes room
+ * for the new ones: of what waits in their stream and in those that are no more important, the least important and oldest goes.
+ * @param segments  of one stream @param count  at most LEDGER_BATCH_MAX
  * @return ERROR_BUSY: one was removed from the store meanwhile, and nothing was scheduled: take it in again */
 enum error_code ledger_add(struct ledger *self, const struct segment *segments, size_t count,
                            struct error *error) MUST_USE;

@@ -60,6 +60,9 @@ static enum error_code add_one(struct change *change, const struct segment *segm
         record.doubt = true;
         record.refusals = 0;
         *changed = record_move(change, &record, RECORD_RETRY);
+    } else if (code == ERROR_OK && record_gave_room(&record)) {
+        record.refusals = 0;
+        *changed = record_move(change, &record, RECORD_REPEAT);
     }
     arena_done(&arena);
     return code;
@@ -126,10 +129,13 @@ enum error_code ledger_add(struct ledger *self, const struct segment *segments, 
                            struct error *error)
 {
     pthread_mutex_lock(&self->lock);
+    const uint64_t order_before = self->order;
     const enum error_code code = add(self, segments, count, false, error);
     for (size_t i = 0; i < count && code == ERROR_OK; i++)
         for (size_t j = 0; j < self->settings->peer_count; j++)
             ledger_keep_newest(self, &self->settings->peers[j], &segments[i]);
+    if (code == ERROR_OK && self->order > order_before)
+        ledger_make_room(self, segments[0].stream, order_before);
     pthread_mutex_unlock(&self->lock);
     return code;
 }
@@ -229,6 +235,7 @@ enum error_code ledger_make_anew(struct ledger *self, struct error *error)
     self->kv = NULL;
     self->whole = false;
     self->order = 0;
+    memset(self->pinned_below, 0, sizeof self->pinned_below);
     memset(self->counts, 0, sizeof self->counts);
     memset(self->tallies, 0, sizeof self->tallies);
     snprintf(aside, sizeof aside, "%s.damaged", self->path);

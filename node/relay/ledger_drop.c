@@ -12,6 +12,9 @@
 #define DROPS_MAX   256u   /* segments in one write */
 #define TELL_MS     60000u /* between two warnings */
 #define REST_FACTOR 10u    /* a search in vain isn't repeated for so many times as long as it took */
+#define FOUND_MS    1000u  /* so long the drafts of a batch rely on one search */
+
+#define FOR_ROOM "the store was full, and is set to when_full: drop_oldest"
 
 /** One write. */
 struct drops {
@@ -167,14 +170,24 @@ enum error_code ledger_keep_newest_of_all(struct ledger *self, struct error *err
 
 /* --- when_full: drop_oldest --- */
 
+bool record_gave_room(const struct record *record)
+{
+    const char *why = record->history_count > 0 ? record->history[record->history_count - 1].why : NULL;
+    return record->state == RECORD_DROPPED && why && strcmp(why, FOR_ROOM) == 0;
+}
+
 struct eviction {
     struct drops drops;
-    uint64_t lacking; /* bytes that are still to be found */
-    bool really;      /* else it only counts */
+    uint64_t lacking;   /* bytes that are still to be found */
+    uint64_t order_max; /* newer ones stay */
+    bool really;        /* else it only counts */
+    uint64_t
+        *pinned_below; /* of the priority that is walked; NULL: a segment without a dead letter was met */
     /* Of one segment: */
     struct record records[RELAY_PEERS_MAX]; /* that wait */
     size_t count;
     bool pinned; /* it is under way, or an operator has to decide */
+    bool dead;   /* the latter */
 };
 
 static bool note_waiting(void *context, struct span key, struct span value)
@@ -182,14 +195,16 @@ static bool note_waiting(void *context, struct span key, struct span value)
     struct eviction *self = context;
     struct record record;
     (void)key;
-    if (record_unpack(value, &self->drops.arena, &record, &self->drops.error) != ERROR_OK)
+    if (record_unpack(value, &self->drops.arena, &record, &self->drops.error) != ERROR_OK) {
         self->pinned = true;
-    else if ((record.state == RECORD_SCHEDULED || record.state == RECORD_FAILED) &&
-             self->count < RELAY_PEERS_MAX)
+        return false;
+    }
+    if ((record.state == RECORD_SCHEDULED || record.state == RECORD_FAILED) && self->count < RELAY_PEERS_MAX)
         self->records[self->count++] = record;
-    else
-        self->pinned = !record_is_over(record.state);
-    return !self->pinned;
+    else if (!record_is_over(record.state))
+        self->pinned = true;
+    self->dead = record.state == RECORD_DEADLETTER;
+    return !self->dead;
 }
 
 /** A segment has a key for each peer that waits, and is looked at with the first of them. */
@@ -212,16 +227,21 @@ static bool evict_segment(void *context, struct span key, struct span id)
     struct eviction *self = context;
     struct drops *drops = &self->drops;
     self->count = 0;
-    self->pinned = false;
+    self->pinned = self->dead = false;
     arena_clear(&drops->arena);
-    if (records_walk(drops->change.ledger, id, note_waiting, self, &drops->error) != ERROR_OK ||
-        self->pinned || self->count == 0 || !is_first_key(self, key))
+    if (records_walk(drops->change.ledger, id, note_waiting, self, &drops->error) != ERROR_OK)
+        return false;
+    if (!self->dead)
+        self->pinned_below = NULL;
+    else if (self->pinned_below)
+        *self->pinned_below = record_age_key_order(key) + 1;
+    if (self->pinned || self->count == 0 || !is_first_key(self, key))
         return drops->error.code == ERROR_OK;
     const struct segment *segment = &self->records[0].segment;
     self->lacking -= segment->bytes < self->lacking ? segment->bytes : self->lacking;
-    if (self->really && segment->bytes > 0) { /* an empty file takes no room */
+    if (self->really) {
         for (size_t i = 0; i < self->count; i++)
-            drop_record(drops, &self->records[i], "the store was full, and is set to when_full: drop_oldest");
+            drop_record(drops, &self->records[i], FOR_ROOM);
         drops->change.dropped.segments++;
         drops->change.dropped.bytes += segment->bytes;
         memcpy(drops->ids[drops->count++], segment->id.data, SEGMENT_ID_BYTES);
@@ -229,21 +249,32 @@ static bool evict_segment(void *context, struct span key, struct span id)
     return self->lacking > 0 && drops->count < DROPS_MAX;
 }
 
-/** @param priority  nothing more important is touched @param lacking  gets what still does */
-static enum error_code evict(struct ledger *self, uint32_t priority, bool really, uint64_t *lacking,
+static void evict_priority(struct eviction *self, uint32_t priority)
+{
+    struct ledger *ledger = self->drops.change.ledger;
+    uint8_t first[RECORD_AGE_BOUND_BYTES], limit[RECORD_AGE_BOUND_BYTES];
+    self->pinned_below = &ledger->pinned_below[priority];
+    record_age_bound(priority, *self->pinned_below, first);
+    record_age_bound(priority, self->order_max + 1, limit);
+    if (*self->pinned_below <= self->order_max)
+        (void)!keys_walk(ledger, span_of(first, sizeof first), span_of(limit, sizeof limit), false,
+                         evict_segment, self, &self->drops.error);
+}
+
+/** @param priority  nothing more important is touched */
+static enum error_code evict(struct ledger *self, uint32_t priority, struct eviction *eviction,
                              struct error *error)
 {
-    struct eviction eviction = {.lacking = *lacking, .really = really};
-    uint8_t limit[2];
-    record_age_limit(priority, limit);
+    struct drops *drops = &eviction->drops;
     do {
-        drops_begin(&eviction.drops, self);
-        (void)!keys_walk(self, span_of(limit, 1), span_of(limit, 2), false, evict_segment, &eviction,
-                         &eviction.drops.error);
-        if (drops_end(&eviction.drops, true, error) != ERROR_OK)
+        drops_begin(drops, self);
+        for (uint32_t i = RELAY_STREAMS_MAX + 1; i > priority && eviction->lacking > 0 &&
+                                                 drops->count < DROPS_MAX && drops->error.code == ERROR_OK;
+             i--)
+            evict_priority(eviction, i - 1);
+        if (drops_end(drops, true, error) != ERROR_OK)
             return error->code;
-    } while (eviction.lacking > 0 && eviction.drops.count == DROPS_MAX);
-    *lacking = eviction.lacking;
+    } while (eviction->lacking > 0 && drops->count == DROPS_MAX);
     return ERROR_OK;
 }
 
@@ -258,23 +289,41 @@ static void tell_drops(struct ledger *self)
              self->dropped.segments, self->dropped.bytes);
 }
 
-static void make_room(struct ledger *self, uint32_t priority, uint64_t lacking)
+void ledger_make_room(struct ledger *self, const char *stream, uint64_t order_max)
 {
     struct error error = {0};
-    uint64_t unfound = lacking;
+    const uint64_t before = self->dropped.segments, excess = segment_store_excess(self->store);
+    if (self->settings->when_full != RELAY_DROP_OLDEST || excess == 0)
+        return;
+    struct eviction eviction = {.lacking = excess, .order_max = order_max, .really = true};
+    self->found.until_ms = 0;
+    if (evict(self, relay_settings_priority(self->settings, stream), &eviction, &error) != ERROR_OK)
+        log_error("relay", "the oldest files can't be dropped", "why=\"%s\"", error.message);
+    if (self->dropped.segments > before)
+        tell_drops(self);
+}
+
+/** Whether so many bytes could be dropped. It looks for twice as many, since each file of a batch asks for a few more. */
+static bool finds_room(struct ledger *self, uint32_t priority, uint64_t lacking)
+{
+    struct error error = {0};
     const uint64_t began_ms = ledger_now_ms(self);
+    if (began_ms < self->found.until_ms && priority <= self->found.priority && lacking <= self->found.bytes)
+        return true;
     if (began_ms < self->in_vain.until_ms && priority >= self->in_vain.priority &&
         lacking >= self->in_vain.bytes)
-        return;
-    if (evict(self, priority, false, &unfound, &error) == ERROR_OK && unfound > 0) {
-        self->in_vain.until_ms = began_ms + REST_FACTOR * (ledger_now_ms(self) - began_ms);
-        self->in_vain.priority = priority;
-        self->in_vain.bytes = lacking;
-    } else if (error.code != ERROR_OK || evict(self, priority, true, &lacking, &error) != ERROR_OK) {
-        log_error("relay", "the oldest files can't be dropped", "why=\"%s\"", error.message);
-    } else {
-        tell_drops(self);
+        return false;
+    struct eviction search = {.lacking = 2 * lacking, .order_max = self->order};
+    if (evict(self, priority, &search, &error) != ERROR_OK) {
+        log_error("relay", "the oldest files can't be found", "why=\"%s\"", error.message);
+        return false;
     }
+    const uint64_t bytes = 2 * lacking - search.lacking, now_ms = ledger_now_ms(self);
+    if (bytes >= lacking)
+        self->found = (struct room_search){bytes, priority, now_ms + FOUND_MS};
+    else
+        self->in_vain = (struct room_search){lacking, priority, began_ms + REST_FACTOR * (now_ms - began_ms)};
+    return bytes >= lacking;
 }
 
 enum error_code ledger_begin_segment(struct ledger *self, const char *stream, uint64_t bytes,
@@ -284,9 +333,10 @@ enum error_code ledger_begin_segment(struct ledger *self, const char *stream, ui
         return segment_store_begin(self->store, bytes, out, error);
     pthread_mutex_lock(&self->lock); /* until the room is this file's */
     const uint64_t lacking = segment_store_lacks(self->store, bytes);
-    if (lacking > 0)
-        make_room(self, relay_settings_priority(self->settings, stream), lacking);
-    const enum error_code code = segment_store_begin(self->store, bytes, out, error);
+    const enum error_code code =
+        lacking > 0 && finds_room(self, relay_settings_priority(self->settings, stream), lacking)
+            ? segment_store_overdraw(self->store, bytes, out, error)
+            : segment_store_begin(self->store, bytes, out, error);
     pthread_mutex_unlock(&self->lock);
     return code;
 }

@@ -36,11 +36,13 @@ struct ledger {
     size_t under_way_count;
     struct ledger_dropped dropped;
     uint64_t tell_drops_ms; /* the next warning comes then at the earliest */
-    struct {
+    struct room_search {
         uint64_t bytes, priority, until_ms;
-    } in_vain;    /* the last search for room that has found too little */
-    bool mending; /* it is made anew of what the store has, or opened anew */
-    bool whole;   /* nothing in the store is unknown here, but for what a crash leaves */
+    } in_vain,
+        found; /* the last search for room that has found too little; the last one that has found enough */
+    uint64_t pinned_below[RELAY_STREAMS_MAX + 1]; /* by priority: all of a lower order have a dead letter */
+    bool mending;                                 /* it is made anew of what the store has, or opened anew */
+    bool whole; /* nothing in the store is unknown here, but for what a crash leaves */
 };
 
 /** One write: records, and what it does to the counts. */
@@ -114,6 +116,10 @@ enum error_code ledger_index_names(struct ledger *self, struct error *error) MUS
 void ledger_keep_newest(struct ledger *self, const struct relay_peer *peer, const struct segment *segment);
 /** At the start, for all names: the setting may be new. */
 enum error_code ledger_keep_newest_of_all(struct ledger *self, struct error *error) MUST_USE;
+/** After new segments were added: drops what the store has too much, if the settings say so.
+ * @param stream  theirs @param order_max  the last one before them */
+void ledger_make_room(struct ledger *self, const char *stream, uint64_t order_max);
+bool record_gave_room(const struct record *record);
 
 enum error_code ledger_open_store(struct ledger *self, struct error *error) MUST_USE;
 /** Schedules what the store has and the ledger doesn't know; removes what everybody has. */

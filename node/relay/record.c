@@ -6,7 +6,7 @@
 #include "base/hash.h"
 
 #define ATTEMPT_WHY_BYTES_MAX 400u
-#define PRIORITY_LAST         254u                         /* one more still fits into a byte */
+#define PRIORITY_LAST         254u
 #define TAIL_BYTES            (1u + 8u + SEGMENT_ID_BYTES) /* priority, order, id */
 
 const char *const record_states[RECORD_STATES] = {"scheduled", "inflight",   "acked",
@@ -184,17 +184,24 @@ struct span record_name_key_id(struct span key)
     return span_of((const uint8_t *)key.data + 1 + 8 + 8, SEGMENT_ID_BYTES);
 }
 
+void record_age_bound(uint32_t priority, uint64_t order, uint8_t out[RECORD_AGE_BOUND_BYTES])
+{
+    out[0] = 'o';
+    out[1] = (uint8_t)(PRIORITY_LAST - priority);
+    put_u64(out + 2, order);
+}
+
+uint64_t record_age_key_order(struct span key)
+{
+    CHECK(key.bytes > RECORD_AGE_BOUND_BYTES, "a key of %zu bytes", key.bytes);
+    return get_u64((const uint8_t *)key.data + 2);
+}
+
 void record_age_key(const struct record *record, struct bytes *out)
 {
-    uint8_t head[2 + 8] = {'o', (uint8_t)(PRIORITY_LAST - record->priority)};
-    put_u64(head + 2, record->order);
+    uint8_t head[RECORD_AGE_BOUND_BYTES];
+    record_age_bound((uint32_t)record->priority, record->order, head);
     bytes_append(out, head, sizeof head);
     bytes_append(out, record->segment.id.data, record->segment.id.bytes);
     bytes_append_text(out, record->peer);
-}
-
-void record_age_limit(uint32_t priority, uint8_t out[2])
-{
-    out[0] = 'o';
-    out[1] = (uint8_t)(PRIORITY_LAST - priority + 1);
 }

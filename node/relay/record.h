@@ -106,7 +106,9 @@ void record_name_key(uint64_t name, uint64_t order, const void *id, uint8_t out[
 uint64_t record_name_key_name(struct span key);
 /** Borrowed. */
 struct span record_name_key_id(struct span key);
-/** The other has them in the order in which a full store drops them; its value is the id. */
+/** The other has them in the order in which a full store drops them; its value is the id. Empty files have none. */
 void record_age_key(const struct record *record, struct bytes *out);
-/** The key after those of this priority and all less important ones. Its first byte alone is before them all. */
-void record_age_limit(uint32_t priority, uint8_t out[2]);
+uint64_t record_age_key_order(struct span key);
+#define RECORD_AGE_BOUND_BYTES (2u + 8u)
+/** What comes just before the keys with this priority and order. */
+void record_age_bound(uint32_t priority, uint64_t order, uint8_t out[RECORD_AGE_BOUND_BYTES]);

@@ -32,6 +32,7 @@ struct segment_store {
     char segments[PATH_TEXT_BYTES], drafts[PATH_TEXT_BYTES];
     struct segment_store_limits limits;
     _Atomic uint64_t bytes, numbers;
+    _Atomic uint64_t finished; /* the bytes without those of drafts */
     struct losses losses;
     struct marks marks;
 
@@ -69,11 +70,19 @@ uint64_t segment_store_bytes(const struct segment_store *self)
     return atomic_load(&self->bytes);
 }
 
+static void count_gone(struct segment_store *self, const struct stat *file)
+{
+    if (file->st_size <= (off_t)SEGMENT_STORE_HEAD_BYTES) /* after a crash it may be shorter */
+        return;
+    atomic_fetch_sub(&self->finished, (uint64_t)file->st_size - SEGMENT_STORE_HEAD_BYTES);
+    atomic_fetch_sub(&self->bytes, (uint64_t)file->st_size - SEGMENT_STORE_HEAD_BYTES);
+}
+
 /* --- drafts --- */
 
 static enum error_code check_ceiling(const struct segment_store *self, uint64_t length, struct error *error)
 {
-    return segment_store_bytes(self) + length > self->limits.bytes_max
+    return length > 0 && segment_store_bytes(self) + length > self->limits.bytes_max
                ? error_set(error, ERROR_NO_SPACE,
                            "%" PRIu64
                            " bytes wait for their peers already; relay.store_bytes allows %" PRIu64,
@@ -99,12 +108,25 @@ uint64_t segment_store_lacks(const struct segment_store *self, uint64_t bytes)
                : 0;
 }
 
+uint64_t segment_store_excess(const struct segment_store *self)
+{
+    const uint64_t bytes = atomic_load(&self->finished);
+    return bytes > self->limits.bytes_max ? bytes - self->limits.bytes_max : 0;
+}
+
 enum error_code segment_store_begin(struct segment_store *self, uint64_t expected_bytes,
                                     struct segment_draft **out, struct error *error)
 {
+    return check_ceiling(self, expected_bytes, error) == ERROR_OK
+               ? segment_store_overdraw(self, expected_bytes, out, error)
+               : error->code;
+}
+
+enum error_code segment_store_overdraw(struct segment_store *self, uint64_t expected_bytes,
+                                       struct segment_draft **out, struct error *error)
+{
     char name[24];
-    if (check_ceiling(self, expected_bytes, error) != ERROR_OK ||
-        check_disk(self, expected_bytes, error) != ERROR_OK)
+    if (check_disk(self, expected_bytes, error) != ERROR_OK)
         return error->code;
     struct segment_draft *draft = memory_zero(1, sizeof *draft);
     snprintf(name, sizeof name, "%" PRIu64, atomic_fetch_add(&self->numbers, 1));
@@ -208,9 +230,9 @@ enum error_code segment_store_finish(struct segment_draft *draft, const char *st
         segment_store_drop(draft);
         return error->code;
     }
-    if (known && (uint64_t)before.st_size >
-                     SEGMENT_STORE_HEAD_BYTES) /* it was replaced; after a crash it may be shorter */
-        atomic_fetch_sub(&self->bytes, (uint64_t)before.st_size - SEGMENT_STORE_HEAD_BYTES);
+    atomic_fetch_add(&self->finished, draft->bytes);
+    if (known) /* it was replaced */
+        count_gone(self, &before);
     atomic_fetch_sub(&self->bytes, draft->counted - draft->bytes);
     release(draft);
     *out = segment_copy(&segment, arena);
@@ -334,9 +356,8 @@ void segment_store_remove(struct segment_store *self, struct span id)
     char path[PATH_TEXT_BYTES];
     struct stat status;
     path_of(self, id, path);
-    if (stat(path, &status) == 0 && segment_store_take_away(self, AT_FDCWD, path) &&
-        (uint64_t)status.st_size > SEGMENT_STORE_HEAD_BYTES)
-        atomic_fetch_sub(&self->bytes, (uint64_t)status.st_size - SEGMENT_STORE_HEAD_BYTES);
+    if (stat(path, &status) == 0 && segment_store_take_away(self, AT_FDCWD, path))
+        count_gone(self, &status);
 }
 
 /* --- all of them --- */
@@ -431,6 +452,7 @@ enum error_code segment_store_open(const char *folder, const struct segment_stor
         return error->code;
     }
     atomic_store(&self->bytes, all.bytes);
+    atomic_store(&self->finished, all.bytes);
     marks_init(&self->marks);
     pthread_mutex_init(&self->throwing, NULL);
     CHECK(sem_init(&self->more, 0, 0) == 0, "no semaphore");

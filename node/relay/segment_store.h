@@ -37,9 +37,14 @@ uint64_t segment_store_bytes(const struct segment_store *self);
 
 /** How many bytes would have to go for so many more. 0: none, or it wouldn't help: they are too many, or the disk is full. */
 uint64_t segment_store_lacks(const struct segment_store *self, uint64_t bytes);
+/** By how many bytes the finished segments are above the ceiling. */
+uint64_t segment_store_excess(const struct segment_store *self);
 /** @param expected_bytes  0: unknown; else their room is the draft's from now on @return ERROR_NO_SPACE: so much has no room */
 enum error_code segment_store_begin(struct segment_store *self, uint64_t expected_bytes,
                                     struct segment_draft **out, struct error *error) MUST_USE;
+/** The same, whatever the ceiling says: the caller makes room when the segment is finished. */
+enum error_code segment_store_overdraw(struct segment_store *self, uint64_t expected_bytes,
+                                       struct segment_draft **out, struct error *error) MUST_USE;
 /** @return ERROR_NO_SPACE at the ceiling, or when the disk is full */
 enum error_code segment_store_add(struct segment_draft *draft, const void *data, size_t length,
                                   struct error *error) MUST_USE;

@@ -11,6 +11,7 @@
 #include <cmocka.h>
 
 #include "base/disk.h"
+#include "base/kv/kv.h"
 #include "node/relay/ledger.h"
 #include "support/failing_calls.h"
 
@@ -27,6 +28,19 @@ struct site {
     struct ledger *ledger;
     struct parcels parcels, held;
 };
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+bool __wrap_kv_iterator_next(struct kv_iterator *iterator, struct span *key, struct span *value);
+bool __real_kv_iterator_next(struct kv_iterator *iterator, struct span *key, struct span *value);
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+static unsigned keys_read;
+
+bool __wrap_kv_iterator_next(struct kv_iterator *iterator, struct span *key, struct span *value)
+{
+    const bool found = __real_kv_iterator_next(iterator, key, value);
+    keys_read += found;
+    return found;
+}
 
 static uint64_t read_clock(void *context)
 {
@@ -78,7 +92,9 @@ static int tear_down(void **state)
     return code != ERROR_OK;
 }
 
-static enum error_code try_add(struct site *self, const char *stream, const char *name, size_t bytes)
+/** @param key  with the same one it is the same file */
+static enum error_code try_put(struct site *self, const char *stream, const char *name, size_t bytes,
+                               uint64_t key)
 {
     static const char content[STORE_BYTES + 1];
     struct segment_draft *draft;
@@ -91,10 +107,15 @@ static enum error_code try_add(struct site *self, const char *stream, const char
         segment_store_drop(draft);
         return error.code;
     }
-    if (segment_store_finish(draft, stream, span_text(name), span_of(&self->now_ms, 8), self->now_ms,
+    if (segment_store_finish(draft, stream, span_text(name), span_of(&key, 8), self->now_ms,
                              &self->parcels.arena, &segment, &error) != ERROR_OK)
         return error.code;
     return ledger_add(self->ledger, &segment, 1, &error);
+}
+
+static enum error_code try_add(struct site *self, const char *stream, const char *name, size_t bytes)
+{
+    return try_put(self, stream, name, bytes, self->now_ms);
 }
 
 /** @param files  such as "a1 b20" */
@@ -300,7 +321,7 @@ static void refused_file_is_dropped_but_none_under_way_and_no_dead_letter(void *
     expect_sent(self, ARCHIVE, "a250 b250 d250 e250");
 }
 
-static void room_that_was_made_is_for_the_file_that_asked(void **state)
+static void nothing_is_dropped_for_content_that_never_comes(void **state)
 {
     struct site *self = *state;
     struct segment_draft *draft;
@@ -308,11 +329,61 @@ static void room_that_was_made_is_for_the_file_that_asked(void **state)
     self->settings.when_full = RELAY_DROP_OLDEST;
     for (unsigned i = 0; i < 300; i++) /* more than one write drops */
         add(self, "usual", "a3");
-    assert_int_equal(ledger_begin_segment(self->ledger, "usual", STORE_BYTES, &draft, &error), ERROR_OK);
-    expect_dropped(self, 300, 900, 0);
-    assert_int_equal(try_add(self, "usual", "b", 1), ERROR_NO_SPACE);
+    assert_int_equal(ledger_begin_segment(self->ledger, "usual", 900, &draft, &error), ERROR_OK);
+    assert_int_equal(try_add(self, "usual", "b", 101), ERROR_NO_SPACE); /* the rest is promised */
+    add(self, "usual", "b100");
     segment_store_drop(draft);
-    assert_int_equal(segment_store_bytes(self->store), 0);
+    expect_dropped(self, 0, 0, 0);
+    add(self, "usual", "c1000");
+    expect_dropped(self, 301, 1000, 0);
+    expect_sent(self, HUB, "c1000");
+}
+
+static void repeated_file_drops_nothing_and_comes_back_when_it_was_dropped(void **state)
+{
+    struct site *self = *state;
+    self->settings.when_full = RELAY_DROP_OLDEST;
+    add(self, "usual", "a400");
+    assert_int_equal(try_put(self, "usual", "b", 600, 1), ERROR_OK);
+    assert_int_equal(try_put(self, "usual", "b", 600, 1), ERROR_OK);
+    expect_dropped(self, 0, 0, 0);
+    add(self, "usual", "c500 d400");
+    expect_dropped(self, 2, 1000, 0);
+    assert_int_equal(try_put(self, "usual", "b", 600, 1), ERROR_OK);
+    expect_sent(self, HUB, "d400 b600");
+}
+
+static void repeated_file_stays_superseded(void **state)
+{
+    struct site *self = *state;
+    self->peers[HUB].keep = RELAY_KEEP_NEWEST;
+    assert_int_equal(try_put(self, "usual", "a", 1, 1), ERROR_OK);
+    add(self, "usual", "a2");
+    assert_int_equal(try_put(self, "usual", "a", 1, 1), ERROR_OK);
+    expect_sent(self, HUB, "a2");
+}
+
+static void search_for_room_passes_what_is_pinned_only_once(void **state)
+{
+    struct site *self = *state;
+    struct error error = {0};
+    struct ledger_swept swept;
+    self->settings.when_full = RELAY_DROP_OLDEST;
+    for (unsigned i = 0; i < 200; i++) /* empty ones, and dead letters of one peer */
+        assert_int_equal(try_add(self, "usual", arena_printf(&self->parcels.arena, "%u", i), i % 2),
+                         ERROR_OK);
+    assert_int_equal(take(self, HUB, 200, &self->held), 200);
+    for (size_t i = 0; i < 200; i++)
+        self->held.items[i].fate = i % 2 ? PARCEL_NEVER : PARCEL_BROKEN_OFF;
+    assert_int_equal(ledger_settle(self->ledger, &self->held, &error), ERROR_OK);
+    add(self, "usual", "a900 b900");
+    keys_read = 0;
+    add(self, "usual", "c900");
+    assert_in_range(keys_read, 1, 50);
+    assert_int_equal(
+        ledger_sweep(self->ledger, LEDGER_RETRY, &(struct ledger_choice){0}, true, &swept, &error), ERROR_OK);
+    add(self, "usual", "f100");
+    expect_dropped(self, 102, 1900, 0);
 }
 
 /** Each call to the disk fails once. */
@@ -354,7 +425,10 @@ int main(void)
         TEST(least_important_and_oldest_goes_first),
         TEST(nothing_is_dropped_for_a_file_that_finds_no_room_anyway),
         TEST(refused_file_is_dropped_but_none_under_way_and_no_dead_letter),
-        TEST(room_that_was_made_is_for_the_file_that_asked),
+        TEST(nothing_is_dropped_for_content_that_never_comes),
+        TEST(repeated_file_drops_nothing_and_comes_back_when_it_was_dropped),
+        TEST(repeated_file_stays_superseded),
+        TEST(search_for_room_passes_what_is_pinned_only_once),
         TEST(file_is_sent_or_counted_whatever_fails),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,6 +34,12 @@ struct taken {
     struct stat before;
 };
 
+struct held_folder {
+    int fd;
+    dev_t device;
+    ino_t inode;
+};
+
 struct intake {
     const struct relay_settings *settings;
     struct segment_store *store;
@@ -44,7 +50,8 @@ struct intake {
     struct taken *taken;
     size_t count;
     uint64_t bytes;
-    int folders[FOLDERS_MAX]; /* of those files; a folder may be renamed before they are removed */
+    struct held_folder
+        folders[FOLDERS_MAX]; /* of those files; a folder may be renamed before they are removed */
     size_t folder_count;
 
     struct quiet *quiet;
@@ -121,16 +128,20 @@ static bool is_done(struct intake *self, const struct intake_file *file, int fd,
 static enum error_code hold_folder(struct intake *self, const struct intake_file *file, struct taken *taken,
                                    struct error *error)
 {
-    struct stat folder, last;
-    if (self->folder_count == 0 || fstat(file->folder, &folder) != 0 ||
-        fstat(self->folders[self->folder_count - 1], &last) != 0 || folder.st_ino != last.st_ino ||
-        folder.st_dev != last.st_dev) {
+    struct stat folder;
+    size_t place = 0;
+    if (fstat(file->folder, &folder) != 0)
+        return error_set(error, ERROR_IO, "its folder can't be read: %s", strerror(errno));
+    while (place < self->folder_count &&
+           (self->folders[place].inode != folder.st_ino || self->folders[place].device != folder.st_dev))
+        place++;
+    if (place == self->folder_count) {
         const int fd = fcntl(file->folder, F_DUPFD_CLOEXEC, 0);
         if (fd < 0)
             return error_set(error, ERROR_IO, "its folder can't be opened: %s", strerror(errno));
-        self->folders[self->folder_count++] = fd;
+        self->folders[self->folder_count++] = (struct held_folder){fd, folder.st_dev, folder.st_ino};
     }
-    taken->folder = self->folders[self->folder_count - 1];
+    taken->folder = self->folders[place].fd;
     taken->watch = file->watch;
     return ERROR_OK;
 }
@@ -204,17 +215,6 @@ static bool remove_taken(struct intake *self, const struct taken *taken)
     return true;
 }
 
-/** A folder lists its files in no order. Those with one mark stay together, since they travel together. */
-static int compare_ages(const void *first, const void *second)
-{
-    const struct segment *a = first, *b = second;
-    if (a->mark != b->mark)
-        return a->mark < b->mark ? -1 : 1;
-    if (a->modified_ms != b->modified_ms)
-        return a->modified_ms < b->modified_ms ? -1 : 1;
-    return strcmp(a->name.data, b->name.data);
-}
-
 /** Writes down what was copied, and removes the files that are still what they were. */
 static enum error_code commit(struct intake *self, struct error *error)
 {
@@ -222,7 +222,6 @@ static enum error_code commit(struct intake *self, struct error *error)
     int fault = 0;
     if (segment_store_sync(self->store, &self->segments[0], error) != ERROR_OK)
         return error->code;
-    qsort(self->segments, self->count, sizeof *self->segments, compare_ages);
     if (ledger_add(self->ledger, self->segments, self->count, error) != ERROR_OK)
         return error->code;
     for (size_t i = 0; i < self->count; i++) {
@@ -254,7 +253,7 @@ static bool end_batch(struct intake *self, const char *stream)
     self->bytes = 0;
     arena_clear(&self->arena);
     while (self->folder_count > 0)
-        close(self->folders[--self->folder_count]);
+        close(self->folders[--self->folder_count].fd);
     return code == ERROR_OK;
 }
 

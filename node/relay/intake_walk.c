@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,6 +21,13 @@ struct level {
     bool locked;   /* a subfolder that an uploader has made for itself */
 };
 
+/** A file that may be taken in. */
+struct candidate {
+    struct timespec modified;
+    uint32_t name, entry; /* where they are in the texts */
+    int watch;
+};
+
 /** A walk through one stream. */
 struct descent {
     struct intake_walk *walk;
@@ -29,6 +37,7 @@ struct descent {
     char name[NAME_ROOM];
     struct level levels[SEGMENT_FOLDERS_MAX + 1];
     size_t depth;
+    struct bytes candidates, texts;
 };
 
 bool intake_is_aside(const char *entry)
@@ -113,15 +122,29 @@ static void enter_folder(struct descent *self, int parent, const char *entry, in
         (struct level){folder, self->wanted ? quiet_watch(self->walk->quiet, path) : 0, length, locked};
 }
 
-/** @return false: the visitor wants no more */
-static bool meet_entry(struct descent *self, const struct level *level, const struct dirent *entry)
+static void note_candidate(struct descent *self, const struct level *level, const char *entry)
+{
+    struct stat status = {0}; /* if that fails, the visitor finds out why */
+    (void)fstatat(dirfd(level->folder), entry, &status, AT_SYMLINK_NOFOLLOW);
+    struct candidate candidate = {
+        .modified = status.st_mtim, .name = (uint32_t)self->texts.length, .watch = level->watch};
+    bytes_append(&self->texts, self->name, strlen(self->name) + 1);
+    candidate.entry = candidate.name + (uint32_t)level->length;
+    if (self->aside) {
+        candidate.entry = (uint32_t)self->texts.length;
+        bytes_append(&self->texts, entry, strlen(entry) + 1);
+    }
+    bytes_append(&self->candidates, &candidate, sizeof candidate);
+}
+
+static void meet_entry(struct descent *self, const struct level *level, const struct dirent *entry)
 {
     struct error error = {0};
     const unsigned char type = type_of(level->folder, entry);
     const bool aside = type == DT_REG && intake_is_aside(entry->d_name);
     self->walk->met_aside = self->walk->met_aside || aside;
     if (type == DT_UNKNOWN || (!aside && is_unfinished(entry->d_name)))
-        return true;
+        return;
     snprintf(self->name + level->length, sizeof self->name - level->length, "%s",
              entry->d_name + (aside ? INTAKE_ASIDE_BYTES : 0));
     if (type == DT_DIR)
@@ -135,10 +158,69 @@ static bool meet_entry(struct descent *self, const struct level *level, const st
     else if (level->locked)
         leave_stuck(self, "edged couldn't remove it; let edged write to its folder");
     else if (aside == self->aside)
-        return self->walk->visit(self->walk->context,
-                                 &(struct intake_file){self->stream, self->name, entry->d_name,
-                                                       dirfd(level->folder), level->watch});
-    return true;
+        note_candidate(self, level, entry->d_name);
+}
+
+/** @return whether it has seen all of the stream */
+static bool find_candidates(struct descent *self, int outbox)
+{
+    bool more = true;
+    enter_folder(self, outbox, self->stream, 0); /* a stream's own folder may be a link */
+    while (self->depth > 0) {
+        const struct level *level = &self->levels[self->depth - 1];
+        const struct dirent *entry = more ? readdir(level->folder) : NULL;
+        if (entry)
+            meet_entry(self, level, entry);
+        else
+            closedir(self->levels[--self->depth].folder);
+        more = self->candidates.length < INTAKE_SORTED_MAX * sizeof(struct candidate);
+    }
+    return more;
+}
+
+/* --- the oldest first --- */
+
+static int compare_ages(const void *first, const void *second, void *texts)
+{
+    const struct candidate *a = first, *b = second;
+    if (a->modified.tv_sec != b->modified.tv_sec)
+        return a->modified.tv_sec < b->modified.tv_sec ? -1 : 1;
+    if (a->modified.tv_nsec != b->modified.tv_nsec)
+        return a->modified.tv_nsec < b->modified.tv_nsec ? -1 : 1;
+    return strcmp((const char *)texts + a->name, (const char *)texts + b->name);
+}
+
+/** The folder of the file with this name. @return -1: it has gone since, and the next walk sees why */
+static int open_folder_of(int outbox, const char *stream, const char *name)
+{
+    char part[NAME_ROOM];
+    int fd = openat(outbox, stream, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    for (const char *slash; fd >= 0 && (slash = strchr(name, '/')); name = slash + 1) {
+        const int parent = fd;
+        snprintf(part, sizeof part, "%.*s", (int)(slash - name), name);
+        fd = openat(parent, part, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        close(parent);
+    }
+    return fd;
+}
+
+static void visit_candidates(struct descent *self, int outbox)
+{
+    struct candidate *candidates = (void *)self->candidates.data;
+    const size_t count = self->candidates.length / sizeof *candidates;
+    const char *texts = (const char *)self->texts.data;
+    bool more = true;
+    if (count > 0)
+        qsort_r(candidates, count, sizeof *candidates, compare_ages, self->texts.data);
+    for (size_t i = 0; i < count && more; i++) {
+        const char *name = texts + candidates[i].name;
+        const struct intake_file file = {self->stream, name, texts + candidates[i].entry,
+                                         open_folder_of(outbox, self->stream, name), candidates[i].watch};
+        if (file.folder < 0)
+            continue;
+        more = self->walk->visit(self->walk->context, &file) && !quiet_is_crowded(self->walk->quiet);
+        close(file.folder);
+    }
 }
 
 /** @return whether it has seen all of it */
@@ -146,20 +228,16 @@ static bool walk_stream(struct intake_walk *walk, int outbox, const char *stream
 {
     struct descent self = {.walk = walk, .stream = stream, .aside = aside};
     struct error error = {0};
-    bool more = true;
+    bytes_init(&self.candidates, 0);
+    bytes_init(&self.texts, 0);
     self.wanted = intake_check(walk->settings, stream, span_text("x"), &error) == ERROR_OK;
-    enter_folder(&self, outbox, stream, 0); /* a stream's own folder may be a link */
+    const bool whole = find_candidates(&self, outbox);
     quiet_listen(walk->quiet, clock_monotonic_ms());
-    while (self.depth > 0) {
-        const struct level *level = &self.levels[self.depth - 1];
-        const struct dirent *entry = more ? readdir(level->folder) : NULL;
-        if (entry)
-            more = meet_entry(&self, level, entry) && !quiet_is_crowded(walk->quiet);
-        else
-            closedir(self.levels[--self.depth].folder);
-    }
+    visit_candidates(&self, outbox);
+    bytes_done(&self.candidates);
+    bytes_done(&self.texts);
     walk->end(walk->context, stream);
-    return more;
+    return whole;
 }
 
 /* --- the outbox --- */

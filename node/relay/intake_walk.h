@@ -4,12 +4,17 @@
  * whose names begin with a dot, or end as those of uploads under way do, are left alone: programs write under such a
  * name and rename. No folder is ever removed, since a program may be about to write there.
  *
+ * The files of a stream are visited by their times of modification, the oldest first. Each walk lists them anew, so it
+ * lists only INTAKE_SORTED_MAX: a folder of millions costs no more for each file, in time or memory.
+ *
  * Threads: one. */
 #pragma once
 
 #include "node/relay/quiet.h"
 #include "node/relay/segment.h"
 #include "node/relay/settings.h"
+
+#define INTAKE_SORTED_MAX 65536u
 
 /* A file that is being removed is called .edged-CTIME-NAME; see intake.h. */
 #define INTAKE_ASIDE       ".edged-"
@@ -21,7 +26,7 @@ struct intake_file {
     const char *stream;
     const char *name;  /* of its segment */
     const char *entry; /* what it is called in its folder */
-    int folder;        /* open */
+    int folder;        /* open, as a path */
     int watch;         /* of the folder; see quiet_watch() */
 };
 

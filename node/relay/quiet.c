@@ -26,6 +26,7 @@ struct quiet {
     uint64_t settle_ms;
     int events;   /* -1: there are none */
     bool crowded; /* since quiet_listen() */
+    uint64_t listened_ms;
     struct waiting files[QUIET_PLACES];
 };
 
@@ -74,18 +75,22 @@ static uint64_t print_of(const struct stat *status)
     return sum | 1;
 }
 
-/** Its place, which may be a new one. NULL: there is none now. */
-static struct waiting *find(struct quiet *self, uint64_t key, uint64_t now_ms)
+/** Its place, which may be a new one. NULL: there is none now.
+ * @param looked_at  it is its turn: it may have the place of one that was only heard of, and then has to settle */
+static struct waiting *find(struct quiet *self, uint64_t key, bool looked_at, uint64_t now_ms)
 {
-    struct waiting *free_one = NULL;
+    struct waiting *free_one = NULL, *heard_of = NULL;
     for (size_t i = 0; i < PROBES; i++) {
         struct waiting *file = &self->files[(key / 2 + i) % QUIET_PLACES];
         if (file->key == key)
             return file;
         if (!free_one && (file->key == 0 || now_ms > file->seen_ms + FORGET_MS))
             free_one = file;
+        if (looked_at && file->print == 0 && !file->open)
+            heard_of = file;
     }
-    self->crowded = self->crowded || !free_one;
+    free_one = free_one ? free_one : heard_of;
+    self->crowded = self->crowded || (looked_at && !free_one);
     if (free_one)
         *free_one = (struct waiting){.key = key, .since_ms = now_ms, .seen_ms = now_ms};
     return free_one;
@@ -104,8 +109,9 @@ int quiet_watch(struct quiet *self, const char *folder)
 
 static void note_event(struct quiet *self, const struct inotify_event *event, uint64_t now_ms)
 {
-    struct waiting *file =
-        event->len > 0 && event->name[0] != '.' ? find(self, key_of(event->wd, event->name), now_ms) : NULL;
+    struct waiting *file = event->len > 0 && event->name[0] != '.'
+                               ? find(self, key_of(event->wd, event->name), false, now_ms)
+                               : NULL;
     if (!file)
         return;
     if (event->mask & IN_MOVED_TO)
@@ -119,6 +125,7 @@ void quiet_listen(struct quiet *self, uint64_t now_ms)
     _Alignas(struct inotify_event) char events[16384];
     ssize_t length;
     self->crowded = false;
+    self->listened_ms = now_ms;
     while ((length = read(self->events, events, sizeof events)) > 0)
         for (ssize_t at = 0; at < length;) {
             const struct inotify_event *event = (const void *)(events + at);
@@ -140,7 +147,7 @@ bool quiet_is_done(struct quiet *self, int folder, const char *name, int fd, con
                    uint64_t now_ms)
 {
     const uint64_t print = print_of(now);
-    struct waiting *file = find(self, key_of(folder, name), now_ms);
+    struct waiting *file = find(self, key_of(folder, name), true, now_ms);
     if (!file)
         return false;
     if (file->print != 0 && file->print != print) {
@@ -149,7 +156,8 @@ bool quiet_is_done(struct quiet *self, int folder, const char *name, int fd, con
     }
     file->print = print;
     file->seen_ms = now_ms;
-    if (!file->renamed && now_ms < file->since_ms + self->settle_ms)
+    /* By one time for the whole look: else a file that was seen later might be done before one that was seen first. */
+    if (!file->renamed && self->settle_ms > 0 && self->listened_ms < file->since_ms + self->settle_ms)
         return false;
     const enum writers writers = quiet_writers(fd);
     return writers == WRITERS_NONE ||

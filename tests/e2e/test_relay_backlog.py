@@ -55,5 +55,20 @@ def test_full_store_drops_the_oldest_and_tells() -> None:
         assert sorted(there.arrived(stream="clips")) == ["3", "4"] and sorted(there.arrived()) == ["proof"]
 
 
+def test_outbox_that_holds_more_than_the_store_keeps_its_newest() -> None:
+    with pair(store_bytes=10_000, when_full="drop_oldest") as (here, there, _):
+        here.relay("suspend")
+        here.stop()
+        names = [f"camera-{i % 3}/{99 - i}" for i in range(40)]
+        for age, name in enumerate(names):
+            here.drop(name, bytes(1000))
+            os.utime(here.state / "outbox/evidence" / name, (1000 - age, 1000 - age))
+        here.restart()
+        wait_for("all of them", lambda: here.status()["dropped"]["segments"] == 30)
+        here.relay("resume")
+        here.wait_delivered(10)
+        assert sorted(there.arrived()) == sorted(names[:10])
+
+
 if __name__ == "__main__":
     main(globals())

@@ -23,6 +23,8 @@
 
 #define MEMORY_BYTES (8u * 1024u * 1024u) /* of the key-value store */
 #define FORGET_MAX   4096u                /* in one write */
+#define ROW_BYTES    (1u + 8u)            /* of a key in a row: what those of one name share */
+#define TURN_BYTES   (ROW_BYTES + 8u + PARTIAL_KEY_BYTES) /* all of it */
 #define TIDY_MS      (24ull * 3600 * 1000)
 
 struct inbox {
@@ -32,11 +34,12 @@ struct inbox {
     struct kv *kv;
     struct losses losses;
     _Atomic uint64_t segments, bytes;
+    _Atomic uint64_t turns;  /* above the number of each landing that is noted */
     pthread_mutex_t placing; /* for inbox_place() */
 
     pthread_mutex_t lock;  /* of the rest */
-    struct bytes landed;   /* keys whose rename is done, but maybe not durable */
-    bool left;             /* something had no place */
+    struct bytes landed;   /* turns whose rename is done, but maybe not durable */
+    uint64_t left;         /* how often something had no place; 0 again when all have one */
     bool stuck;            /* a write has failed, and the key-value store has to be opened anew */
     uint64_t forgotten_ms; /* when old ones were last forgotten */
 };
@@ -47,7 +50,7 @@ struct arrival {
     uint64_t turn, bytes, losses; /* the last one as in the partial */
     uint64_t modified_ms;
     int fd;
-    uint8_t id[SEGMENT_ID_BYTES];
+    uint8_t id[SEGMENT_ID_BYTES], noted[TURN_BYTES];
     char host[NAME_BYTES_MAX + 1], stream[NAME_BYTES_MAX + 1];
     char name[SEGMENT_NAME_BYTES_MAX + 1];
 };
@@ -61,11 +64,55 @@ static const struct field landing_fields[] = {
 };
 static const struct schema landing_schema = SCHEMA("relay landing", struct landing, landing_fields);
 
-/* 's' and a key: proof and time. 'l' and a key: a landing whose rename may be open. */
+/* 's' and a key: proof and time. 'l' and a key: a landing whose rename may be open.
+ * 'k', a digest of its name, a number and the key: the same landing, as its turn in the row of those with that name. */
 static void key_make(char kind, const uint8_t key[PARTIAL_KEY_BYTES], uint8_t out[1 + PARTIAL_KEY_BYTES])
 {
     out[0] = (uint8_t)kind;
     memcpy(out + 1, key, PARTIAL_KEY_BYTES);
+}
+
+static void turn_make(const struct landing *landing, uint64_t number, const uint8_t key[PARTIAL_KEY_BYTES],
+                      uint8_t out[TURN_BYTES])
+{
+    uint8_t digest[DIGEST_BYTES];
+    struct hash *hash = hash_new();
+    hash_update(hash, landing->host, strlen(landing->host) + 1);
+    hash_update(hash, landing->stream, strlen(landing->stream) + 1);
+    hash_update(hash, landing->name.data, landing->name.bytes);
+    hash_finish(hash, digest);
+    hash_free(hash);
+    out[0] = 'k';
+    memcpy(out + 1, digest, ROW_BYTES - 1);
+    put_u64(out + ROW_BYTES, number);
+    memcpy(out + ROW_BYTES + 8, key, PARTIAL_KEY_BYTES);
+}
+
+static const uint8_t *turn_key(const uint8_t turn[TURN_BYTES])
+{
+    return turn + ROW_BYTES + 8;
+}
+
+static void forget_turn(struct kv_batch *batch, const uint8_t turn[TURN_BYTES])
+{
+    uint8_t key[1 + PARTIAL_KEY_BYTES];
+    key_make('l', turn_key(turn), key);
+    kv_batch_delete(batch, span_of(key, sizeof key));
+    kv_batch_delete(batch, span_of(turn, TURN_BYTES));
+}
+
+/** The last one of its row before this turn. @param out  gets its key @return ERROR_NOT_FOUND without a message */
+static enum error_code turn_before(struct inbox *self, const uint8_t turn[TURN_BYTES],
+                                   uint8_t out[PARTIAL_KEY_BYTES], struct error *error)
+{
+    struct span key, value;
+    struct kv_iterator *iterator =
+        kv_iterate(self->kv, NULL, span_of(turn, ROW_BYTES), span_of(turn, TURN_BYTES), true);
+    const bool found = kv_iterator_next(iterator, &key, &value) && key.bytes == TURN_BYTES;
+    if (found)
+        memcpy(out, turn_key(key.data), PARTIAL_KEY_BYTES);
+    const enum error_code code = kv_iterator_close(iterator, error);
+    return code == ERROR_OK && !found ? ERROR_NOT_FOUND : code;
 }
 
 static void segment_key(const struct sender *sender, struct span id, uint8_t out[PARTIAL_KEY_BYTES])
@@ -282,7 +329,7 @@ static bool move_in(struct inbox *self, const struct partial *partial, const str
     return moved;
 }
 
-static void remember(struct kv_batch *batch, const struct arrival *arrival, uint64_t now_ms)
+static void remember(struct kv_batch *batch, struct arrival *arrival, uint64_t now_ms)
 {
     uint8_t key[1 + PARTIAL_KEY_BYTES], seen[FRAME_PROOF_BYTES + 8];
     const struct landing landing = {arrival->host, arrival->stream, span_text(arrival->name)};
@@ -295,17 +342,9 @@ static void remember(struct kv_batch *batch, const struct arrival *arrival, uint
     schema_pack(&landing_schema, &landing, &packed);
     key_make('l', arrival->partial->key, key);
     kv_batch_put(batch, span_of(key, sizeof key), bytes_span(&packed));
+    turn_make(&landing, atomic_fetch_add(&arrival->inbox->turns, 1), arrival->partial->key, arrival->noted);
+    kv_batch_put(batch, span_of(arrival->noted, TURN_BYTES), bytes_span(&packed));
     bytes_done(&packed);
-}
-
-/** Those whose renames are durable by now need no note any more. */
-static void forget_landings(struct kv_batch *batch, const struct bytes *keys)
-{
-    uint8_t key[1 + PARTIAL_KEY_BYTES];
-    for (size_t i = 0; i < keys->length; i += PARTIAL_KEY_BYTES) {
-        key_make('l', keys->data + i, key);
-        kv_batch_delete(batch, span_of(key, sizeof key));
-    }
 }
 
 /** Makes all files durable, then writes the batch. @param losses  when the first of them was begun
@@ -322,17 +361,36 @@ static enum error_code commit(struct inbox *self, struct kv_batch *batch, uint64
     enum error_code code = losses_sync(&self->losses, losses, error);
     *lost = code == ERROR_IO;
     if (code == ERROR_OK) {
-        forget_landings(batch, &landed);
+        for (size_t i = 0; i < landed.length; i += TURN_BYTES) /* their renames are durable by now */
+            forget_turn(batch, landed.data + i);
         code = kv_write(self->kv, batch, (struct kv_write_options){.sync = true}, error);
     }
     if (code != ERROR_OK) { /* they are forgotten with the next one */
         pthread_mutex_lock(&self->lock);
         bytes_append(&self->landed, landed.data, landed.length);
         self->stuck = self->stuck || !*lost;
+        self->left += !*lost; /* the write may be there all the same */
         pthread_mutex_unlock(&self->lock);
     }
     bytes_done(&landed);
     return code;
+}
+
+/** Whether an earlier file of its name has no place yet, or nobody can tell. */
+static bool must_wait(struct inbox *self, const struct arrival *arrival)
+{
+    uint8_t key[PARTIAL_KEY_BYTES];
+    struct error error = {0};
+    pthread_mutex_lock(&self->lock);
+    const bool left = self->left > 0;
+    pthread_mutex_unlock(&self->lock);
+    const enum error_code code = left ? turn_before(self, arrival->noted, key, &error) : ERROR_NOT_FOUND;
+    if (code != ERROR_OK)
+        return code != ERROR_NOT_FOUND;
+    struct partial *earlier = partial_get(self->partials, key);
+    const bool waits = disk_exists(earlier->path);
+    partial_put(self->partials, earlier);
+    return waits;
 }
 
 /** @return whether it is in its place */
@@ -340,17 +398,20 @@ static bool land_one(struct inbox *self, struct arrival *arrival)
 {
     struct partial *partial = arrival->partial;
     const struct landing landing = {arrival->host, arrival->stream, span_text(arrival->name)};
+    const bool waits = must_wait(self, arrival);
     pthread_mutex_lock(&partial->lock);
-    const bool moved = partial->landed || move_in(self, partial, &landing);
+    const bool moved =
+        partial->landed ? !disk_exists(partial->path) : !waits && move_in(self, partial, &landing);
+    const char *why = waits ? "an earlier file of its name has none" : strerror(errno);
     partial->landed = true;
     pthread_mutex_unlock(&partial->lock);
     if (!moved)
         log_error("relay", "a segment has no place in the inbox yet", "host=%s stream=%s why=\"%s\"",
-                  arrival->host, arrival->stream, strerror(errno));
+                  arrival->host, arrival->stream, why);
     pthread_mutex_lock(&self->lock);
     if (moved)
-        bytes_append(&self->landed, partial->key, sizeof partial->key);
-    self->left = self->left || !moved;
+        bytes_append(&self->landed, arrival->noted, TURN_BYTES);
+    self->left += !moved;
     pthread_mutex_unlock(&self->lock);
     atomic_fetch_add(&self->segments, 1);
     atomic_fetch_add(&self->bytes, arrival->bytes);
@@ -421,27 +482,28 @@ static bool is_sound(struct inbox *self, const struct partial *partial)
     return sound;
 }
 
-/** @param batch  forgets it when it isn't whole: then it has never arrived @return false: it has no place */
-static bool land_noted(struct inbox *self, const uint8_t *key, const struct landing *landing, bool verify,
-                       struct kv_batch *batch)
+/** @param waits  an earlier one of its name has no place
+ * @param batch  forgets it when it isn't whole: then it has never arrived @return false: it has no place */
+static bool land_noted(struct inbox *self, const uint8_t turn[TURN_BYTES], const struct landing *landing,
+                       bool verify, bool waits, struct kv_batch *batch)
 {
-    uint8_t seen[1 + PARTIAL_KEY_BYTES], noted[1 + PARTIAL_KEY_BYTES];
-    struct partial *partial = partial_get(self->partials, key);
+    uint8_t seen[1 + PARTIAL_KEY_BYTES];
+    struct partial *partial = partial_get(self->partials, turn_key(turn));
     pthread_mutex_lock(&partial->lock);
-    const bool sound = !verify || is_sound(self, partial), moved = sound && move_in(self, partial, landing);
+    const bool sound = !verify || is_sound(self, partial),
+               moved = sound && !waits && move_in(self, partial, landing);
     partial->landed = moved;
     if (!sound) {
         partial_reset(partial);
-        key_make('s', key, seen);
-        key_make('l', key, noted);
+        key_make('s', partial->key, seen);
         kv_batch_delete(batch, span_of(seen, sizeof seen));
-        kv_batch_delete(batch, span_of(noted, sizeof noted));
+        forget_turn(batch, turn);
     }
     pthread_mutex_unlock(&partial->lock);
     partial_put(self->partials, partial);
     pthread_mutex_lock(&self->lock);
     if (moved)
-        bytes_append(&self->landed, key, PARTIAL_KEY_BYTES);
+        bytes_append(&self->landed, turn, TURN_BYTES);
     pthread_mutex_unlock(&self->lock);
     return moved || !sound;
 }
@@ -452,19 +514,23 @@ static enum error_code land_left(struct inbox *self, bool verify, struct error *
     struct span key, value;
     struct arena arena;
     struct landing landing;
-    bool left = false;
+    uint8_t blocked[ROW_BYTES] = {0}; /* the last row in which one had no place */
+    pthread_mutex_lock(&self->lock);
+    const uint64_t before = self->left;
+    pthread_mutex_unlock(&self->lock);
     arena_init(&arena, 65536);
     struct kv_batch *batch = kv_batch_new();
-    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("l"), span_text("m"), false);
+    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("k"), span_text("l"), false);
     while (kv_iterator_next(iterator, &key, &value)) {
         arena_clear(&arena);
-        if (key.bytes == 1 + PARTIAL_KEY_BYTES &&
-            schema_unpack(&landing_schema, value, &arena, &landing, error) == ERROR_OK)
-            left = !land_noted(self, (const uint8_t *)key.data + 1, &landing, verify, batch) || left;
+        if (key.bytes == TURN_BYTES &&
+            schema_unpack(&landing_schema, value, &arena, &landing, error) == ERROR_OK &&
+            !land_noted(self, key.data, &landing, verify, memcmp(blocked, key.data, ROW_BYTES) == 0, batch))
+            memcpy(blocked, key.data, ROW_BYTES);
     }
     arena_done(&arena);
     pthread_mutex_lock(&self->lock);
-    self->left = left;
+    self->left = self->left - before + (blocked[0] != 0);
     pthread_mutex_unlock(&self->lock);
     enum error_code code = kv_iterator_close(iterator, error);
     if (code == ERROR_OK)
@@ -529,7 +595,7 @@ static bool catch_up(struct inbox *self)
 {
     struct error error = {0};
     pthread_mutex_lock(&self->lock);
-    const bool left = self->left, stuck = self->stuck;
+    const bool left = self->left > 0, stuck = self->stuck;
     self->stuck = false;
     pthread_mutex_unlock(&self->lock);
     if ((!stuck || kv_recover(self->kv, &error) == ERROR_OK) &&
@@ -581,6 +647,37 @@ static enum error_code open_memory(struct inbox *self, struct error *error)
     return kv_open(path, &options, &self->kv, error);
 }
 
+/** Finds the next number for a turn, and gives one to each landing that an earlier release has noted. */
+static enum error_code recall_turns(struct inbox *self, struct error *error)
+{
+    uint8_t turn[TURN_BYTES], other[PARTIAL_KEY_BYTES];
+    struct span key, value;
+    struct arena arena;
+    struct landing landing;
+    struct error ignored = {0};
+    arena_init(&arena, 65536);
+    struct kv_batch *batch = kv_batch_new();
+    struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("k"), span_text("m"), false);
+    while (kv_iterator_next(iterator, &key, &value)) {
+        const uint8_t *data = key.data;
+        arena_clear(&arena);
+        if (key.bytes == TURN_BYTES && get_u64(data + ROW_BYTES) >= atomic_load(&self->turns))
+            atomic_store(&self->turns, get_u64(data + ROW_BYTES) + 1);
+        if (key.bytes != 1 + PARTIAL_KEY_BYTES ||
+            schema_unpack(&landing_schema, value, &arena, &landing, &ignored) != ERROR_OK)
+            continue;
+        turn_make(&landing, atomic_fetch_add(&self->turns, 1), data + 1, turn);
+        if (turn_before(self, turn, other, &ignored) == ERROR_NOT_FOUND)
+            kv_batch_put(batch, span_of(turn, sizeof turn), value);
+    }
+    arena_done(&arena);
+    enum error_code code = kv_iterator_close(iterator, error);
+    if (code == ERROR_OK)
+        code = kv_write(self->kv, batch, (struct kv_write_options){.sync = false}, error);
+    kv_batch_free(batch);
+    return code;
+}
+
 enum error_code inbox_open(const struct relay_settings *settings, const struct clock *clock,
                            struct inbox **out, struct error *error)
 {
@@ -595,7 +692,7 @@ enum error_code inbox_open(const struct relay_settings *settings, const struct c
     path_join(partial, settings->inbox, ".partial");
     self->partials = partials_open(partial);
     if (disk_folders_make(partial, error) != ERROR_OK || open_memory(self, error) != ERROR_OK ||
-        land_left(self, true, error) != ERROR_OK ||
+        recall_turns(self, error) != ERROR_OK || land_left(self, true, error) != ERROR_OK ||
         losses_open(&self->losses, settings->inbox, error) != ERROR_OK) {
         inbox_close(self);
         return error->code;

@@ -12,6 +12,8 @@
  * .partial is read, and renamed when it is whole; else it is forgotten, and comes again. What doesn't lie there was renamed:
  * a program may have taken the file away already.
  *
+ * Files of one name are renamed in the order of (2): one that has no place holds up the later ones.
+ *
  * What arrived is remembered for INBOX_KEPT_MS of running time.
  *
  * Threads: any. An arrival belongs to one. */

@@ -13,6 +13,7 @@
 #include "base/disk.h"
 #include "base/file.h"
 #include "base/hash.h"
+#include "base/kv/kv.h"
 #include "node/relay/inbox.h"
 #include "support/failing_calls.h"
 
@@ -146,11 +147,87 @@ static void inbox_goes_on_after_a_disk_that_has_failed_once(void **state)
     }
 }
 
+static enum receipt_outcome deliver_version(struct hub *self, unsigned version)
+{
+    uint8_t digest[DIGEST_BYTES], id[SEGMENT_ID_BYTES];
+    const char content = (char)version;
+    const struct frame frame = {span_of(id, sizeof id), "evidence", span_text("report"), 1, 0, 0};
+    struct receipt receipt = {0}, *const receipts[] = {&receipt};
+    hash_once(&content, 1, digest);
+    segment_identify("evidence", frame.name, digest, id);
+    struct arrival *arrival = inbox_begin(self->open, &sender, &frame, &self->arena, &receipt);
+    assert_true(arrival && inbox_add(arrival, span_of(&content, 1), &self->arena, &receipt) &&
+                inbox_check(arrival, &self->arena, &receipt));
+    inbox_land(self->open, &arrival, 1, &self->arena, receipts);
+    inbox_end(arrival);
+    return (enum receipt_outcome)receipt.outcome;
+}
+
+static void files_of_one_name_that_had_no_place_land_in_their_order(void **state)
+{
+    struct hub hub;
+    struct error error = {0};
+    (void)state;
+    begin(&hub);
+    const char *blocker = arena_printf(&hub.arena, "%s/web-1", hub.inbox);
+    assert_int_equal(disk_small_write(blocker, span_text("no folder"), &error), ERROR_OK);
+    for (unsigned i = 1; i <= 8; i++) {
+        assert_int_equal(deliver_version(&hub, i), RECEIPT_WANTED);
+        if (i == 4)
+            start(&hub);
+    }
+    assert_int_equal(remove(blocker), 0);
+    assert_int_equal(deliver_version(&hub, 9), RECEIPT_WANTED);
+    inbox_tidy(hub.open);
+    assert_int_equal(deliver_version(&hub, 10), RECEIPT_ARRIVED);
+    for (unsigned i = 1; i <= 10; i++) {
+        struct bytes content;
+        bytes_init(&content, 0);
+        const char *path = i == 1 ? hub.place : arena_printf(&hub.arena, "%s~%u", hub.place, i);
+        assert_int_equal(file_read(path, &content, &error), ERROR_OK);
+        assert_int_equal(content.data[0], i);
+        bytes_done(&content);
+    }
+    end(&hub);
+}
+
+static void landing_that_an_earlier_release_has_noted_is_done(void **state)
+{
+    struct hub hub;
+    struct error error = {0};
+    struct kv *kv;
+    struct span key, value;
+    (void)state;
+    begin(&hub);
+    const char *blocker = arena_printf(&hub.arena, "%s/web-1", hub.inbox);
+    assert_int_equal(disk_small_write(blocker, span_text("no folder"), &error), ERROR_OK);
+    assert_int_equal(deliver(&hub, 0).outcome, RECEIPT_WANTED);
+    inbox_close(hub.open);
+    hub.open = NULL;
+    const struct kv_options options = {.wal = true, .memory_bytes = 8 << 20};
+    assert_int_equal(kv_open(arena_printf(&hub.arena, "%s/arrived", hub.folder), &options, &kv, &error),
+                     ERROR_OK);
+    struct kv_batch *batch = kv_batch_new();
+    struct kv_iterator *turns = kv_iterate(kv, NULL, span_text("k"), span_text("l"), false);
+    assert_true(kv_iterator_next(turns, &key, &value));
+    kv_batch_delete(batch, key); /* it had none */
+    assert_int_equal(kv_iterator_close(turns, &error), ERROR_OK);
+    assert_int_equal(kv_write(kv, batch, (struct kv_write_options){.sync = true}, &error), ERROR_OK);
+    kv_batch_free(batch);
+    kv_close(kv);
+    assert_int_equal(remove(blocker), 0);
+    start(&hub);
+    assert_true(is_there(&hub));
+    end(&hub);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(arrived_is_in_its_place_whatever_fails),
         cmocka_unit_test(inbox_goes_on_after_a_disk_that_has_failed_once),
+        cmocka_unit_test(files_of_one_name_that_had_no_place_land_in_their_order),
+        cmocka_unit_test(landing_that_an_earlier_release_has_noted_is_done),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -192,7 +192,20 @@ struct question {
     /* The answer. */
     const struct receipt *receipts; /* in the arena */
     bool old_peer;
+    uint64_t room; /* where there is none for `bytes`: for so many there is */
 };
+
+/** @return 0: it has none, or doesn't say */
+static uint64_t read_room(const struct courier_request *request)
+{
+    char text[128];
+    uint64_t room;
+    if (request->status != 507 || request->answer.length == 0 || request->answer.length >= sizeof text)
+        return 0;
+    snprintf(text, sizeof text, "%.*s", (int)request->answer.length, (const char *)request->answer.data);
+    const char *line = strstr(text, "\n" FRAME_ROOM_LINE);
+    return line && parse_u64(line + strlen("\n" FRAME_ROOM_LINE), INT64_MAX, &room) ? room : 0;
+}
 
 static bool ask(struct courier *self, struct question *question, struct arena *arena,
                 struct courier_result *out)
@@ -213,6 +226,7 @@ static bool ask(struct courier *self, struct question *question, struct arena *a
         curl_easy_setopt(self->curl, CURLOPT_POSTFIELDS, ids.bytes > 0 ? ids.data : "");
         answered = courier_perform(&request, out) && is_fine(&request, out);
         curl_easy_getinfo(self->curl, CURLINFO_CONTENT_TYPE, &type);
+        question->room = read_room(&request);
     }
     if (answered && receipts_read(bytes_span(&request.answer), ids.bytes / SEGMENT_ID_BYTES, arena,
                                   &question->receipts, &error) != ERROR_OK) {
@@ -348,6 +362,22 @@ static void send_frames(struct courier *self, const struct question *room, struc
     courier_end(&freight.request);
 }
 
+/** The peer has room, but not for these: what is smaller goes on. */
+static void make_way(struct parcels *parcels, const uint64_t *held, uint64_t room, struct courier_result *out)
+{
+    char size[SIZE_TEXT_BYTES];
+    *out = (struct courier_result){.contact = CONTACT_GOOD};
+    snprintf(out->why, sizeof out->why, "the peer's disk is full but for %s, and larger files wait",
+             size_format(room, size));
+    for (size_t i = 0; i < parcels->count; i++) {
+        if (held[i] == UINT64_MAX)
+            continue;
+        parcels->items[i].fate = PARCEL_NO_ROOM;
+        parcels->items[i].room = room;
+        parcels->items[i].why = out->why;
+    }
+}
+
 void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, struct parcels *parcels,
                       struct courier_result *out)
 {
@@ -368,6 +398,8 @@ void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, stru
     if (!ask(self, &question, &parcels->arena, out)) {
         for (size_t i = 0; i < parcels->count; i++)
             parcels->items[i].absent = held[i] == 0;
+        if (question.room > 0 && question.room < bytes)
+            make_way(parcels, held, question.room, out);
         return;
     }
     send_frames(self, &question, parcels, held, out);

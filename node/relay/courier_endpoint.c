@@ -301,11 +301,19 @@ static bool charge_whole(struct courier *self, struct parcel *parcel, struct cou
         parcel->fate = PARCEL_NEVER;
         parcel->why =
             "it is larger than the daily quota, and an endpoint takes no parts; raise that, then retry";
-    } else {
-        out->contact = CONTACT_LATER;
-        if (!throttle_holds(throttle, self->peer, bytes, out->why))
-            snprintf(out->why, sizeof out->why, "the quota had no room for the next file");
+        return false;
     }
+    if (!throttle_holds(throttle, self->peer, bytes, out->why))
+        snprintf(out->why, sizeof out->why, "the quota had no room for the next file");
+    parcel->room = (view.quota > view.used ? view.quota - view.used : 0) + self->charged;
+    if (parcel->room == 0 || parcel->room >= bytes) {
+        out->contact = CONTACT_LATER;
+        return false;
+    }
+    parcel->fate = PARCEL_NO_ROOM; /* smaller ones go on */
+    parcel->why = out->why;
+    if (self->transfer.sent == 0) /* nothing was heard of the endpoint */
+        out->contact = CONTACT_OURS;
     return false;
 }
 

@@ -31,6 +31,7 @@
 #define FRAME_AGENT_BYTES    32u
 #define FRAME_AGENT_FIXED    16u
 #define FRAME_BYTES_HEADER   "X-Relay-Bytes" /* what the frames bring: 507 at once when there is no room */
+#define FRAME_ROOM_LINE      "room: "        /* the last line of a 507: so many bytes would be taken */
 #define FRAME_ANSWER_TYPE    "application/vnd.autonomy.receipts" /* of a receiver that takes folders and times */
 
 #define FRAME_AGENT_LINE_BYTES (sizeof FRAME_AGENT_HEADER ": " + FRAME_AGENT_BYTES)

@@ -77,13 +77,15 @@ enum parcel_fate {
     PARCEL_DELIVERED,
     PARCEL_REFUSED, /* not like this */
     PARCEL_NEVER,
-    PARCEL_MISSING /* the store's copy is damaged or gone */
+    PARCEL_MISSING, /* the store's copy is damaged or gone */
+    PARCEL_NO_ROOM  /* no refusal: for a while only what fits into `room` is taken for this peer */
 };
 struct parcel {
     struct record record;
     enum parcel_fate fate;
     const char *why; /* in the arena, or constant; may be NULL */
     bool absent;     /* the peer is known to have none of it: the next attempt needn't ask */
+    uint64_t room;   /* with PARCEL_NO_ROOM: so many bytes could go now; more than 0 */
 };
 /** What goes to a peer at a time. */
 struct parcels {
@@ -95,13 +97,15 @@ struct parcels {
 void parcels_init(struct parcels *self);
 void parcels_done(struct parcels *self);
 
-/** The next ones for this peer: at least one if there is any, whatever its size.
+/** The next ones for this peer: at least one if there is any, whatever its size; but see PARCEL_NO_ROOM.
  * @param out  emptied first */
 enum error_code ledger_take(struct ledger *self, const char *peer, size_t count_max, uint64_t bytes_max,
                             struct parcels *out, struct error *error) MUST_USE;
 /** What became of them. Content that nobody needs any more is removed. */
 enum error_code ledger_settle(struct ledger *self, const struct parcels *parcels,
                               struct error *error) MUST_USE;
+/** Whether files wait since the peer has no room for them. @param why  is written only then */
+bool ledger_lacks_room(struct ledger *self, size_t peer, char *why, size_t why_bytes);
 
 /* --- operators --- */
 

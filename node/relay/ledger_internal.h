@@ -21,6 +21,13 @@
 
 #define LEDGER_NAMES_MAX 1024u
 
+/** A peer had no room for a file: until then, larger ones than `room` are passed over. A restart forgets it. */
+struct shortage {
+    uint64_t room, until_ms;
+    uint64_t waits; /* since something was delivered */
+    char why[200];
+};
+
 struct ledger {
     const struct relay_settings *settings;
     struct segment_store *store;
@@ -34,6 +41,7 @@ struct ledger {
     struct tally tallies[RELAY_PEERS_MAX];
     uint64_t under_way[LEDGER_NAMES_MAX]; /* names that are on their way to an endpoint; see ledger_send.c */
     size_t under_way_count;
+    struct shortage shortages[RELAY_PEERS_MAX];
     struct ledger_dropped dropped;
     uint64_t tell_drops_ms; /* the next warning comes then at the earliest */
     struct room_search {

@@ -1,18 +1,22 @@
 /* Which segments go next: the important streams first, and in each the oldest or the newest, as the peer wants it.
  *
  * Files of one name always go in their order: an endpoint keeps the last one, and an agent numbers them as they come. So
- * a file brings the older ones of its name along, and waits while one of those is under way or was refused. */
+ * a file brings the older ones of its name along, and waits while one of those is under way, was refused, or is too
+ * large for the room that the peer has just now. */
 #include <string.h>
 
 #include "node/relay/ledger_internal.h"
 
 #define WAITING_PLACES 256u
+#define PASSED_MAX     1024u /* that are too large: so that a full peer costs no walk through all that waits */
 
 struct choice {
     struct change *change;
     const struct relay_peer *peer;
     size_t count_max;
     uint64_t bytes_max;
+    uint64_t room; /* of the peer, as far as it is known */
+    size_t passed;
     struct parcels *out;
     uint64_t names[LEDGER_BATCH_MAX]; /* of those in `out` */
     uint64_t waiting[WAITING_PLACES]; /* names that were met, and have to wait */
@@ -49,6 +53,11 @@ static bool choose_record(struct choice *self, struct span id)
     const enum error_code code = record_read(ledger, id, self->peer->name, &out->arena, record, &self->error);
     if (code == ERROR_NOT_FOUND || (code == ERROR_OK && record->state != RECORD_SCHEDULED))
         (void)error_set(&self->error, ERROR_CORRUPT, "the ledger contradicts itself");
+    self->waits = self->error.code == ERROR_OK && record->segment.bytes - record->held > self->room;
+    if (self->waits) {
+        self->full = ++self->passed >= PASSED_MAX;
+        return false;
+    }
     self->full = self->error.code != ERROR_OK || !fits(self, record);
     if (self->full)
         return false;
@@ -132,14 +141,21 @@ static void choose_among(struct choice *self, uint8_t from, uint8_t below, bool 
 enum error_code ledger_choose(struct change *change, const struct relay_peer *peer, size_t count_max,
                               uint64_t bytes_max, struct parcels *out, struct error *error)
 {
-    struct choice self = {
-        .change = change, .peer = peer, .count_max = count_max, .bytes_max = bytes_max, .out = out};
+    const struct shortage *shortage = &change->ledger->shortages[peer - change->ledger->settings->peers];
+    const uint64_t room = ledger_now_ms(change->ledger) < shortage->until_ms ? shortage->room : UINT64_MAX;
+    struct choice self = {.change = change,
+                          .peer = peer,
+                          .count_max = count_max,
+                          .bytes_max = bytes_max < room ? bytes_max : room,
+                          .room = room,
+                          .out = out};
     arena_init(&self.scratch, LEDGER_MEMORY);
     out->items = arena_new(&out->arena, count_max * sizeof *out->items);
     if (peer->order == RELAY_OLDEST_FIRST)
         choose_among(&self, 0, RELAY_STREAMS_MAX + 1, false);
     else
-        for (uint8_t i = 0; i <= RELAY_STREAMS_MAX && out->count == 0 && self.error.code == ERROR_OK; i++)
+        for (uint8_t i = 0;
+             i <= RELAY_STREAMS_MAX && out->count == 0 && !self.full && self.error.code == ERROR_OK; i++)
             choose_among(&self, i, (uint8_t)(i + 1), true);
     arena_done(&self.scratch);
     if (self.error.code != ERROR_OK)

@@ -7,8 +7,11 @@
 #include "base/logger.h"
 #include "node/relay/ledger_internal.h"
 
-#define RETRY_MAX_MS 3600000u
-#define WHY_BYTES    400
+#define RETRY_MAX_MS     3600000u
+#define SHORTAGE_MIN_MS  1000u
+#define SHORTAGE_MAX_MS  60000u
+#define SHORTAGE_TOLD_MS 3000u /* after its end: until the next attempt has renewed it */
+#define WHY_BYTES        400
 
 /* --- sending --- */
 
@@ -114,6 +117,7 @@ static void settle_one(struct change *change, const struct parcel *parcel, struc
         [PARCEL_REFUSED] = {RECORD_REFUSE, ATTEMPT_FAILED},
         [PARCEL_NEVER] = {RECORD_GIVE_UP, ATTEMPT_FAILED},
         [PARCEL_MISSING] = {RECORD_GIVE_UP, ATTEMPT_SEGMENT_MISSING},
+        [PARCEL_NO_ROOM] = {RECORD_BREAK_OFF, ATTEMPT_ABANDONED},
     };
     const struct ledger *self = change->ledger;
     enum record_event event = fates[parcel->fate].event;
@@ -177,6 +181,33 @@ static enum error_code settle(struct ledger *self, const struct parcels *parcels
     return change_fail(&change, code, error);
 }
 
+static void note_room(struct ledger *self, const struct parcel *parcel)
+{
+    const struct relay_peer *peer = ledger_peer(self, parcel->record.peer);
+    struct shortage *shortage = &self->shortages[peer - self->settings->peers];
+    const uint64_t now_ms = ledger_now_ms(self);
+    if (parcel->fate == PARCEL_DELIVERED)
+        shortage->waits = 0;
+    if (parcel->fate != PARCEL_NO_ROOM)
+        return;
+    if (now_ms >= shortage->until_ms)
+        shortage->until_ms = now_ms + backoff_ms(SHORTAGE_MIN_MS, SHORTAGE_MAX_MS, shortage->waits++);
+    shortage->room = parcel->room;
+    snprintf(shortage->why, sizeof shortage->why, "%s", parcel->why ? parcel->why : "");
+}
+
+bool ledger_lacks_room(struct ledger *self, size_t peer, char *why, size_t why_bytes)
+{
+    const struct shortage *shortage = &self->shortages[peer];
+    pthread_mutex_lock(&self->lock);
+    const bool lacks = shortage->room > 0 && self->tallies[peer].counts[RECORD_SCHEDULED] > 0 &&
+                       ledger_now_ms(self) < shortage->until_ms + SHORTAGE_TOLD_MS;
+    if (lacks)
+        snprintf(why, why_bytes, "%s", shortage->why);
+    pthread_mutex_unlock(&self->lock);
+    return lacks;
+}
+
 enum error_code ledger_settle(struct ledger *self, const struct parcels *parcels, struct error *error)
 {
     pthread_mutex_lock(&self->lock);
@@ -185,6 +216,7 @@ enum error_code ledger_settle(struct ledger *self, const struct parcels *parcels
         forget_under_way(self, parcels);
     for (size_t i = 0; i < parcels->count && code == ERROR_OK; i++) {
         const struct record *record = &parcels->items[i].record;
+        note_room(self, &parcels->items[i]);
         if (parcels->items[i].fate != PARCEL_DELIVERED) /* a newer one may have come meanwhile */
             ledger_keep_newest(self, ledger_peer(self, record->peer), &record->segment);
         else if (!content_needed(self, record->segment.id, NULL))

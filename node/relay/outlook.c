@@ -51,6 +51,9 @@ static void find_reason(struct relay *relay, size_t peer, const struct tally *ta
         return;
     else if (state->why[0])
         snprintf(out->why, sizeof out->why, "%s", state->why);
+    else if (tally->counts[RECORD_INFLIGHT] == 0 &&
+             ledger_lacks_room(relay->ledger, peer, out->why, sizeof out->why))
+        return;
     else if (refused > 0 && tally->counts[RECORD_INFLIGHT] == 0)
         snprintf(out->why, sizeof out->why,
                  "it has refused %" PRIu64

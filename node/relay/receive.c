@@ -92,19 +92,23 @@ static void end_frame(struct delivery *self, struct receipt *receipt)
     self->now = NULL;
 }
 
-/** Before gigabytes come that would be thrown away. */
-static bool has_room(const struct receiver *self, uint64_t bytes)
+/** Before gigabytes come that would be thrown away. @param room  gets how many could, when these can't; may be NULL */
+static bool has_room(const struct receiver *self, uint64_t bytes, uint64_t *room)
 {
     uint64_t free_bytes;
-    return !disk_free_bytes(self->settings->inbox, &free_bytes) ||
-           free_bytes >= self->settings->free_bytes + bytes;
+    const uint64_t kept = self->settings->free_bytes;
+    if (!disk_free_bytes(self->settings->inbox, &free_bytes) || free_bytes >= kept + bytes)
+        return true;
+    if (room)
+        *room = free_bytes > kept ? free_bytes - kept : 0;
+    return false;
 }
 
 /** The disk has filled up meanwhile. Only a cut stops the sender, which hears why when it asks again. */
 static bool is_in_vain(const struct delivery *self, const struct receipt *receipt)
 {
     return !self->now && receipt->outcome == RECEIPT_LATER && self->reader.left > WASTE_BYTES_MAX &&
-           !has_room(self->receiver, self->reader.left);
+           !has_room(self->receiver, self->reader.left, NULL);
 }
 
 static bool add_frames(struct serve_request *request, struct span data)
@@ -193,12 +197,18 @@ static struct delivery *new_delivery(struct receiver *self, size_t host, const c
     return delivery;
 }
 
+static void refuse_for_room(struct serve_request *request, uint64_t room)
+{
+    refuse(request, 507, "the peer's disk is full");
+    bytes_printf(&request->text, FRAME_ROOM_LINE "%llu", (unsigned long long)room);
+}
+
 static bool begin_delivery(struct serve_request *request)
 {
     struct receiver *self = request->context;
     const ptrdiff_t host = host_of(self, request);
     const char *agent = serve_header(request, FRAME_AGENT_HEADER);
-    uint64_t bytes;
+    uint64_t bytes, room;
     if (host < 0 || strlen(agent) != FRAME_AGENT_BYTES)
         refuse(request, 401,
                "this host takes files only from hosts that relay.accept.hosts names; `edgectl relay invite "
@@ -206,8 +216,8 @@ static bool begin_delivery(struct serve_request *request)
     else if (!request->route->answer)
         refuse(request, 404, "other agents send segments here, and nothing else is");
     else if (parse_u64(serve_header(request, FRAME_BYTES_HEADER), INT64_MAX, &bytes) &&
-             !has_room(self, bytes))
-        refuse(request, 507, "the peer's disk is full");
+             !has_room(self, bytes, &room))
+        refuse_for_room(request, room);
     else
         request->upload = new_delivery(self, (size_t)host, agent);
     return request->upload != NULL;

@@ -5,7 +5,8 @@ import os
 
 from edge import ready
 from harness import main, wait_for
-from relay import Endpoint, Site, pair
+from relay import Endpoint, Site, pair, with_endpoint
+from test_relay_links import fill, small_disks
 
 
 def test_endpoint_gets_the_newest_first_and_only_the_last_of_a_name() -> None:
@@ -68,6 +69,34 @@ def test_outbox_that_holds_more_than_the_store_keeps_its_newest() -> None:
         here.relay("resume")
         here.wait_delivered(10)
         assert sorted(there.arrived()) == sorted(names[:10])
+
+
+def wait_for_reason(here: Site, words: str) -> None:
+    wait_for("the reason", lambda: words in (here.status()["peers"][0]["why"] or ""))
+
+
+def test_small_file_passes_one_that_the_quota_has_no_room_for() -> None:
+    with with_endpoint(daily_quota_bytes=100_000, workers=1) as (here, endpoint):
+        for name, size in (("first", 50_000), ("large", 60_000), ("large", 1), ("small", 1)):
+            assert here.put(f"evidence/{name}", bytes(size))[0] == 201
+        wait_for("the small one", lambda: here.queue()["acked"] == 2)
+        wait_for_reason(here, "the quota has no room for the next file")
+        here.relay("config", "set-bandwidth", "--bytes-per-second", "0", "--daily-quota-bytes", "1MB")
+        here.wait_delivered(4)
+        assert [(path[-5:], len(content)) for path, _, content in endpoint.got] == [("first", 50_000), ("small", 1), ("large", 60_000), ("large", 1)]
+
+
+def test_small_file_passes_one_that_the_hub_has_no_room_for() -> None:
+    with pair(workers=1) as (here, there, link), small_disks(there):
+        filler = fill(there)
+        os.truncate(filler, filler.stat().st_size - 2_000_000)
+        assert here.put("evidence/large", bytes(8_000_000))[0] == 201
+        assert here.put("evidence/small", b"small")[0] == 201
+        wait_for("the small one", lambda: "small" in there.arrived())
+        wait_for_reason(here, "larger files wait")
+        assert link.passed < 100_000
+        filler.unlink()
+        here.wait_delivered(2)
 
 
 if __name__ == "__main__":

@@ -209,6 +209,25 @@ static void segment_that_was_just_delivered_is_known_without_its_copy(void **sta
     expect_sent(self, HUB, "");
 }
 
+static void smaller_files_pass_one_that_has_no_room_for_ever_longer(void **state)
+{
+    struct site *self = *state;
+    char why[200];
+    add(self, "usual", "a90 b80 a1 c50 d1");
+    for (unsigned i = 0; i < 20; i++) { /* more often than a refusal may come */
+        assert_int_equal(take(self, HUB, 1, &self->held), 1);
+        self->held.items[0].room = 50;
+        settle(self, &self->held, PARCEL_NO_ROOM);
+        expect_sent(self, HUB, i == 0 ? "c50 d1" : "");
+        self->now_ms += i < 2 ? 0 : 1999;
+        expect_sent(self, HUB, "");
+        assert_true(ledger_lacks_room(self->ledger, HUB, why, sizeof why));
+        self->now_ms += 60000;
+    }
+    expect_sent(self, HUB, "a90 b80 a1");
+    assert_false(ledger_lacks_room(self->ledger, HUB, why, sizeof why));
+}
+
 /* --- keep --- */
 
 static void only_the_newest_goes_to_the_peer_that_wants_it_so(void **state)
@@ -417,6 +436,7 @@ int main(void)
         TEST(newest_goes_first_and_brings_the_older_ones_of_its_name),
         TEST(name_waits_for_one_under_way_or_refused_at_an_agent_too),
         TEST(segment_that_was_just_delivered_is_known_without_its_copy),
+        TEST(smaller_files_pass_one_that_has_no_room_for_ever_longer),
         TEST(only_the_newest_goes_to_the_peer_that_wants_it_so),
         TEST(one_under_way_is_superseded_only_when_it_comes_back),
         TEST(new_setting_thins_out_what_waits_already),

@@ -352,6 +352,8 @@ static void send_frames(struct courier *self, const struct question *room, struc
         else if (freight.unreadable)
             look_at_copy(freight.store, &parcels->items[freight.sent[freight.sent_count - 1]]);
     }
+    for (size_t i = freight.next > 0 ? freight.next : 1; i < parcels->count; i++) /* it never got that far */
+        parcels->items[i].absent = held[i] == 0;
     if (freight.unopened && out->contact == CONTACT_GOOD) { /* or it would be tried again at once, for ever */
         out->contact = CONTACT_LATER;
         snprintf(out->why, sizeof out->why, COURIER_UNOPENED);
@@ -386,8 +388,11 @@ void courier_to_agent(struct courier *self, size_t peer, uint32_t patience, stru
     CHECK(parcels->count >= 1 && parcels->count <= FRAMES_MAX, "%zu parcels", parcels->count);
     struct question question = {
         .peer = peer, .patience = patience, .mark = parcels->items[0].record.segment.mark};
-    if (!ask_for_doubts(self, question, parcels, held, out))
+    if (!ask_for_doubts(self, question, parcels, held, out)) {
+        for (size_t i = 0; i < parcels->count; i++)
+            parcels->items[i].absent = !parcels->items[i].record.doubt;
         return;
+    }
     while (had < parcels->count && held[had] == UINT64_MAX)
         had++;
     if (had == parcels->count)

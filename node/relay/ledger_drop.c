@@ -73,6 +73,14 @@ struct versions {
     struct record newest; /* without a peer: none was met yet */
 };
 
+/** Another agent keeps what came of a transfer that broke off. If it never went on, a file that is replaced faster than
+ * it can be sent would never arrive. */
+static bool is_begun(const struct ledger *ledger, const struct record *record)
+{
+    return ledger_peer(ledger, record->peer)->type == RELAY_PEER_AGENT && record->doubt &&
+           record->attempts > 0 && record->refusals == 0;
+}
+
 /** What an operator has sent again, or a start has found, comes last in the ledger, though it may be older. */
 static bool is_superseded(const struct record *record, const struct record *newest)
 {
@@ -94,7 +102,7 @@ static bool drop_version(void *context, struct span key, struct span value)
         return drops->error.code == ERROR_OK;
     if (!self->newest.peer) {
         self->newest = record;
-    } else if (is_superseded(&record, &self->newest)) {
+    } else if (is_superseded(&record, &self->newest) && !is_begun(drops->change.ledger, &record)) {
         drop_record(drops, &record, "a newer file has its name, and the peer is set to keep: newest");
         drops->change.dropped.superseded++;
         memcpy(drops->ids[drops->count++], record.segment.id.data, SEGMENT_ID_BYTES);

@@ -256,6 +256,21 @@ static void one_under_way_is_superseded_only_when_it_comes_back(void **state)
     expect_dropped(self, 0, 0, 2);
 }
 
+static void what_an_agent_has_a_part_of_goes_on(void **state)
+{
+    struct site *self = *state;
+    self->peers[HUB].keep = self->peers[ARCHIVE].keep = RELAY_KEEP_NEWEST;
+    add(self, "usual", "a1 b1");
+    for (size_t peer = HUB; peer <= ARCHIVE; peer++) {
+        assert_int_equal(take(self, peer, 2, &self->held), 2);
+        self->held.items[1].absent = true;
+        settle(self, &self->held, PARCEL_BROKEN_OFF);
+    }
+    add(self, "usual", "a2 b2 a3");
+    expect_sent(self, HUB, "a1 b2 a3");
+    expect_sent(self, ARCHIVE, "b2 a3");
+}
+
 static void new_setting_thins_out_what_waits_already(void **state)
 {
     struct site *self = *state;
@@ -439,6 +454,7 @@ int main(void)
         TEST(smaller_files_pass_one_that_has_no_room_for_ever_longer),
         TEST(only_the_newest_goes_to_the_peer_that_wants_it_so),
         TEST(one_under_way_is_superseded_only_when_it_comes_back),
+        TEST(what_an_agent_has_a_part_of_goes_on),
         TEST(new_setting_thins_out_what_waits_already),
         TEST(old_file_that_is_sent_again_supersedes_no_newer_one),
         TEST(full_store_drops_nothing_unless_it_is_told_to),

@@ -73,12 +73,29 @@ static void ends_add(struct relay *self, const struct ends *before, const struct
 
 /* --- orders --- */
 
+/** Whether the peer has it, or will get it without anybody's help. */
+static bool is_delivered_or_due(struct relay *self, const struct relay_remote *order)
+{
+    uint8_t id[SEGMENT_ID_BYTES];
+    struct record record;
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, 65536);
+    const bool found =
+        ledger_resolve(self->ledger, order->segment_id, order->peer_id, id, &error) == ERROR_OK &&
+        ledger_find(self->ledger, span_of(id, sizeof id), order->peer_id, &arena, &record, &error) ==
+            ERROR_OK;
+    arena_done(&arena);
+    return found && (record.state == RECORD_ACKED || record_is_open(record.state));
+}
+
 /** Nothing is left to do: it was done before a crash, or it goes without that.
  * @param again  this order was begun before. Else there never was such a segment */
-static bool is_so_already(enum relay_order order, enum error_code code, bool again)
+static bool is_so_already(struct relay *self, enum relay_order what, const struct relay_remote *order,
+                          enum error_code code, bool again)
 {
-    return (order == RELAY_PURGE && code == ERROR_NOT_FOUND && again) ||
-           (order == RELAY_RETRY && code == ERROR_CONFLICT);
+    return (what == RELAY_PURGE && code == ERROR_NOT_FOUND && again) ||
+           (what == RELAY_RETRY && code == ERROR_CONFLICT && is_delivered_or_due(self, order));
 }
 
 /** @param again  it was begun before, and a crash may have come between it and its end */
@@ -129,7 +146,7 @@ void relay_fleet_do(struct relay *self, const struct relay_remote *order)
         code != ERROR_NO_SPACE) { /* these are tried again with the next sync */
         const struct end end = {
             .order_id = order->order_id,
-            .failed = code != ERROR_OK && !is_so_already((enum relay_order)what, code, again),
+            .failed = code != ERROR_OK && !is_so_already(self, (enum relay_order)what, order, code, again),
             .detail = code == ERROR_OK ? json_string_value(json_object_get(answer, "note"))
                                        : arena_printf(&arena, "%.390s", error.message)};
         log_info("relay", "ordered by the control plane", "strategy=%s segment=%s peer=%s why=\"%s\"",

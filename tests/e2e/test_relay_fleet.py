@@ -64,6 +64,22 @@ def test_dead_letter_is_seen_and_sent_again_from_afar() -> None:
         wait_for("a clean host", lambda: not letters())
 
 
+def test_retry_of_a_dropped_segment_ends_as_a_failure() -> None:
+    with fleet() as (cluster, site, _, _refuses):
+        env = cli_env(cluster)
+        site.drop("report", b"content")
+        wait_for("the host", lambda: json.loads(cli(env, "relay", "status", "--output", "json").stdout))
+        site.relay("suspend")
+        site.change(store_bytes=1000, when_full="drop_oldest")
+        site.restart()
+        segment = site.put("evidence/old", bytes(900))[1]["segment_id"]
+        assert site.put("evidence/new", bytes(900))[0] == 201
+        cli(env, "rollback", "execute", "--target", "relay_deadletter", "--resource", f"web-1/{segment}/archive", "--strategy", "retry",
+            "--reason", "it is wanted", "--yes")
+        executed = wait_for("its outcome", lambda: cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollback.executed").json()["items"])
+        assert executed[0]["outcome"] == "failure" and "is dropped" in json.dumps(executed), executed
+
+
 def test_purge_from_afar_is_done_once_over_restarts() -> None:
     with fleet() as (cluster, site, _, _refuses):
         env = cli_env(cluster)

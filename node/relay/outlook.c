@@ -52,9 +52,7 @@ static void find_reason(struct relay *relay, size_t peer, const struct tally *ta
     else if (state->why[0])
         snprintf(out->why, sizeof out->why, "%s", state->why);
     else if (tally->counts[RECORD_INFLIGHT] == 0 &&
-             ledger_lacks_room(relay->ledger, peer, out->why, sizeof out->why))
-        return;
-    else if (refused > 0 && tally->counts[RECORD_INFLIGHT] == 0)
+             !ledger_lacks_room(relay->ledger, peer, out->why, sizeof out->why) && refused > 0)
         snprintf(out->why, sizeof out->why,
                  "it has refused %" PRIu64
                  ", to be tried again; `edgectl relay deadletter list --state failed` says why",

@@ -83,7 +83,8 @@ def test_small_file_passes_one_that_the_quota_has_no_room_for() -> None:
         wait_for_reason(here, "the quota has no room for the next file")
         here.relay("config", "set-bandwidth", "--bytes-per-second", "0", "--daily-quota-bytes", "1MB")
         here.wait_delivered(4)
-        assert [(path[-5:], len(content)) for path, _, content in endpoint.got] == [("first", 50_000), ("small", 1), ("large", 60_000), ("large", 1)]
+        got = [(path[-5:], len(content)) for path, _, content in endpoint.got]
+        assert got == [("first", 50_000), ("small", 1), ("large", 60_000), ("large", 1)]
 
 
 def test_small_file_passes_one_that_the_hub_has_no_room_for() -> None:

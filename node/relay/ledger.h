@@ -56,15 +56,16 @@ void ledger_dropped(struct ledger *self, struct ledger_dropped *out);
 
 /* --- intake --- */
 
-/** segment_store_begin(). With `when_full: drop_oldest` it first makes room, if that is possible at all: of what waits in
- * this stream and in those that are no more important, the least important and oldest goes.
- * @param bytes  0: unknown, and nothing is dropped for it */
+/** segment_store_begin(). With `when_full: drop_oldest` the draft may pass the store's ceiling by as much as could be
+ * dropped for it. Nothing is dropped yet: its content may never come, or turn out to be known.
+ * @param bytes  0: unknown, and it stays below the ceiling */
 enum error_code ledger_begin_segment(struct ledger *self, const char *stream, uint64_t bytes,
                                      struct segment_draft **out, struct error *error) MUST_USE;
 
 /** Schedules segments that the store has, for each peer that wants their stream. One that is known stays as it is;
- * a dead letter is tried again.
- * @param count  at most LEDGER_BATCH_MAX
+ * a dead letter is tried again, and so is one that was dropped for room. With `when_full: drop_oldest` it then makes room
+ * for the new ones: of what waits in their stream and in those that are no more important, the least important and oldest goes.
+ * @param segments  of one stream @param count  at most LEDGER_BATCH_MAX
  * @return ERROR_BUSY: one was removed from the store meanwhile, and nothing was scheduled: take it in again */
 enum error_code ledger_add(struct ledger *self, const struct segment *segments, size_t count,
                            struct error *error) MUST_USE;
@@ -80,13 +81,15 @@ enum parcel_fate {
     PARCEL_DELIVERED,
     PARCEL_REFUSED, /* not like this */
     PARCEL_NEVER,
-    PARCEL_MISSING /* the store's copy is damaged or gone */
+    PARCEL_MISSING, /* the store's copy is damaged or gone */
+    PARCEL_NO_ROOM  /* no refusal: for a while only what fits into `room` is taken for this peer */
 };
 struct parcel {
     struct record record;
     enum parcel_fate fate;
     const char *why; /* in the arena, or constant; may be NULL */
     bool absent;     /* the peer is known to have none of it: the next attempt needn't ask */
+    uint64_t room;   /* with PARCEL_NO_ROOM: so many bytes could go now; more than 0 */
 };
 /** What goes to a peer at a time. */
 struct parcels {
@@ -98,13 +101,15 @@ struct parcels {
 void parcels_init(struct parcels *self);
 void parcels_done(struct parcels *self);
 
-/** The next ones for this peer: at least one if there is any, whatever its size.
+/** The next ones for this peer: at least one if there is any, whatever its size; but see PARCEL_NO_ROOM.
  * @param out  emptied first */
 enum error_code ledger_take(struct ledger *self, const char *peer, size_t count_max, uint64_t bytes_max,
                             struct parcels *out, struct error *error) MUST_USE;
 /** What became of them. Content that nobody needs any more is removed. */
 enum error_code ledger_settle(struct ledger *self, const struct parcels *parcels,
                               struct error *error) MUST_USE;
+/** Whether files wait since the peer has no room for them. @param why  is written only then */
+bool ledger_lacks_room(struct ledger *self, size_t peer, char *why, size_t why_bytes);
 
 /* --- operators --- */
 

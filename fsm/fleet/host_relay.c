@@ -276,7 +276,7 @@ static void add_order(struct apply *apply, struct host *host, const struct host_
 
 bool host_relay_order(struct apply *apply, const char *resource, const char *strategy, const char *reason)
 {
-    struct host_relay_target target;
+    struct host_relay_target target = {0};
     struct host host = {0};
     if (!host_relay_parse(resource, apply->level, apply->arena, &target))
         apply_refuse_with(

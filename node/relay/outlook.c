@@ -85,7 +85,7 @@ void outlook_of(struct relay *relay, size_t peer, struct outlook *out)
 
 void outlook_of_inbox(const struct relay_settings *settings, struct inbox_room *out)
 {
-    struct statvfs disk;
+    struct statvfs disk = {0};
     *out = (struct inbox_room){.known = settings->accept.listen && statvfs(settings->inbox, &disk) == 0};
     if (!out->known)
         return;

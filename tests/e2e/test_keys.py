@@ -25,7 +25,8 @@ def autonomyd(*arguments: object, code: int = 0, stdin: str = "") -> str:
 def clock(offset: str) -> dict[str, str]:
     if not FAKETIME:
         raise Skip("libfaketime is not installed")
-    return {"LD_PRELOAD": str(FAKETIME), "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1", "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
+    return {"LD_PRELOAD": str(FAKETIME), "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1",
+            "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
 
 
 def test_login_checks_what_later_commands_check() -> None:
@@ -53,7 +54,8 @@ def test_list_marks_tokens_that_end() -> None:
         env = cli_env(cluster)
         for name, time in (("short", "1h"), ("soon", "10d"), ("long", "90d")):
             cli(env, "rbac", "token", "issue", name, "--for", time, "--reason", "r")
-        ends = {line.split()[1]: line.split("  ")[-1].strip() for line in cli({**env, **clock("+2h")}, "rbac", "token", "list").stdout.splitlines()}
+        ends = {line.split()[1]: line.split("  ")[-1].strip()
+                for line in cli({**env, **clock("+2h")}, "rbac", "token", "list").stdout.splitlines()}
         assert (ends["short"], ends["soon"], ends["long"]) == ("ENDED", "ends in 10d", "-"), ends
 
 
@@ -75,7 +77,8 @@ def test_check_opens_the_keys_that_a_start_opens() -> None:
         (node.folder / "data/node.key").unlink()
         autonomyd(*check)
         assert not (node.folder / "data/node.key").exists()
-        node.config.write_text(node.config.read_text().replace("tls:\n", "tls:\n  listen: 127.0.0.1:1\n  certificate: /no.pem\n  key: /no.key\n"))
+        node.config.write_text(node.config.read_text().replace("tls:\n",
+                                                               "tls:\n  listen: 127.0.0.1:1\n  certificate: /no.pem\n  key: /no.key\n"))
         assert "/no.pem" in autonomyd(*check, code=1)
         key.unlink()
         assert "there is no authority yet" in autonomyd(*check, code=1)
@@ -88,7 +91,8 @@ def test_invitation_comes_from_a_file_or_a_pipe() -> None:
         (cluster.folder / "invitation").write_text(re.findall(r"join-\S+", printed)[0] + "\r\n")
         for name, source, text, code in (("n2", "-", printed, 0), ("n3", cluster.folder / "invitation", "", 0), ("n4", "-", "nothing", 1)):
             new = cluster.folder / name
-            said = autonomyd("join", "--name", name, "--host", "127.0.0.1", "--dir", new, "--data-dir", new / "data", "--invitation-file", source,
+            said = autonomyd("join", "--name", name, "--host", "127.0.0.1", "--dir", new, "--data-dir", new / "data",
+                             "--invitation-file", source,
                              "--pin", pin, node.url, stdin=text, code=code)
             assert (new / "data/security/authority.key").exists() == (code == 0), said
 

@@ -26,7 +26,8 @@ URGENT = FILES // 10
 def make_site(name: str, port: int) -> Site:
     site = Site(name)
     (site.folder / "token").write_text(token_of(name))
-    site.change(peers=[{"name": "hub", "url": f"http://127.0.0.1:{port}", "token_file": str(site.folder / "token")}], priority=["alarms"], workers=2)
+    site.change(peers=[{"name": "hub", "url": f"http://127.0.0.1:{port}", "token_file": str(site.folder / "token")}],
+                priority=["alarms"], workers=2)
     return site
 
 

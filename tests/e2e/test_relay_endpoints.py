@@ -113,11 +113,13 @@ def peer_of(site: Site) -> Json:
 
 
 def reasons(site: Site, state: str = "deadletter") -> dict[str, str]:
-    return {entry["name"]: entry["why"] for entry in json.loads(site.relay("deadletter", "list", "--state", state, "--output", "json"))["entries"]}
+    return {entry["name"]: entry["why"]
+            for entry in json.loads(site.relay("deadletter", "list", "--state", state, "--output", "json"))["entries"]}
 
 
 def test_signed_url_headers_password_and_the_time_of_the_file() -> None:
-    files = {"headers_file": f"\ufeff# of the site\r\nX-Api-Key: {SECRET}\r\n\r\nx-ms-blob-type: BlockBlob  \r\n", "password_file": f"ann:{SECRET}\r\n"}
+    files = {"headers_file": f"\ufeff# of the site\r\nX-Api-Key: {SECRET}\r\n\r\nx-ms-blob-type: BlockBlob  \r\n",
+             "password_file": f"ann:{SECRET}\r\n"}
     with Server() as server, sending_to(f"{server.url}/in/?sv=2&sig={SECRET}%3D", files) as site:
         folder = site.state / "outbox/evidence"
         folder.mkdir(parents=True)
@@ -168,7 +170,8 @@ def test_s3_gets_a_signature_over_the_content_also_where_it_redirects() -> None:
         for put in first.puts + there.puts:
             proof = put.headers["Authorization"]
             assert "Credential=KEY7/" in proof and "/eu-central-1/s3/" in proof and proof.endswith(s3_signature(put, f"{SECRET}/+")), put.headers
-        assert all(put.content is not None and put.headers["x-amz-content-sha256"] == hashlib.sha256(put.content).hexdigest() for put in there.puts)
+        assert all(put.content is not None and put.headers["x-amz-content-sha256"] == hashlib.sha256(put.content).hexdigest()
+                   for put in there.puts)
         assert len(there.puts) == 2
 
 
@@ -201,11 +204,13 @@ def test_redirect_needs_room_in_the_quota_for_one_copy() -> None:
 
 
 def test_refusal_that_quotes_a_secret_is_cut_and_ends_with_its_file() -> None:
-    with Server(lambda put: Answer(403, body=f"no route for PUT {put.path}".encode())) as server, sending_to(f"{server.url}?sig={SECRET}") as site:
+    with Server(lambda put: Answer(403, body=f"no route for PUT {put.path}".encode())) as server, \
+            sending_to(f"{server.url}?sig={SECRET}") as site:
         site.drop("a", b"content")
         wait_for("the refusal", lambda: peer_of(site)["why"] == "it answers 403: no route for PUT /evidence/a?sig=...")
         site.relay("suspend")
-        entry = wait_for("the file", lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])[0]
+        entry = wait_for("the file",
+                         lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])[0]
         site.relay("deadletter", "force", entry["segment_id"], "archive")
         site.relay("resume")
         wait_for("an end of the refusal", lambda: not peer_of(site)["denied"])
@@ -259,7 +264,8 @@ def test_full_endpoint_gets_no_content_and_waste_uses_no_quota() -> None:
 
 def test_settings_that_cannot_work_are_refused_without_their_secret() -> None:
     cases: list[tuple[Json, str]] = [
-        ({"url": f"https://ann:{SECRET}@example.org"}, "password_file"), ({"url": f"ftp://example.org?sig={SECRET}"}, "isn't where a peer listens"),
+        ({"url": f"https://ann:{SECRET}@example.org"}, "password_file"),
+        ({"url": f"ftp://example.org?sig={SECRET}"}, "isn't where a peer listens"),
         ({"type": "agent", "url": f"https://example.org?sig={SECRET}"}, "need `type: http`"), ({"s3_region": "eu-1"}, "KEY_ID:SECRET_KEY"),
         ({"token_file": "/a", "password_file": "/b"}, "choose one"),
         ({"bandwidth": [{"from": "22:00", "to": "06:00", "rate": 0}]}, "peers[0].bandwidth[0].rate"),
@@ -268,7 +274,8 @@ def test_settings_that_cannot_work_are_refused_without_their_secret() -> None:
         ready(site)
         for peer, words in cases:
             site.change(peers=[{"name": "archive", "type": "http", "url": "https://example.org", **peer}])
-            run = subprocess.run([str(BIN / "edged"), "--check-config", "--config", str(site.config)], capture_output=True, text=True, check=False)
+            run = subprocess.run([str(BIN / "edged"), "--check-config", "--config", str(site.config)],
+                                 capture_output=True, text=True, check=False)
             assert run.returncode != 0 and words in run.stderr and SECRET not in run.stderr, run
 
 

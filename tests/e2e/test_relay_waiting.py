@@ -114,7 +114,8 @@ def test_many_dead_letters_from_afar_and_none_that_came_later_is_purged() -> Non
         env = cli_env(cluster)
 
         def execute(resource: str, strategy: str) -> None:
-            cli(env, "rollback", "execute", "--target", "relay_deadletter", "--resource", resource, "--strategy", strategy, "--reason", "test", "--yes")
+            cli(env, "rollback", "execute", "--target", "relay_deadletter", "--resource", resource, "--strategy", strategy,
+                "--reason", "test", "--yes")
 
         def details() -> list[str]:
             items = cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollback.executed").json()["items"]
@@ -124,7 +125,8 @@ def test_many_dead_letters_from_afar_and_none_that_came_later_is_purged() -> Non
         wait_for("the dead letters", lambda: cli(env, "relay", "status", "--host", "web-1").stdout.count("it answers 422") == 2)
         refuses[0] = 201
         execute("web-1/stream=bills/archive", "retry")
-        wait_for("the bill", lambda: [path for path, _, _ in endpoint.got] == ["/in/bills/report"] and details() == ["retried 1 dead letter, 5 B"])
+        wait_for("the bill", lambda: [path for path, _, _ in endpoint.got] == ["/in/bills/report"]
+                 and details() == ["retried 1 dead letter, 5 B"])
         refuses[0], settings = 422, site.config.read_text()
         site.config.write_text(json.dumps({**json.loads(settings), "urls": []}))
         site.restart()

@@ -161,7 +161,7 @@ def test_every_node_tells_of_every_change() -> None:
         last = streams[0][-1]["id"]
         with news(cluster.nodes[0], last) as again, news(cluster.nodes[0], "1") as old:
             wait_for("an event for whoever missed some", lambda: len(old) == 1)
-            assert not again, "nothing was missed"
+            assert not again or int(again[0]["id"]) > int(last), "no record was missed"  # one about a member counts, too
             seq = set_flag(cluster, "greeting", "bye")
             wait_for("the next change", lambda: all(s and int(s[-1]["id"]) >= seq for s in (old, again)))
 

@@ -34,7 +34,8 @@ ONE_NODE_LOST = {"AutonomyNodeDown", "AutonomyQuorumDegraded"}
 PLAYED = {"AutonomySplitBrain", "AutonomyLeadershipUnsteady", "AutonomyTwoLeadersInOneTerm", "AutonomyChangesUnknown", "AutonomyChangesSlow",
           "AutonomyLogSyncSlow", "AutonomyLoopStalls", "AutonomyFollowerBehind", "AutonomyStateLost", "AutonomyDiskFull", "AutonomyFenced",
           "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce",
-          "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended"}
+          "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended", "EdgedRelayDenied",
+          "EdgedRelayInboxNearlyFull", "EdgedRelayDropsFiles"}
 
 
 def program() -> str:

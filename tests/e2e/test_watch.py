@@ -15,7 +15,8 @@ WATCHED = [["ha", "status"], ["ha", "quorum", "status"], ["ha", "members", "list
            ["rollout", "plan", "nodes", "--plan-id", "demo"], ["rollout", "stuck"], ["flags", "list"], ["flags", "get", "PROMPT_MODE"],
            ["kill-switch", "list"], ["fleet", "status"], ["fleet", "list"], ["fleet", "describe", "edge-1"], ["monitor", "list"],
            ["monitor", "describe", "demo"], ["rbac", "list"], ["rbac", "token", "list"], ["audit", "query", "--limit", "5"],
-           ["alerts", "targets", "list"], ["relay", "status"]]
+           ["alerts", "targets", "list"], ["relay", "status"], ["fleet", "restarts", "list"],
+           ["fleet", "restarts", "describe", "--artifact", "db"]]
 
 
 class Watch:
@@ -128,6 +129,7 @@ def test_watch_prints_changes_and_draws_screens_through_dead_nodes():
             "canary:5%:manual", "--monitor", "default", "--publish")
         wait_for("its monitor", lambda: cli(env, "monitor", "describe", "demo", check=False).returncode == 0)
         assert cluster.client().change("POST", "/v1/hosts/edge-1/sync", {"artifacts": [{"name": "db", "version": "1"}]}).status == 200
+        wait_for("a restart", lambda: cluster.client().change("POST", "/v1/restarts/db", {"reason": "test"}).status == 201)
         every_status_command_is_watched(env)
         a_change_is_one_line(cluster, env)
         the_end_says_why(env)

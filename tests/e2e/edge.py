@@ -229,7 +229,11 @@ class Host:
 
 
 def ready(host: Host) -> None:
-    wait_for("the socket", (host.state / "ctl.sock").exists)
+    """An agent that was killed leaves its socket's file, so only a connection tells."""
+    def listens() -> bool:
+        with socket.socket(socket.AF_UNIX) as client:
+            return client.connect_ex(str(host.state / "ctl.sock")) == 0
+    wait_for("the socket", listens)
 
 
 def edgectl(host: Host, *arguments: str, code: int = 0) -> str:

@@ -19,13 +19,16 @@
 #include "node/relay/intake_walk.h"
 
 #define BATCH_BYTES_MAX (64u * 1024u * 1024u) /* so that the first ones don't wait for the last */
-#define READ_BYTES      (256u * 1024u)
-#define REST_MS         30000u
-#define TELL_MS         60000u /* between two warnings; `edgectl relay status` has the newest */
-#define MEMORY          (LEDGER_BATCH_MAX * 2u * 1024u)
-#define FOLDERS_MAX     64u /* that a batch holds open */
-#define IDLE_CPU_MS     50u /* a look that finds nothing and takes longer is followed by a rest ... */
-#define IDLE_FACTOR     9u  /* ... so many times as long */
+#define OF_STREAM_MAX                                                                                        \
+    (INTAKE_SORTED_MAX /                                                                                     \
+     8u) /* files in one look: finding and sorting them costs about as much as taking so many */
+#define READ_BYTES  (256u * 1024u)
+#define REST_MS     30000u
+#define TELL_MS     60000u /* between two warnings; `edgectl relay status` has the newest */
+#define MEMORY      (LEDGER_BATCH_MAX * 2u * 1024u)
+#define FOLDERS_MAX 64u /* that a batch holds open */
+#define IDLE_CPU_MS 50u /* a look that finds nothing and takes longer is followed by a rest ... */
+#define IDLE_FACTOR 9u  /* ... so many times as long */
 
 /** A file that was copied, as it was. */
 struct taken {
@@ -281,10 +284,11 @@ static bool visit_file(void *context, const struct intake_file *file)
         intake_blame(&self->hitch, file->stream, file->name);
     }
     self->of_stream += code == ERROR_OK;
-    if ((code == ERROR_NO_SPACE && !is_alone_too_large(self)) || self->of_stream == LEDGER_BATCH_MAX ||
+    if ((code == ERROR_NO_SPACE && !is_alone_too_large(self)) || self->of_stream == OF_STREAM_MAX ||
         self->bytes > BATCH_BYTES_MAX)
         return false;
-    return self->folder_count < FOLDERS_MAX || end_batch(self, file->stream);
+    return (self->folder_count < FOLDERS_MAX && self->count < LEDGER_BATCH_MAX) ||
+           end_batch(self, file->stream);
 }
 
 static void end_stream(void *context, const char *stream)

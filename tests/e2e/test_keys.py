@@ -101,6 +101,7 @@ def test_host_that_is_added_again_keeps_its_settings() -> None:
     with Cluster(1) as cluster:
         for person in PEOPLE:
             cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+        wait_for("its URL on record", lambda: cluster.nodes[0].url in cli(cli_env(cluster), "ha", "members", "list", "--output", "json").stdout)
         etc = cluster.folder / "etc"
         etc.mkdir()
         settings, token = etc / "edged.yaml", etc / "edged.token"

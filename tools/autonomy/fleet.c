@@ -250,8 +250,10 @@ static void print_checks(FILE *out, const char *host, const char *patterns, bool
     fprintf(out, "! grep '^name:' " SETTINGS " | grep -qvE '^name:[^[:alnum:]]*%s([^[:alnum:]._-]|$)' ||\n",
             host);
     print_stop(out, "gives this host another name");
-    fprintf(out, "grep -qF%s " SETTINGS " ||\n", patterns);
-    print_stop(out, "names no node of this cluster");
+    if (patterns[0]) { /* a cluster that was founded a moment ago has no URL on record */
+        fprintf(out, "grep -qF%s " SETTINGS " ||\n", patterns);
+        print_stop(out, "names no node of this cluster");
+    }
     if (proven) {
         fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n", out);
         print_stop(out, "lacks the line " TOKEN_LINE);

@@ -170,9 +170,13 @@ def reads_at(node):
     def ask():
         connection = node.connect(15)
         try:
-            connection.request("GET", "/v1/flags/drill", headers=node.headers())
-            response = connection.getresponse()
-            body = json.loads(response.read())
+            for _ in range(100):  # a node that knows that it is cut off refuses, until it has found the leader
+                connection.request("GET", "/v1/flags/drill", headers=node.headers())
+                response = connection.getresponse()
+                body = json.loads(response.read())
+                if response.status != 503:
+                    break
+                time.sleep(0.05)
             if response.status == 200:
                 values.append(body["value"])
         except (OSError, http.client.HTTPException, ValueError):

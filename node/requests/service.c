@@ -223,7 +223,7 @@ enum error_code service_view(struct service *self, struct view **out, struct err
     bool joined, lost;
     status_copy_state(self, &joined, &lost);
     if (!joined && !self->fenced[0]) /* a fenced one shows what it had */
-        return error_set(error, ERROR_UNAVAILABLE, "%s", absence(self));
+        return error_set(error, ERROR_UNAVAILABLE, "%s", absence_published(self));
     if (lost)
         return error_set(error, ERROR_UNAVAILABLE, "this node is fetching its state from another node");
     *out = state_view(self->state);

@@ -89,21 +89,35 @@ bool leads(const struct service *self)
     return self->joined && self->now.role == CONSENSUS_LEADER && self->now.ready;
 }
 
+#define REMOVED                                                                                              \
+    "this node was removed from the cluster. To bring it back as a new member, start it with an empty data " \
+    "folder and with `join:` configured"
+
 static const char *removal(const struct service *self)
 {
-    return self->now.removed ? "this node was removed from the cluster. To bring it back as a new member, "
-                               "start it with an empty data folder and with `join:` configured"
-                             : "";
+    return self->now.removed ? REMOVED : "";
+}
+
+static const char *explain_absence(bool removed, bool founding, const char *fenced)
+{
+    if (removed)
+        return REMOVED;
+    if (founding)
+        return "this node will create a new cluster once every address in its `join` has answered that it "
+               "belongs to none; its log names those that it waits for";
+    return fenced[0] ? fenced : "this node is not part of a cluster yet";
 }
 
 const char *absence(const struct service *self)
 {
-    if (self->now.removed)
-        return removal(self);
-    if (self->founding)
-        return "this node will create a new cluster once every address in its `join` has answered that it "
-               "belongs to none; its log names those that it waits for";
-    return self->fenced[0] ? self->fenced : "this node is not part of a cluster yet";
+    return explain_absence(self->now.removed, self->founding, self->fenced);
+}
+
+const char *absence_published(struct service *self)
+{
+    struct service_status published;
+    status_copy(self, &published);
+    return explain_absence(published.consensus.removed, published.founding[0] != '\0', self->fenced);
 }
 
 const char *leader_missing(const struct service *self)

@@ -36,6 +36,8 @@ void status_refusal(const struct service *self, enum error_code code, const char
 const char *leader_missing(const struct service *self);
 /** Why this node takes part in no cluster. Lives as long as the service. */
 const char *absence(const struct service *self);
+/** The same for threads other than the loop's. */
+const char *absence_published(struct service *self);
 
 /** As Raft has it; NULL: it has no such member. */
 const struct consensus_member *member_configured(const struct service *self, uint64_t node_id);

@@ -236,14 +236,10 @@ static void query_on_terminal(struct folder *self, unsigned short columns, char 
     FILE *out = fdopen(own, "w");
     assert_non_null(out);
     assert_int_equal(cli_run(COUNT(arguments), arguments, out, stderr), CLI_DONE);
-    fflush(out);
-    while (length == 0 || text[length - 1] != '\n' || strstr(text, "ann") == NULL) {
-        const ssize_t got = read(terminal, text + length, text_bytes - 1 - length);
-        assert_true(got > 0);
+    fclose(out); /* a terminal hands on its text in pieces; after the last one, reading fails */
+    for (ssize_t got; (got = read(terminal, text + length, text_bytes - 1 - length)) > 0;)
         length += (size_t)got;
-        text[length] = '\0';
-    }
-    fclose(out);
+    text[length] = '\0';
     close(terminal);
 }
 

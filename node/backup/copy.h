@@ -1,6 +1,6 @@
 /* A copy of the past: a cluster that was made beside another one, to be looked at. It acts on nobody until somebody says that
- * it is the cluster now: no alerts, no health monitors, no time that moves plans, nothing for hosts. It has one node, since the
- * note of the restore is what says so, and other nodes don't have that.
+ * it is the cluster now: no alerts, no health monitors, no time that moves plans, no scheduled backups, nothing for hosts.
+ * It has one node, since the note of the restore is what says so, and other nodes don't have that.
  *
  * Threads: the loop thread. */
 #pragma once

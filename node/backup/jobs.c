@@ -732,7 +732,7 @@ static void schedule(struct backup_jobs *self)
     struct view *view = state_view(service->state);
     self->newest_ms = view_backup_newest_ms(view, wall_ms);
     state_view_close(service->state, view);
-    if (leads(service) && outbox_is_empty(self->outbox) && now >= self->failed_until_ms &&
+    if (leads(service) && !service->copy && outbox_is_empty(self->outbox) && now >= self->failed_until_ms &&
         backup_due(service->config->backup_every_ms, self->newest_ms, wall_ms))
         job_start(self, job_new(), NULL, make_work, make_done);
 }

@@ -66,6 +66,8 @@ static const struct field report_fields[] = {
         .schema = &host_told_schema, .max = HOST_ARTIFACTS_MAX, .help = "all that the host has"),
     ARTIFACT_TEXT(host_report, incarnation, .max = HOST_AGENT_BYTES - 1),
     ROW(host_report, relay, FIELD_STRUCT, .schema = &host_relay_schema),
+    ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true,
+        .level = LEVEL_WANTED),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -101,6 +103,7 @@ static const struct field host_fields[] = {
     ROW(host, relay, FIELD_STRUCT, .schema = &host_relay_schema),
     ROW(host, relay_orders, FIELD_LIST, .count_offset = offsetof(struct host, relay_order_count),
         .schema = &host_relay_order_schema, .max = HOST_RELAY_ORDERS_MAX),
+    ROW(host, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .level = LEVEL_WANTED),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

@@ -112,6 +112,8 @@ struct host_report {
     struct host_told *artifacts; /* all that it has: what is missing is gone */
     size_t artifact_count;
     struct host_relay relay;
+    const char
+        *followed; /* another cluster, which it has followed until now; NULL: none. Since LEVEL_WANTED */
 };
 struct host_reports { /* host.report */
     struct host_report *hosts;
@@ -151,7 +153,8 @@ struct host {
     struct host_relay relay;
     struct host_relay_order *relay_orders;
     size_t relay_order_count;
-    bool there; /* its record is stored, with this health. No part of it, filled by loading */
+    const char *followed; /* as in its report */
+    bool there;           /* its record is stored, with this health. No part of it, filled by loading */
     enum host_health stored_health;
 };
 extern const struct schema host_relay_schema; /* as a host says it */
@@ -218,6 +221,8 @@ void host_wake(struct apply *apply, const char *host_id);
 
 /** May hosts that have followed that cluster follow this one? */
 bool host_adopted(struct reader reader, const char *cluster_id);
+/** @return the cluster whose hosts have to be adopted before this one gets anything; NULL: none */
+const char *host_awaits_adoption(struct reader reader, const struct host *host);
 
 /* --- for the node that a host asks --- */
 

@@ -248,6 +248,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         plan_host_leaves(apply, host.host_id);
     host.silent_ms = 0;
     host.agent_version = report->agent_version;
+    host.followed = report->followed;
     host.labels = report->labels;
     host.label_count = report->label_count;
     host_relay_take(apply, &host, &report->relay, &noted->troubles);
@@ -424,6 +425,11 @@ bool host_adopted(struct reader reader, const char *cluster_id)
 {
     const struct store_key key = adopted_key(cluster_id);
     return reader_has(reader, &key);
+}
+
+const char *host_awaits_adoption(struct reader reader, const struct host *host)
+{
+    return host->followed != NULL && !host_adopted(reader, host->followed) ? host->followed : NULL;
 }
 
 static void adopt_fleet(struct apply *apply, const void *body)

@@ -29,7 +29,8 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     host_relay_limit(&relay, level);
     if (host->silent_ms != 0 || !host_text_same(host->agent_version, report->agent_version) ||
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
-        host_relay_has_ended(host, &report->relay))
+        host_relay_has_ended(host, &report->relay) ||
+        (level >= LEVEL_WANTED && !host_text_same(host->followed, report->followed)))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_told *now = host_told_of(report, host->artifacts[i].told.name);
@@ -263,6 +264,9 @@ static json_t *host_json(struct reader reader, const struct host *host, struct a
                   json_of_time(store_wall_ms(reader_meta(reader), host->enrolled_ms)), "silent_since",
                   json_of_time(store_wall_ms(reader_meta(reader), host->silent_ms)), "labels", labels,
                   "artifacts", artifacts, "relay", relay_json(host));
+    const char *followed = host_awaits_adoption(reader, host);
+    if (json != NULL && followed != NULL)
+        json_object_set_new(json, "follows_cluster", json_string(followed));
     return view_shown(reader.view, json, "host", host->host_id);
 }
 
@@ -345,6 +349,9 @@ static const struct field host_fields[] = {
     SHAPE_LIST("artifacts", artifact_shape),
     SHAPE_STRUCT("relay", relay_shape, .help = "files that it brings elsewhere; null: nothing to tell",
                  OR_NULL),
+    SHAPE_TEXT("follows_cluster",
+               .help = "the id of another cluster; the host gets nothing until POST /v1/fleet/adopt names it",
+               OR_LEFT_OUT),
 };
 const struct schema host_shape = SHAPE("host", host_fields);
 static const struct field page_fields[] = SHAPE_PAGE(host_shape);

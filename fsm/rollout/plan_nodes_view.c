@@ -15,10 +15,19 @@
 static const char *detail_of(struct view *view, const struct plan *plan, const struct plan_node *node,
                              struct arena *arena)
 {
-    if (node->state != NODE_OFFERED && (node->state != NODE_FAILED || node->late_ms == 0))
+    const bool is_late = node->state == NODE_FAILED && node->late_ms != 0;
+    struct host host;
+    if ((node->state != NODE_OFFERED && node->state != NODE_REVERT_OFFERED && !is_late) ||
+        !host_read(view_reader(view), node->node_id, arena, &host))
         return node->detail;
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(view), node->node_id, plan->artifact.name, arena);
+    const char *followed = host_awaits_adoption(view_reader(view), &host);
+    if (followed != NULL)
+        return arena_printf(
+            arena, "it follows another cluster: autonomy fleet adopt %s --reason \"restored from a backup\"",
+            followed);
+    if (node->state == NODE_REVERT_OFFERED)
+        return node->detail;
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
     const char *waits = row != NULL && version_same(row->plan_id, plan->plan_id) ? host_waits(row) : NULL;
     return waits == NULL                 ? node->detail
            : node->state == NODE_OFFERED ? waits

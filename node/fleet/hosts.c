@@ -281,6 +281,8 @@ static void pass_sample(const struct hosts *self, const char *host_id, const str
 static void keep_lasting(struct host_report *report, uint32_t level)
 {
     report->incarnation = NULL;
+    if (level < LEVEL_WANTED)
+        report->followed = NULL;
     host_relay_limit(&report->relay, level);
     for (size_t i = 0; i < report->artifact_count; i++) {
         report->artifacts[i].sample = (struct span){0};

@@ -148,6 +148,10 @@ enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_d
         return error_set(error, ERROR_INVALID, "artifacts: \"%s\" is there twice", twice);
     self->desk = *desk;
     self->node = arena_new(desk->arena, sizeof *self->node);
+    service_status(desk->service, self->node);
+    const char *own = self->node->consensus.cluster_id, *seen = self->seen.cluster_id;
+    if (own[0] != '\0' && name_valid(seen) && strcmp(seen, own) != 0)
+        self->report.followed = seen;
     self->began_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
     schema_pack(&host_report_schema, &self->report, desk->packed);

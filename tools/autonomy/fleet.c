@@ -90,6 +90,42 @@ static void count(json_t *row, const char *member)
     json_object_set_new(row, member, json_integer(json_integer_value(json_object_get(row, member)) + 1));
 }
 
+/* [{cluster_id, hosts}]: the other clusters that hosts follow. */
+static json_t *count_unadopted(const json_t *hosts)
+{
+    json_t *by_id = json_object(), *rows = json_array(), *host;
+    size_t i;
+    json_array_foreach(hosts, i, host)
+    {
+        const char *id = json_string_value(json_object_get(host, "follows_cluster"));
+        if (!name_valid(id)) /* it goes into a command that people paste */
+            continue;
+        if (json_object_get(by_id, id) == NULL) {
+            json_object_set_new(by_id, id, json_pack("{s:s, s:i}", "cluster_id", id, "hosts", 0));
+            json_array_append(rows, json_object_get(by_id, id));
+        }
+        count(json_object_get(by_id, id), "hosts");
+    }
+    json_decref(by_id);
+    return rows;
+}
+
+static void print_unadopted(struct cli *cli, const json_t *rows)
+{
+    json_t *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        const bool one = json_integer_value(json_object_get(row, "hosts")) == 1;
+        fprintf(cli->out,
+                "\n%s %s another cluster, and %s nothing from this one. If this one takes its place, check "
+                "the plans, then:\n"
+                "  autonomy fleet adopt %s --reason \"restored from a backup\"\n",
+                member_text(cli, row, "hosts"), one ? "host follows" : "hosts follow", one ? "gets" : "get",
+                member_text(cli, row, "cluster_id"));
+    }
+}
+
 enum cli_exit run_fleet_status(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "VERSION", "HOSTS", "CHANGING", "FAILED", "SILENT", NULL};
@@ -100,7 +136,7 @@ enum cli_exit run_fleet_status(struct cli *cli)
     const enum cli_exit exit = hosts_get(cli, &hosts);
     if (exit != CLI_DONE)
         return exit;
-    json_t *rows = json_array();
+    json_t *rows = json_array(), *unadopted = count_unadopted(hosts);
     json_array_foreach(hosts, i, host)
     {
         json_array_foreach(json_object_get(host, "artifacts"), j, artifact)
@@ -116,12 +152,15 @@ enum cli_exit run_fleet_status(struct cli *cli)
         }
     }
     if (cli->json) {
-        json_t *whole = json_pack("{s:i, s:O}", "hosts", (int)json_array_size(hosts), "artifacts", rows);
+        json_t *whole = json_pack("{s:i, s:O, s:O}", "hosts", (int)json_array_size(hosts), "artifacts", rows,
+                                  "to_adopt", unadopted);
         json_print(cli, whole);
         json_decref(whole);
     } else {
         rows_print(cli, rows, names, members, NOBODY);
+        print_unadopted(cli, unadopted);
     }
+    json_decref(unadopted);
     json_decref(rows);
     json_decref(hosts);
     return exit;

@@ -51,7 +51,8 @@ struct command_entry {
     X(alert)        /* alert.c: 113 .. 115 */ \
     X(alert_rule)   /* alert_rule.c: 116, 117 */ \
     X(approval)     /* switch_reset.c: 55, 56 */ \
-    X(restart)      /* restart.c: 160 .. 162 */
+    X(restart)      /* restart.c: 160 .. 162 */ \
+    X(invitation)   /* invitation.c: 170, 171 */
 /* clang-format on */
 #define COMMAND_MODULE_EXTERN(name)                                                                          \
     extern const struct command_entry name##_commands[];                                                     \

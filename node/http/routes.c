@@ -395,6 +395,11 @@ static const struct route routes[] = {
                  "new one.",
         .body = &renew_schema, ANSWERS(&renewed_shape),
         EXAMPLE("{\"reason\": \"the key was on a stolen disk\"}")),
+    READ("/v1/invitations", invitations_get, NULL, .id = "get_invitations",
+         .about = "What `autonomyd invite` has to know to make an invitation.", ANSWERS(&invitations_shape)),
+    CHANGE("DELETE", "/v1/invitations", "invitation.end_all", .query = "reason", .prepare = proof_check,
+           .id = "end_invitations", .about = "Ends all invitations that were made until now.",
+           ANSWERS(&invitations_ended_shape), EXAMPLE("{\"reason\": \"one was pasted into a chat\"}")),
     LIST("/v1/credentials", credential_list, "limit cursor", .id = "list_credentials",
          .about = "Whose tokens and certificates there are.", ANSWERS(&credential_page_shape)),
     CHANGE(

@@ -137,7 +137,6 @@ void events_stream(struct request *request);
 /* routes_internal.c: between nodes */
 void internal_change(struct request *request);
 void internal_confirm(struct request *request);
-void internal_trust(struct request *request);
 void internal_authority(struct request *request);
 void internal_addresses(struct request *request);
 enum error_code whoami_get(struct request *request, struct view *view, json_t **out, struct error *error);
@@ -152,6 +151,12 @@ enum error_code break_glass_list(struct request *request, struct view *view, jso
 /** A change that makes sense only where names are proven; takes the argument `reason` if the route has one. */
 enum error_code proof_check(struct request *request, struct error *error);
 void events_ticket(struct request *request);
+
+/* routes_invitations.c */
+void internal_trust(struct request *request);
+enum error_code invitations_get(struct request *request, struct view *view, json_t **out,
+                                struct error *error);
+extern const struct schema invitations_shape, invitations_ended_shape;
 
 /* routes_internal.c, continued */
 void internal_checkpoint(struct request *request);

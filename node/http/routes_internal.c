@@ -10,7 +10,6 @@
 
 #include "base/authority.h"
 #include "base/bytes.h"
-#include "base/logger.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -82,18 +81,6 @@ static const struct field rejoin_fields[] = {
 };
 const struct schema rejoin_schema = SCHEMA("rejoin", struct rejoin_body, rejoin_fields);
 
-struct trust_body {
-    const char *invitation;
-};
-static const struct field trust_fields[] = {
-    {.name = "invitation",
-     .type = FIELD_TEXT,
-     .offset = offsetof(struct trust_body, invitation),
-     .required = true,
-     .max = AUTHORITY_PERMIT_BYTES},
-};
-const struct schema trust_schema = SCHEMA("trust", struct trust_body, trust_fields);
-
 struct offer_body {
     const char *authority;
 };
@@ -117,34 +104,6 @@ static const struct field renew_fields[] = {
      .max = REASON_BYTES_MAX},
 };
 const struct schema renew_schema = SCHEMA("renew", struct renew_body, renew_fields);
-
-/* Whoever comes may ask, since a new node has nothing but its invitation. */
-void internal_trust(struct request *request)
-{
-    const struct authority *authority = server_authority(request->server);
-    const struct trust_body *body = body_take(request, &trust_schema);
-    char inviter[AUTHORITY_PERMIT_BYTES];
-    struct error error = {0};
-    struct bytes pem;
-    if (body == NULL)
-        return;
-    if (authority == NULL) {
-        problem_answer(request, 409, "conflict",
-                       "this cluster has no authority: its nodes run with `security: off`");
-        return;
-    }
-    if (authority_admit(authority, PERMIT_JOIN, body->invitation, service_wall_ms(request->service) / 1000,
-                        inviter, &error) != ERROR_OK) {
-        log_warn("http", "an invitation was refused", "why=\"%s\"", error.message);
-        problem_error(request, &error);
-        return;
-    }
-    bytes_init(&pem, 0);
-    authority_write(authority, &pem);
-    log_info("http", "the authority was given to an invited node", "invited_by=%s", inviter);
-    answer_json(request, 200, json_pack("{s:s%}", "authority", pem.data, pem.length));
-    bytes_forget(&pem);
-}
 
 /* For a member that has missed the last one. */
 void internal_authority(struct request *request)

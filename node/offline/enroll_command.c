@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "base/authority_folder.h"
 #include "base/check.h"
@@ -19,13 +18,13 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/schema/schema.h"
-#include "base/tls.h"
-#include "node/client/client.h"
 #include "node/config.h"
 #include "node/membership/bootstrap_check.h"
+#include "node/offline/invitation.h"
 
-#define FOLDER_MAX   1024u /* see PATH_TEXT_BYTES */
-#define ASK_MS       10000u
+#define FOLDER_MAX   1024u      /* see PATH_TEXT_BYTES */
+#define INVITED_MS   3600000ull /* of an invitation: an hour */
+#define FIRST_NODES  2u         /* that init invites: the others of three */
 #define DAY_MS       86400000ull
 #define ADMIN_MS     900000ull /* of an admin's token: a quarter of an hour */
 #define VALID_MAX_MS (30 * DAY_MS)
@@ -35,14 +34,16 @@ static const char usage[] =
     "identity.\n"
     "\n"
     "Usage:\n"
-    "  autonomyd init --name NAME --host HOST\n"
+    "  autonomyd init --name NAME --host HOST [--nodes 2] [--for 1h]\n"
     "      on the host of the first node: make the cluster's authority and a configuration with `security: "
     "on`;\n"
-    "      print how to log in, and the command for each further node\n"
+    "      print how to log in, and the command for further nodes\n"
     "  autonomyd join --name NAME --host HOST --invitation CODE --pin PIN URL\n"
     "      on the host of a further node: get the authority from the node at URL, and make a configuration\n"
-    "  autonomyd invite [--for 24h]\n"
+    "  autonomyd invite [--nodes 1] [--for 1h]\n"
     "      on any node: print that command again, with a new invitation\n"
+    "  autonomyd invite --end-all [--reason TEXT]\n"
+    "      on any node: end all invitations that were made until now\n"
     "  autonomyd pin\n"
     "      on any node: print the pin of the cluster's authority, which is no secret\n"
     "  autonomyd admin-token [--for 15m]\n"
@@ -52,6 +53,7 @@ static const char usage[] =
     "  --host HOST      the name or address under which the others reach this host\n"
     "  --invitation-file FILE  instead of --invitation, so that it isn't in the shell's history; -: standard "
     "input\n"
+    "  --nodes N        how many nodes the invitation serves, each of them once\n"
     "  --dir DIR        where the configuration is (default /etc/autonomy)\n"
     "  --data-dir DIR   of the new node (default /var/lib/autonomy)\n"
     "  --api-port PORT  of the new node (default 7101)\n"
@@ -69,8 +71,10 @@ static const char usage[] =
 
 struct arguments {
     const char *verb, *dir, *data_dir, *name, *host, *pin, *authority, *valid, *url, *invitation_file;
+    const char *nodes, *reason;
+    bool end_all;
     char invitation[AUTHORITY_PERMIT_BYTES];
-    uint64_t api_port, wire_port, valid_ms;
+    uint64_t api_port, wire_port, valid_ms, node_count;
     char tls_dir[PATH_TEXT_BYTES]; /* of the new node */
 };
 
@@ -93,6 +97,25 @@ bool enroll_command_is(const char *verb)
 {
     return strcmp(verb, "init") == 0 || strcmp(verb, "join") == 0 || strcmp(verb, "invite") == 0 ||
            strcmp(verb, "pin") == 0 || strcmp(verb, "admin-token") == 0;
+}
+
+/** @return -1 to go on, else the exit code */
+static int check_inviting(struct arguments *arguments)
+{
+    const char *verb = arguments->verb, *reason = arguments->reason;
+    const bool is_invite = strcmp(verb, "invite") == 0, is_init = strcmp(verb, "init") == 0;
+    if (arguments->end_all && (!is_invite || arguments->nodes || arguments->valid))
+        return wrong_usage(verb, "--end-all is for invite, without --nodes and --for");
+    if (reason &&
+        (!arguments->end_all || strlen(reason) > REASON_BYTES_MAX || !utf8_valid(reason, strlen(reason))))
+        return wrong_usage(verb, "--reason is for --end-all, and takes UTF-8 text of at most 1,024 bytes");
+    if (arguments->nodes && !is_invite && !is_init)
+        return wrong_usage(verb, "--nodes is for init and invite");
+    arguments->node_count = is_init ? FIRST_NODES : 1;
+    if (arguments->nodes &&
+        (!parse_u64(arguments->nodes, NODES_MAX, &arguments->node_count) || arguments->node_count == 0))
+        return wrong_usage(verb, "--nodes takes a number from 1 to 15");
+    return -1;
 }
 
 /** @return -1 to go on, else the exit code */
@@ -121,7 +144,7 @@ static int check_arguments(struct arguments *arguments)
         return wrong_usage(verb, "unexpected argument");
     if (arguments->authority && strcmp(verb, "init") != 0)
         return wrong_usage(verb, "--authority FILE is for init; join gets it from the node at URL");
-    return -1;
+    return check_inviting(arguments);
 }
 
 /** @return -1 to go on, else the exit code */
@@ -136,13 +159,17 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
                                             {"pin", required_argument, NULL, 'p'},
                                             {"authority", required_argument, NULL, 'A'},
                                             {"for", required_argument, NULL, 'v'},
+                                            {"nodes", required_argument, NULL, 'N'},
+                                            {"end-all", no_argument, NULL, 'e'},
+                                            {"reason", required_argument, NULL, 'r'},
                                             {"api-port", required_argument, NULL, 'a'},
                                             {"wire-port", required_argument, NULL, 'w'},
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};
     const char **const texts[] = {
-        ['d'] = &out->dir, ['D'] = &out->data_dir,  ['n'] = &out->name,  ['H'] = &out->host,
-        ['p'] = &out->pin, ['A'] = &out->authority, ['v'] = &out->valid, ['I'] = &out->invitation_file};
+        ['d'] = &out->dir,   ['D'] = &out->data_dir,  ['n'] = &out->name,  ['H'] = &out->host,
+        ['p'] = &out->pin,   ['A'] = &out->authority, ['v'] = &out->valid, ['I'] = &out->invitation_file,
+        ['N'] = &out->nodes, ['r'] = &out->reason};
     int option;
     opterr = 0;
     out->verb = argv[0];
@@ -159,6 +186,8 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
         if (option == 'i') { /* everybody can read the arguments of a process */
             snprintf(out->invitation, sizeof out->invitation, "%s", optarg);
             memset(optarg, '*', strlen(optarg));
+        } else if (option == 'e') {
+            out->end_all = true;
         } else if (!port) {
             *texts[option] = optarg;
         }
@@ -377,16 +406,10 @@ static enum error_code write_files(const struct arguments *arguments, const stru
 
 /* --- what is printed --- */
 
-static void print_invitation(const struct authority *authority, const char *inviter, const char *url,
-                             uint64_t valid_ms)
+static struct invitation_wish wish_of(const struct arguments *arguments)
 {
-    char text[AUTHORITY_PERMIT_BYTES], pin[AUTHORITY_PIN_BYTES];
-    const struct permit permit = {
-        .purpose = PERMIT_JOIN, .holder = inviter, .until_s = (uint64_t)time(NULL) + valid_ms / 1000};
-    authority_permit(authority, &permit, text);
-    authority_pin(authority, pin);
-    printf("  autonomyd join --name NAME --host HOST \\\n    --invitation %s \\\n    --pin %s \\\n    %s\n",
-           text, pin, url);
+    return (struct invitation_wish){.nodes = arguments->node_count,
+                                    .valid_ms = arguments->valid ? arguments->valid_ms : INVITED_MS};
 }
 
 static void print_start(const struct arguments *arguments)
@@ -444,98 +467,13 @@ static int run_init(struct arguments *arguments)
            arguments->dir);
     print_start(arguments);
     printf("\nThen make yourself its first admin:\n"
-           "  autonomyd admin-token | autonomy login --operator you@example.com\n");
-    printf("\nFor each further node, on its host, within 24 hours (later: autonomyd invite):\n");
-    print_invitation(authority, arguments->name, url, DAY_MS);
+           "  autonomyd admin-token | autonomy login --operator you@example.com\n\n");
+    invitation_print_first(authority, arguments->name, url, wish_of(arguments));
     printf("\nKeep a copy of %s/" AUTHORITY_KEY " in a safe. With a backup, it brings the cluster back\n"
            "on new hosts, and those who use it believe it.\n",
            arguments->tls_dir);
     authority_free(authority);
     return EXIT_CLEAN;
-}
-
-struct question {
-    bool over;
-    struct authority *authority;
-    struct error error;
-};
-
-static void on_answer(void *context, const struct client_answer *answer)
-{
-    struct question *question = context;
-    json_t *json = NULL;
-    struct error *error = &question->error;
-    question->over = true;
-    if (answer->error != ERROR_OK) {
-        (void)error_set(error, answer->error, "%s", answer->message);
-        return;
-    }
-    if (json_parse(answer->body, &json, error) != ERROR_OK)
-        return;
-    const char *authority = json_string_value(json_object_get(json, "authority"));
-    const char *detail = json_string_value(json_object_get(json, "detail"));
-    if (answer->status == 200 && authority)
-        (void)!authority_read(span_text(authority), &question->authority, error);
-    else
-        (void)error_set(error, ERROR_DENIED, "%s",
-                        detail ? detail : "the node answered without an authority");
-    json_decref(json);
-}
-
-/** Asks a node for the authority; the pin tells that it is the right one. */
-static enum error_code fetch_authority(const struct arguments *arguments, struct authority **out,
-                                       struct error *error)
-{
-    struct question question = {0};
-    struct tls *tls = NULL;
-    struct client_call *call = NULL;
-    uv_loop_t loop;
-    if (tls_open_pinned(arguments->pin, &tls, error) != ERROR_OK)
-        return error->code;
-    CHECK(uv_loop_init(&loop) == 0, "no loop");
-    struct client *client = client_open(&loop, tls);
-    json_t *body = json_pack("{s:s}", "invitation", arguments->invitation);
-    const struct client_request request = {.base = arguments->url,
-                                           .path = "/v1/internal/trust",
-                                           .json = body,
-                                           .timeout_ms = ASK_MS,
-                                           .done = on_answer,
-                                           .context = &question};
-    if (!body)
-        (void)error_set(&question.error, ERROR_INVALID, "the invitation is no text");
-    else if (client_send(client, &request, &call, &question.error) == ERROR_OK)
-        while (!question.over)
-            uv_run(&loop, UV_RUN_ONCE);
-    json_decref(body);
-    client_close(client);
-    (void)uv_run(&loop, UV_RUN_DEFAULT);
-    (void)uv_loop_close(&loop);
-    tls_close(tls);
-    *out = question.authority;
-    *error = question.error;
-    return error->code;
-}
-
-/** The file has the invitation alone, or all that `autonomyd invite` has printed. */
-static enum error_code read_invitation(struct arguments *arguments, struct error *error)
-{
-    const char *path = arguments->invitation_file;
-    char word[AUTHORITY_PERMIT_BYTES];
-    _Static_assert(sizeof word == 400, "the format below has its length");
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    if (!file)
-        return path_error(error, path);
-    while (!arguments->invitation[0] && fscanf(file, "%399s", word) == 1)
-        if (strncmp(word, PERMIT_JOIN "-", strlen(PERMIT_JOIN "-")) == 0)
-            memcpy(arguments->invitation, word, sizeof word);
-    explicit_bzero(word, sizeof word);
-    if (file != stdin)
-        (void)fclose(file);
-    return arguments->invitation[0]
-               ? ERROR_OK
-               : error_set(error, ERROR_INVALID,
-                           "%s has no invitation; autonomyd invite, on a node, prints one",
-                           strcmp(path, "-") == 0 ? "standard input" : path);
 }
 
 static int run_join(struct arguments *arguments)
@@ -546,24 +484,31 @@ static int run_join(struct arguments *arguments)
     CHECK(arguments->url != NULL, "read_arguments() wants it");
     if (strncmp(arguments->url, "https://", 8) != 0)
         return wrong_usage(arguments->verb, "the URL of a node begins with https://");
+    const struct invitation_trade trade = {.invitation = arguments->invitation,
+                                           .pin = arguments->pin,
+                                           .url = arguments->url,
+                                           .name = arguments->name,
+                                           .dir = arguments->dir};
     bytes_init(&config, 0);
-    if ((!arguments->invitation_file || read_invitation(arguments, &error) == ERROR_OK) &&
+    if ((!arguments->invitation_file ||
+         invitation_read(arguments->invitation_file, arguments->invitation, &error) == ERROR_OK) &&
         check_free(arguments, &error) == ERROR_OK &&
         make_config(arguments, arguments->url, &config, &error) == ERROR_OK &&
-        fetch_authority(arguments, &authority, &error) == ERROR_OK &&
+        invitation_trade(&trade, &authority, &error) == ERROR_OK &&
         forbid_founding(arguments->data_dir, &error) == ERROR_OK)
         (void)!write_files(arguments, authority, &config, false, &error);
     authority_free(authority);
     bytes_done(&config);
     if (error.code != ERROR_OK)
         return fail(arguments, &error);
+    invitation_trade_over(arguments->dir);
     printf("%s has the authority of the cluster at %s, and a configuration in %s.\n", arguments->name,
            arguments->url, arguments->dir);
     print_start(arguments);
     return EXIT_CLEAN;
 }
 
-/** What any node can give out by itself. */
+/** The commands for the host of a node that has the authority. */
 static int run_permit(struct arguments *arguments)
 {
     struct error error = {0};
@@ -580,10 +525,12 @@ static int run_permit(struct arguments *arguments)
     authority_pin(authority, pin);
     if (strcmp(arguments->verb, "pin") == 0) {
         puts(pin);
+    } else if (arguments->end_all) {
+        if (invitation_end_all(authority, &config, arguments->reason, &error) == ERROR_OK)
+            puts("All invitations have ended. Who has used one: autonomy audit query --event-type "
+                 "auth.invitation.used");
     } else if (strcmp(arguments->verb, "invite") == 0) {
-        printf("On the new node's host:\n");
-        print_invitation(authority, config.name, config.api_advertise_url,
-                         arguments->valid ? arguments->valid_ms : DAY_MS);
+        invitation_print(authority, &config, wish_of(arguments));
     } else {
         const uint64_t valid_ms = arguments->valid ? arguments->valid_ms : ADMIN_MS;
         const struct permit permit = {.purpose = PERMIT_ADMIN,
@@ -594,7 +541,7 @@ static int run_permit(struct arguments *arguments)
     }
     authority_free(authority);
     config_done(&config);
-    return EXIT_CLEAN;
+    return error.code == ERROR_OK ? EXIT_CLEAN : fail(arguments, &error);
 }
 
 int enroll_command_main(int argc, char **argv)

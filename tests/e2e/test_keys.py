@@ -87,7 +87,8 @@ def test_check_opens_the_keys_that_a_start_opens() -> None:
 def test_invitation_comes_from_a_file_or_a_pipe() -> None:
     with Cluster(1) as cluster:
         node, folder = cluster.wait_leader(), cluster.security.folder
-        printed, pin = autonomyd("invite", "--dir", folder), autonomyd("pin", "--dir", folder).strip()
+        (folder / "autonomyd.yaml").write_text(node.config.read_text())
+        printed, pin = autonomyd("invite", "--dir", folder, "--nodes", "2"), autonomyd("pin", "--dir", folder).strip()
         (cluster.folder / "invitation").write_text(re.findall(r"join-\S+", printed)[0] + "\r\n")
         for name, source, text, code in (("n2", "-", printed, 0), ("n3", cluster.folder / "invitation", "", 0), ("n4", "-", "nothing", 1)):
             new = cluster.folder / name

@@ -426,7 +426,7 @@ def with_names(path):
     return re.sub(r"{\w+}", "spoiled", path.replace("{role}", "viewer"))
 
 
-PROOFS = ("/v1/roles", "/v1/break-glass", "/v1/credentials", "/v1/authority")  # taken only where people prove who they are
+PROOFS = ("/v1/roles", "/v1/break-glass", "/v1/credentials", "/v1/authority", "/v1/invitations")  # taken only where people prove who they are
 
 
 def check_spoiled_bodies(judge, secure):
@@ -524,6 +524,9 @@ def use_proofs(judge, security):
     ask("DELETE", "/v1/credentials/eve?reason=r", None, 404)
     assert "X-Autonomy-Index" in ask("GET", "/v1/whoami", status=200).headers
     ask("GET", "/v1/whoami", status=401, headers={"Authorization": "Bearer aut_" + "0" * 64})
+    (security.folder / "autonomyd.yaml").write_text(judge.node.config.read_text())
+    ask("DELETE", "/v1/invitations", {"reason": "r"}, 200)
+    ask("GET", "/v1/invitations", status=200)
     invitation = re.search(r"--invitation (\S+)", security.run("invite").stdout)[1]
     ask("POST", "/v1/internal/trust", {"invitation": invitation}, 200)
     ask("GET", "/v1/internal/authority", status=403)

@@ -365,7 +365,7 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
             for package, name in zip(packages(), names):
                 shutil.copy(package, host.path(f"/root/{name}"))
         follow(hosts, page[:join_at], at_once=True)
-        invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite").stdout.replace("\\\n", " "))[0]
+        invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite", "--nodes", "2").stdout.replace("\\\n", " "))[0]
         on, before, block, until = page[join_at]
         block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
         assert count == 1, block

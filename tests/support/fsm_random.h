@@ -156,6 +156,20 @@ FIXTURE_FN const char *random_access(const struct draws a, char *json, size_t by
     }
 }
 
+FIXTURE_FN const char *random_invitation(const struct draws *a, char *json, size_t bytes)
+{
+    if (a->d[0] % 3 == 0) {
+        snprintf(json, bytes, "{\"reason\": \"r\"}");
+        return "invitation.end_all";
+    }
+    snprintf(json, bytes,
+             "{\"digest\": \"%064x\", \"key\": \"%064x\", \"node\": \"n2\", \"inviter\": \"n1\", "
+             "\"nodes_max\": 2, "
+             "\"until_s\": %s}",
+             a->d[1] % 2, a->d[2] % 4, PICK(a->d[3], "1", "4102444800", "4102444800"));
+    return "invitation.use";
+}
+
 /* Restarts, and hosts whose agents can do them. */
 FIXTURE_FN const char *random_restart(const struct draws *a, char *json, size_t bytes)
 {
@@ -324,6 +338,8 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
 {
     const struct draws a = random_draws(r);
     const unsigned flag = random_below(r, 4);
+    if (r->level >= 3 && a.d[9] % 24 == 1)
+        return random_invitation(&a, json, bytes);
     if (r->level >= 2 && a.d[9] % 3 == 0)
         return random_removal(r, json, bytes);
     switch (random_below(r, 6)) {

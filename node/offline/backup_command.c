@@ -44,7 +44,7 @@ static const char usage[] =
     "  --reason TEXT    why, for the audit trail\n"
     "\n"
     "BACKUP is the folder that has manifest.json. Run it as the user that autonomyd runs as.\n"
-    "Nodes of the old cluster can't take part in the new one: they come back with an empty data folder.\n"
+    "Nodes of the old cluster can't take part in the new one: they join it with `autonomyd recover rejoin`.\n"
     "\n"
     "Example:\n"
     "  autonomyd backup verify /var/lib/autonomy/backups/20260102T030405Z-4711\n"
@@ -262,8 +262,12 @@ static int restore_into(const struct arguments *arguments, const struct config *
     if (code == ERROR_OK && replaced.length > 0)
         printf("the previous data: %.*s\n", (int)replaced.length, (const char *)replaced.data);
     if (code == ERROR_OK && config)
-        printf(
-            "Start its node, and it creates a new cluster. Other nodes join it with an empty data folder.\n");
+        printf("Start its node, and it creates a new cluster. Then, on the host of each other node, before "
+               "you start that:\n"
+               "  autonomyd recover rejoin %s --config FILE --confirm\n"
+               "Hosts with an agent get nothing until they are adopted: autonomy fleet status prints the "
+               "command.\n",
+               config->api_advertise_url);
     else if (code == ERROR_OK)
         printf("Start a node with this data_dir: it is a copy to look at, and acts on nobody. If it is the "
                "cluster from now "

@@ -33,6 +33,7 @@ static const char usage[] =
     "\n"
     "When every node ends while it applies the same entry, no majority is lost: `autonomyd recover "
     "skip-entry`.\n"
+    "To empty another node's data folder and keep its keys: `autonomyd recover rejoin`.\n"
     "\n"
     "Exit codes: 0 done, or the dry run found nothing against it; 1 refused, the message says why; 2 wrong\n"
     "usage; 3 environment (data folder held: stop the node; disk full).\n";
@@ -253,12 +254,12 @@ static int run(const struct config *config, struct recover_arguments *arguments,
     return code;
 }
 
-const struct recover_command force_quorum_command = {.title = "autonomyd recover",
-                                                     .verb = "force-quorum",
-                                                     .usage = usage,
-                                                     .missing =
-                                                         "no command given: force-quorum, or skip-entry",
-                                                     .own = {"cluster-id", required_argument, NULL, 'i'},
-                                                     .check_arguments = check_arguments,
-                                                     .check_folder = check_folder,
-                                                     .run = run};
+const struct recover_command force_quorum_command = {
+    .title = "autonomyd recover",
+    .verb = "force-quorum",
+    .usage = usage,
+    .missing = "no command given: force-quorum, skip-entry or rejoin",
+    .own = {"cluster-id", required_argument, NULL, 'i'},
+    .check_arguments = check_arguments,
+    .check_folder = check_folder,
+    .run = run};

@@ -8,6 +8,7 @@
 #include "base/exit_code.h"
 #include "base/logger.h"
 #include "node/config.h"
+#include "node/offline/rejoin_command.h"
 
 static int wrong_usage(const struct recover_command *self, const char *what)
 {
@@ -60,6 +61,8 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
 
 int recover_command_main(int argc, char **argv, recover_visit_fn *visit)
 {
+    if (argc > 1 && strcmp(argv[1], "rejoin") == 0)
+        return rejoin_command_main(argc - 1, argv + 1);
     const struct recover_command *self = argc > 1 && strcmp(argv[1], skip_entry_command.verb) == 0
                                              ? &skip_entry_command
                                              : &force_quorum_command;

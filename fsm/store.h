@@ -31,6 +31,7 @@
  *   'g' principal                        the roles that somebody has
  *   'G' principal                        a break-glass that nobody else has looked at yet
  *   'C' sha256                           whose token or certificate that is
+ *   'I' [sha256 sha256]                  a use of an invitation, by the new node's secret; alone: their series
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'l' term(8)                          leadership epoch

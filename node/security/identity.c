@@ -220,8 +220,9 @@ static enum error_code read_files(struct identity *self, bool starts, struct err
         const struct error missing = *error;
         return error_set(
             error, ERROR_INVALID,
-            "security: on, and there is no authority yet (%.300s): make one with autonomyd init, or "
-            "get that of the cluster with autonomyd join",
+            "security: on, and there is no authority yet (%.200s). If the data folder was moved away, copy "
+            "its folder `security` back. Else run the autonomyd join that autonomyd invite prints on another "
+            "node. autonomyd init is only for the first node of a new cluster",
             missing.message);
     }
     if (!authority)

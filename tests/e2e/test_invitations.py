@@ -176,7 +176,7 @@ def go_back(cluster: Cluster, backup: str) -> None:
     assert len(list(first.data.glob("archived-*/log"))) == 1 and not (first.data / "log").exists()
     first.start()
     before = moved.data.rename(moved.folder / "data.before")
-    assert "there is no authority yet" in autonomyd("--config", moved.config, code=1).stderr
+    assert "copy its folder `security` back" in autonomyd("--config", moved.config, code=1).stderr
     shutil.copytree(before / "security", moved.data / "security")
     moved.start()
     cluster.wait_ready()
@@ -225,6 +225,10 @@ def test_go_back_on_three_nodes() -> None:
         backup = json.loads(cli(env, "ha", "backup", "create", "--output", "json").stdout)["path"]
         cli(env, "rbac", "token", "revoke", "bob", "--reason", "stolen")
         today = json.loads(cli(env, "rbac", "token", "issue", "carol", "--reason", "new", "--output", "json").stdout)["token"]
+        ended = invite(leader)
+        autonomyd("invite", "--dir", leader.folder, "--end-all")
+        used, unused = invite(leader), invite(leader)
+        try_join(cluster, "n4", used)
         with add_host(cluster) as host:
             wait_for("the host to follow this cluster", publish(cluster, host, "1").exists)
             old_cluster = leader.status()["cluster_id"]
@@ -232,6 +236,8 @@ def test_go_back_on_three_nodes() -> None:
             for node in cluster.nodes:
                 assert (status_of(node, today), status_of(node, stolen)) == (200, 401)
                 assert node.ask("GET", "/v1/rollouts/p-1").status == 404
+            assert "was ended" in try_join(cluster, "n5", ended, 1).stderr and "used up" in try_join(cluster, "n5", used, 1).stderr
+            try_join(cluster, "n5", unused)
             host_is_adopted(cluster, host, old_cluster)
 
 

@@ -199,6 +199,7 @@ NAMED_ROUTES = {
                  '{"version":"4","groupKey":"g","new":1,"alerts":[{"status":"firing","labels":{"alertname":"A"},"startsAt":"2026-01-02T03:04:05Z"}]}'),
     "alerts-9": ("DELETE /v1/alerts/rules/r1", OPERATOR, '{"reason":"r"}'),
     "trust": ("POST /v1/internal/trust", OPERATOR, json.dumps({"invitation": INVITATION})),
+    "trust-end-1": ("DELETE /v1/invitations", OPERATOR, '{"reason":"r"}'), "trust-end-2": ("GET /v1/invitations", "", ""),
     "rejoin": ("POST /v1/internal/rejoin", OPERATOR,
                '{"cluster_id":"0123456789abcdef0123456789abcdef","generation":2,"node_id":1,"urls":["http://h:2"]}'),
 }

@@ -5,123 +5,109 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <yaml.h>
 
 #include "base/check.h"
+#include "base/document_nodes.h"
 #include "base/document_text.h"
 
 #define SECOND_DOCUMENT "a second document begins here (---), which would be ignored; remove this line"
+#define PATH_BYTES_MAX  1024u /* what has a longer path is found on the line of what it belongs to */
 
 struct parsing {
-    yaml_parser_t parser;
-    const char *name;
+    const struct document_nodes *nodes;
     json_t *lines;
-    uint32_t values;
+    uint32_t values; /* these two with aliases expanded */
+    size_t text_bytes;
     struct error *error;
 };
 
 /* What the table says of the value that is read now, and where it stands. */
 struct asked {
     const char *path;
+    uint32_t depth;              /* from 1 */
     const struct schema *schema; /* of an object; NULL: none is known */
     const struct field *field;   /* of a scalar, a list or a map */
 };
 
-static enum error_code refuse(struct parsing *self, const yaml_mark_t *mark, enum error_code code,
+static enum error_code refuse(struct parsing *self, const struct document_node *node, enum error_code code,
                               const char *what)
 {
-    return error_set(self->error, code, "%s:%zu:%zu: %s", self->name, mark->line + 1, mark->column + 1, what);
+    return document_node_refuse(self->nodes, node, code, what, self->error);
 }
 
-static enum error_code next_event(struct parsing *self, yaml_event_t *event)
+static const struct document_node *resolve(const struct document_node *node)
 {
-    if (yaml_parser_parse(&self->parser, event))
-        return ERROR_OK;
-    const char *problem = self->parser.problem ? self->parser.problem : "not YAML";
-    if (strstr(problem, "cannot start any token"))
-        problem = "a tab or another character that can't begin a value; indent with spaces, or put the value "
-                  "in quotes";
-    return refuse(self, &self->parser.problem_mark, ERROR_INVALID, problem);
+    return node - node->back;
 }
 
-static enum error_code read_value(struct parsing *self, yaml_event_t *event, uint32_t depth,
+static bool is_untyped(const struct field *field)
+{
+    return field == &document_json_field || field == &document_written_field;
+}
+
+static enum error_code read_value(struct parsing *self, const struct document_node *node,
                                   const struct asked *asked, json_t **out);
 
 /* --- scalars --- */
 
-static enum error_code read_scalar(struct parsing *self, const yaml_event_t *event, const struct asked *asked,
-                                   json_t **out)
+static enum error_code count_text(struct parsing *self, const struct document_node *node)
 {
-    const char *text = (const char *)event->data.scalar.value;
-    const size_t length = event->data.scalar.length;
-    const bool plain = event->data.scalar.style == YAML_PLAIN_SCALAR_STYLE;
-    if (strlen(text) != length || !utf8_valid(text, length)) /* "\0", which JSON has and no text of ours */
-        return refuse(self, &event->start_mark, ERROR_INVALID, "a text contains a zero byte, or isn't UTF-8");
-    *out = document_scalar(text, plain, asked->field);
-    return ERROR_OK;
+    self->text_bytes += strlen(node->text);
+    return self->text_bytes > DOCUMENT_TEXT_BYTES_MAX
+               ? refuse(self, node, ERROR_TOO_BIG, "aliases expand to more than 2 MiB of text")
+               : ERROR_OK;
+}
+
+static enum error_code read_scalar(struct parsing *self, const struct document_node *node,
+                                   const struct asked *asked, json_t **out)
+{
+    const enum error_code code = count_text(self, node);
+    if (code != ERROR_OK)
+        return code;
+    *out = document_scalar(node->text, node->plain, asked->field);
+    return *out != NULL ? ERROR_OK
+                        : refuse(self, node, ERROR_INVALID, "JSON has no such number; put a text in quotes");
 }
 
 /* --- collections --- */
 
-static void note_line(struct parsing *self, const char *path, const yaml_event_t *event)
+static void note_line(struct parsing *self, const char *path, const struct document_node *node)
 {
-    if (path[0] != '\0')
-        json_object_set_new(self->lines, path, json_integer((json_int_t)event->start_mark.line + 1));
+    if (path[0] != '\0' && strlen(path) < PATH_BYTES_MAX - 8) /* else it may have been cut */
+        json_object_set_new(self->lines, path, json_integer((json_int_t)node->line));
 }
 
-static enum error_code read_sequence(struct parsing *self, uint32_t depth, const struct asked *list,
-                                     json_t *out)
+static enum error_code read_list(struct parsing *self, const struct document_node *node,
+                                 const struct asked *list, json_t *out)
 {
-    for (size_t i = 0;; i++) {
-        yaml_event_t event;
+    char path[PATH_BYTES_MAX];
+    const bool records = list->field != NULL && list->field->type == FIELD_LIST;
+    const bool texts = list->field != NULL && list->field->type == FIELD_TEXTS;
+    const struct asked one = {.path = path,
+                              .depth = list->depth + 1,
+                              .schema = records ? list->field->schema : NULL,
+                              .field = texts                     ? &document_text_field
+                                       : is_untyped(list->field) ? list->field
+                                                                 : NULL};
+    for (uint32_t i = 1; i < node->size; i += node[i].size) {
         json_t *value = NULL;
-        enum error_code code = next_event(self, &event);
-        if (code == ERROR_OK && event.type == YAML_SEQUENCE_END_EVENT) {
-            yaml_event_delete(&event);
-            return ERROR_OK;
-        }
-        if (code != ERROR_OK)
-            return code;
-        struct bytes path;
-        bytes_init(&path, 0);
-        bytes_printf(&path, "%s[%zu]", list->path, i);
-        bytes_append(&path, "", 1);
-        const bool records = list->field != NULL && list->field->type == FIELD_LIST;
-        const bool texts = list->field != NULL && list->field->type == FIELD_TEXTS;
-        const struct asked one = {.path = (const char *)path.data,
-                                  .schema = records ? list->field->schema : NULL,
-                                  .field = texts                                 ? &document_text_field
-                                           : list->field == &document_json_field ? list->field
-                                                                                 : NULL};
-        note_line(self, one.path, &event);
-        code = read_value(self, &event, depth + 1, &one, &value);
-        yaml_event_delete(&event);
-        bytes_done(&path);
+        text_print(path, sizeof path, "%s[%zu]", list->path, json_array_size(out));
+        note_line(self, path, &node[i]);
+        const enum error_code code = read_value(self, &node[i], &one, &value);
         if (code != ERROR_OK)
             return code;
         CHECK(json_array_append_new(out, value) == 0, "out of memory");
     }
-}
-
-static enum error_code check_key(struct parsing *self, const yaml_event_t *key)
-{
-    if (key->type != YAML_SCALAR_EVENT)
-        return refuse(self, &key->start_mark, ERROR_INVALID, "a key must be a text");
-    const char *name = (const char *)key->data.scalar.value;
-    if (strlen(name) != key->data.scalar.length || !utf8_valid(name, strlen(name)))
-        return refuse(self, &key->start_mark, ERROR_INVALID, "a key isn't UTF-8");
-    if (key->data.scalar.anchor || key->data.scalar.tag)
-        return refuse(self, &key->start_mark, ERROR_INVALID, "anchors and tags aren't supported");
     return ERROR_OK;
 }
 
 /* The value of a key: what the table says of it. */
 static struct asked asked_of(const struct asked *object, const char *key, const char *path)
 {
-    struct asked member = {.path = path};
+    struct asked member = {.path = path, .depth = object->depth + 1};
     if (object->field != NULL && object->field->type == FIELD_MAP)
         member.field = &document_text_field;
-    else if (object->field == &document_json_field)
+    else if (is_untyped(object->field))
         member.field = object->field;
     else if (object->schema != NULL)
         member.field = schema_field(object->schema, key);
@@ -130,180 +116,168 @@ static struct asked asked_of(const struct asked *object, const char *key, const 
     return member;
 }
 
-/* One "key: value"; the key's event is at hand. */
-static enum error_code read_pair(struct parsing *self, const yaml_event_t *event, uint32_t depth,
+/* One "key: value". */
+static enum error_code read_pair(struct parsing *self, const struct document_node *node,
                                  const struct asked *object, json_t *out)
 {
-    enum error_code code = check_key(self, event);
-    if (code != ERROR_OK)
+    const struct document_node *written = resolve(node), *given = node + node->size;
+    if (written->kind != NODE_SCALAR)
+        return refuse(self, node, ERROR_INVALID, "a key must be a text");
+    enum error_code code = count_text(self, written);
+    if (code != ERROR_OK ||
+        (object->path[0] == '\0' && given->has_anchor && strncmp(written->text, "x-", 2) == 0))
         return code;
-    struct bytes name, path;
-    bytes_init(&name, 0);
-    bytes_init(&path, 0);
-    document_key((const char *)event->data.scalar.value, object->schema, &name);
-    const char *key = (const char *)name.data;
-    bytes_printf(&path, "%s%s%s", object->path, object->path[0] ? "." : "", key);
-    bytes_append(&path, "", 1);
-    const struct asked member = asked_of(object, key, (const char *)path.data);
-    note_line(self, member.path, event);
-    yaml_event_t next;
+    char path[PATH_BYTES_MAX];
+    struct bytes name;
     json_t *value = NULL;
-    if (json_object_get(out, key))
-        code = error_set(self->error, ERROR_INVALID, "%s:%zu: %s is given twice", self->name,
-                         event->start_mark.line + 1, member.path);
-    else if ((code = next_event(self, &next)) == ERROR_OK) {
-        code = read_value(self, &next, depth + 1, &member, &value);
-        yaml_event_delete(&next);
-    }
+    bytes_init(&name, 0);
+    document_key(written->text, object->schema, &name);
+    const char *key = (const char *)name.data;
+    text_print(path, sizeof path, "%s%s%s", object->path, object->path[0] ? "." : "", key);
+    const struct asked member = asked_of(object, key, path);
+    note_line(self, path, node);
+    code = json_object_get(out, key) != NULL
+               ? error_set(self->error, ERROR_INVALID, "%s:%zu: %s is given twice", self->nodes->name,
+                           node->line, path)
+               : read_value(self, given, &member, &value);
     if (code == ERROR_OK)
         CHECK(json_object_set_new(out, key, value) == 0, "out of memory");
     bytes_done(&name);
-    bytes_done(&path);
     return code;
 }
 
-static enum error_code read_mapping(struct parsing *self, uint32_t depth, const struct asked *object,
-                                    json_t *out)
+/* The value of "<<": a mapping, or a list of them, of which the first to have a key wins. */
+static enum error_code read_merged(struct parsing *self, const struct document_node *given,
+                                   const struct asked *object, json_t *out)
 {
-    for (;;) {
-        yaml_event_t event;
-        enum error_code code = next_event(self, &event);
+    const struct document_node *node = resolve(given);
+    struct asked source = *object;
+    source.depth++; /* merges of merges end somewhere */
+    for (uint32_t i = node->kind == NODE_LIST ? 1 : 0; i < node->size; i += node[i].size) {
+        json_t *value = NULL;
+        if (resolve(&node[i])->kind != NODE_MAPPING)
+            return refuse(self, given, ERROR_INVALID, "<< takes a mapping, or a list of mappings");
+        const enum error_code code = read_value(self, &node[i], &source, &value);
         if (code != ERROR_OK)
             return code;
-        const bool ends = event.type == YAML_MAPPING_END_EVENT;
-        if (!ends)
-            code = read_pair(self, &event, depth, object, out);
-        yaml_event_delete(&event);
-        if (ends || code != ERROR_OK)
-            return code;
+        json_object_update_missing(out, value);
+        json_decref(value);
     }
+    return ERROR_OK;
 }
 
-static bool decorated(const yaml_event_t *event)
+static bool is_merge_key(const struct document_node *key)
 {
-    switch (event->type) {
-    case YAML_SCALAR_EVENT:
-        return event->data.scalar.anchor || event->data.scalar.tag;
-    case YAML_SEQUENCE_START_EVENT:
-        return event->data.sequence_start.anchor || event->data.sequence_start.tag;
-    case YAML_MAPPING_START_EVENT:
-        return event->data.mapping_start.anchor || event->data.mapping_start.tag;
-    default:
-        return false;
-    }
+    return key->plain && strcmp(key->text, "<<") == 0;
 }
 
-static enum error_code read_collection(struct parsing *self, const yaml_event_t *event, uint32_t depth,
-                                       const struct asked *asked, json_t **out)
+static const struct document_node *next_key(const struct document_node *key)
 {
-    const bool list = event->type == YAML_SEQUENCE_START_EVENT;
-    json_t *value = list ? json_array() : json_object();
-    const enum error_code code =
-        list ? read_sequence(self, depth, asked, value) : read_mapping(self, depth, asked, value);
+    const struct document_node *value = key + key->size;
+    return value + value->size;
+}
+
+/* What is merged is read first: a mapping's own keys win, and so do their lines. */
+static enum error_code read_mapping(struct parsing *self, const struct document_node *node,
+                                    const struct asked *object, json_t *out)
+{
+    const struct document_node *key, *end = node + node->size;
+    json_t *merged = json_object();
+    enum error_code code = ERROR_OK;
+    for (key = node + 1; key < end && code == ERROR_OK; key = next_key(key))
+        if (is_merge_key(key) && (code = count_text(self, key)) == ERROR_OK)
+            code = read_merged(self, key + 1, object, merged);
+    for (key = node + 1; key < end && code == ERROR_OK; key = next_key(key))
+        if (!is_merge_key(key))
+            code = read_pair(self, key, object, out);
+    json_object_update_missing(out, merged);
+    json_decref(merged);
+    return code;
+}
+
+static enum error_code read_value(struct parsing *self, const struct document_node *node,
+                                  const struct asked *asked, json_t **out)
+{
+    if (asked->depth > DOCUMENT_DEPTH_MAX)
+        return refuse(self, node, ERROR_INVALID, "nested deeper than 32 levels, with aliases expanded");
+    if (++self->values > DOCUMENT_VALUES_MAX)
+        return refuse(self, node, ERROR_TOO_BIG, "more than 65536 values, with aliases expanded");
+    node = resolve(node);
+    if (node->kind == NODE_SCALAR)
+        return read_scalar(self, node, asked, out);
+    json_t *value = node->kind == NODE_LIST ? json_array() : json_object();
+    const enum error_code code = node->kind == NODE_LIST ? read_list(self, node, asked, value)
+                                                         : read_mapping(self, node, asked, value);
     if (code == ERROR_OK)
         *out = value;
     else
         json_decref(value);
     return code;
-}
-
-static enum error_code read_value(struct parsing *self, yaml_event_t *event, uint32_t depth,
-                                  const struct asked *asked, json_t **out)
-{
-    if (depth > DOCUMENT_DEPTH_MAX)
-        return refuse(self, &event->start_mark, ERROR_INVALID, "nested deeper than 32 levels");
-    if (++self->values > DOCUMENT_VALUES_MAX)
-        return refuse(self, &event->start_mark, ERROR_TOO_BIG, "more than 65536 values");
-    if (event->type == YAML_ALIAS_EVENT)
-        return refuse(self, &event->start_mark, ERROR_INVALID,
-                      "aliases aren't supported; write the value instead");
-    if (decorated(event))
-        return refuse(self, &event->start_mark, ERROR_INVALID, "anchors and tags aren't supported");
-    if (event->type == YAML_SCALAR_EVENT)
-        return read_scalar(self, event, asked, out);
-    if (event->type == YAML_SEQUENCE_START_EVENT || event->type == YAML_MAPPING_START_EVENT)
-        return read_collection(self, event, depth, asked, out);
-    return refuse(self, &event->start_mark, ERROR_INVALID, "a value is missing");
 }
 
 /* --- the one document --- */
 
-/* Skips to the event that begins it; `found` is false in an empty file. */
-static enum error_code begin_document(struct parsing *self, bool *found, yaml_mark_t *mark)
+/* What follows a second "---" is read, too: all faults at once. @param out  the caller's, whatever is returned */
+static enum error_code read_documents(const struct document_nodes *nodes, const struct asked *root,
+                                      json_t *lines, json_t **out, struct error *error)
 {
-    for (;;) {
-        yaml_event_t event;
-        enum error_code code = next_event(self, &event);
-        if (code != ERROR_OK)
-            return code;
-        yaml_event_type_t type = event.type;
-        *mark = event.start_mark;
-        yaml_event_delete(&event);
-        if (type == YAML_DOCUMENT_START_EVENT || type == YAML_STREAM_END_EVENT) {
-            *found = type == YAML_DOCUMENT_START_EVENT;
-            return ERROR_OK;
-        }
-    }
-}
-
-/* What stands behind a second "---" is looked at, too: all faults at once. */
-static enum error_code read_more(struct parsing *self, const struct asked *root, json_t *json,
-                                 size_t *second_line)
-{
-    yaml_mark_t mark;
-    yaml_event_t event;
-    bool found = false;
-    enum error_code code = begin_document(self, &found, &mark);
-    while (code == ERROR_OK && found) {
-        if (*second_line == 0)
-            *second_line = mark.line + 1;
-        if ((code = next_event(self, &event)) != ERROR_OK)
-            return code;
-        if (event.type == YAML_MAPPING_START_EVENT && json_is_object(json))
-            code = read_mapping(self, 1, root, json);
-        else if (event.type != YAML_SCALAR_EVENT)
-            code = refuse(self, &mark, ERROR_INVALID, "a second document begins here (---)");
-        yaml_event_delete(&event);
-        if (code == ERROR_OK)
-            code = begin_document(self, &found, &mark);
+    struct parsing parsing = {.nodes = nodes, .lines = lines, .error = error};
+    const struct document_node *all = nodes->items;
+    enum error_code code = read_value(&parsing, &all[1], root, out);
+    for (uint32_t i = all->size; code == ERROR_OK && i < nodes->count; i += all[i].size) {
+        if (all[i + 1].kind == NODE_MAPPING && json_is_object(*out))
+            code = read_mapping(&parsing, &all[i + 1], root, *out);
+        else if (all[i + 1].kind != NODE_SCALAR)
+            code = refuse(&parsing, &all[i], ERROR_INVALID, "a second document begins here (---)");
     }
     return code;
 }
 
-static enum error_code read_document(struct parsing *self, const struct schema *schema, json_t **out,
-                                     size_t *second_line)
+static enum error_code read_nodes(const struct document_nodes *nodes, const struct schema *schema,
+                                  const struct field *field, struct document *out, struct error *error)
 {
-    const struct asked root = {
-        .path = "", .schema = schema, .field = schema == &document_any ? &document_json_field : NULL};
-    yaml_mark_t mark;
-    yaml_event_t event;
-    json_t *value = NULL;
-    bool found = false;
-    enum error_code code = begin_document(self, &found, &mark);
-    if (code == ERROR_OK && !found)
-        code = error_set(self->error, ERROR_INVALID, "%s: the file is empty", self->name);
+    if (nodes->count == 0)
+        return error_set(error, ERROR_INVALID, "%s: the file is empty", nodes->name);
+    const uint32_t second = nodes->items[0].size;
+    struct document read = {.name = nodes->name,
+                            .lines = json_object(),
+                            .second_line = second < nodes->count ? nodes->items[second].line : 0};
+    struct asked root = {.path = "", .depth = 1, .schema = schema, .field = field};
+    enum error_code code = read_documents(nodes, &root, read.lines, &read.json, error);
+    root.field = &document_written_field;
+    if (code == ERROR_OK && field == &document_json_field)
+        code = read_documents(nodes, &root, read.lines, &read.texts, error);
+    if (code == ERROR_OK && read.second_line != 0 && schema == NULL)
+        code = error_set(error, ERROR_INVALID, "%s:%zu: " SECOND_DOCUMENT, nodes->name, read.second_line);
     if (code == ERROR_OK)
-        code = next_event(self, &event);
-    if (code != ERROR_OK)
-        return code;
-    code = read_value(self, &event, 1, &root, &value);
-    yaml_event_delete(&event);
-    if (code == ERROR_OK)
-        code = read_more(self, &root, value, second_line);
-    if (code == ERROR_OK)
-        *out = value;
+        *out = read;
     else
-        json_decref(value);
+        document_done(&read);
+    return code;
+}
+
+/* A readable text, which is a file or one of its lines. */
+struct part {
+    const char *name;
+    size_t first_line;
+    struct span text;
+};
+
+static enum error_code parse_part(const struct part *part, const struct schema *schema,
+                                  const struct field *field, struct document *out, struct error *error)
+{
+    struct document_nodes nodes = {.name = part->name, .first_line = part->first_line};
+    enum error_code code = document_nodes_read(&nodes, part->text, error);
+    if (code == ERROR_OK)
+        code = read_nodes(&nodes, schema, field, out, error);
+    document_nodes_done(&nodes);
     return code;
 }
 
 enum error_code document_parse(const char *name, const char *text, size_t length, const struct schema *schema,
                                struct document *out, struct error *error)
 {
-    struct parsing parsing = {.name = name, .error = error};
     struct bytes readable;
-    json_t *json = NULL;
-    size_t second_line = 0;
     if (length > DOCUMENT_BYTES_MAX)
         return error_set(error, ERROR_TOO_BIG, "%s: larger than %u bytes", name, DOCUMENT_BYTES_MAX);
     enum error_code code = document_check_encoding(name, text, length, error);
@@ -311,53 +285,138 @@ enum error_code document_parse(const char *name, const char *text, size_t length
         return code;
     bytes_init(&readable, 0);
     document_readable(text, length, &readable);
-    parsing.lines = json_object();
-    CHECK(yaml_parser_initialize(&parsing.parser), "out of memory");
-    bytes_append(&readable, "", 1); /* libyaml wants a place, whatever its length */
-    yaml_parser_set_input_string(&parsing.parser, readable.data, readable.length - 1);
-    code = read_document(&parsing, schema, &json, &second_line);
-    yaml_parser_delete(&parsing.parser);
+    const struct part whole = {name, 1, bytes_span(&readable)};
+    code = parse_part(&whole, schema, schema == &document_any ? &document_json_field : NULL, out, error);
     bytes_done(&readable);
-    if (code == ERROR_OK && second_line != 0 && schema == NULL) {
-        json_decref(json);
-        code = error_set(error, ERROR_INVALID, "%s:%zu: " SECOND_DOCUMENT, name, second_line);
-    }
-    if (code == ERROR_OK)
-        *out =
-            (struct document){.name = name, .json = json, .lines = parsing.lines, .second_line = second_line};
-    else
-        json_decref(parsing.lines);
     return code;
+}
+
+/* --- files --- */
+
+static const char *name_of(const char *path)
+{
+    return strcmp(path, "-") == 0 ? "standard input" : path;
+}
+
+static enum error_code load_text(const char *path, size_t bytes_max, struct bytes *out, struct error *error)
+{
+    char block[4096];
+    size_t length;
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    if (!file)
+        return error_set(error, errno == ENOENT ? ERROR_NOT_FOUND : ERROR_IO, "%s: %s", path,
+                         strerror(errno));
+    while (out->length <= bytes_max && (length = fread(block, 1, sizeof block, file)) > 0)
+        bytes_append(out, block, length);
+    const bool failed = ferror(file) != 0;
+    const int reason = errno;
+    if (file != stdin)
+        fclose(file);
+    if (failed)
+        return error_set(error, ERROR_IO, "%s: %s", path, strerror(reason));
+    if (out->length > bytes_max)
+        return error_set(error, ERROR_TOO_BIG, "%s: larger than %zu bytes", path, bytes_max);
+    return ERROR_OK;
+}
+
+static const char *text_of(const struct bytes *text)
+{
+    return text->length > 0 ? (const char *)text->data : "";
 }
 
 enum error_code document_load(const char *path, size_t bytes_max, const struct schema *schema,
                               struct document *out, struct error *error)
 {
-    const bool standard = strcmp(path, "-") == 0;
-    FILE *file = standard ? stdin : fopen(path, "re");
-    if (!file)
-        return error_set(error, errno == ENOENT ? ERROR_NOT_FOUND : ERROR_IO, "%s: %s", path,
-                         strerror(errno));
-    char *text = memory_new(bytes_max + 1);
-    const size_t length = fread(text, 1, bytes_max + 1, file);
-    const bool failed = ferror(file) != 0;
-    const int reason = errno;
-    if (!standard)
-        fclose(file);
+    struct bytes text;
+    bytes_init(&text, 0);
+    enum error_code code = load_text(path, bytes_max, &text, error);
+    if (code == ERROR_OK)
+        code = document_parse(name_of(path), text_of(&text), text.length, schema, out, error);
+    bytes_done(&text);
+    return code;
+}
+
+struct records {
+    const struct schema *schema;
+    document_record_fn *visit;
+    void *context;
+    struct error *error;
+};
+
+static enum error_code visit_record(const struct records *self, const char *name, size_t line, json_t *record)
+{
+    struct error fault = {0};
+    const enum error_code code = self->visit(self->context, record, &fault);
+    return code == ERROR_OK ? code : error_set(self->error, code, "%s:%zu: %s", name, line, fault.message);
+}
+
+/* One record, or a list of them. */
+static enum error_code visit_part(const struct records *self, const struct part *part)
+{
+    const struct field list = {.type = FIELD_LIST, .schema = self->schema};
+    struct document read = {0};
+    if (part->text.bytes > DOCUMENT_BYTES_MAX)
+        return error_set(self->error, ERROR_TOO_BIG, "%s:%zu: larger than %u bytes; write one record a line",
+                         part->name, part->first_line, DOCUMENT_BYTES_MAX);
+    enum error_code code = parse_part(part, self->schema, &list, &read, self->error);
+    if (code == ERROR_OK && read.second_line != 0)
+        code =
+            error_set(self->error, ERROR_INVALID, "%s:%zu: " SECOND_DOCUMENT, part->name, read.second_line);
+    if (code == ERROR_OK && !json_is_array(read.json))
+        code = visit_record(self, part->name, part->first_line, read.json);
+    for (size_t i = 0; code == ERROR_OK && i < json_array_size(read.json); i++) {
+        char path[32];
+        snprintf(path, sizeof path, "[%zu]", i);
+        const size_t line = (size_t)json_integer_value(json_object_get(read.lines, path));
+        code = visit_record(self, part->name, line, json_array_get(read.json, i));
+    }
+    document_done(&read);
+    return code;
+}
+
+static enum error_code visit_records(const struct records *self, const char *name, struct span text)
+{
+    const char first = document_first_character(text), *at = text.data;
+    if (first != '{')
+        return first == '\0' ? ERROR_OK : visit_part(self, &(struct part){name, 1, text});
     enum error_code code = ERROR_OK;
-    if (failed)
-        code = error_set(error, ERROR_IO, "%s: %s", path, strerror(reason));
-    else if (length > bytes_max)
-        code = error_set(error, ERROR_TOO_BIG, "%s: larger than %zu bytes", path, bytes_max);
-    else
-        code = document_parse(standard ? "standard input" : path, text, length, schema, out, error);
-    free(text);
+    for (size_t from = 0, number = 1; code == ERROR_OK && from < text.bytes; number++) {
+        const char *end = memchr(at + from, '\n', text.bytes - from);
+        const struct part line = {name, number,
+                                  span_of(at + from, (end ? (size_t)(end - at) : text.bytes) - from)};
+        if (document_first_character(line.text) != '\0')
+            code = visit_part(self, &line);
+        from += line.text.bytes + 1;
+    }
+    return code;
+}
+
+enum error_code document_load_records(const char *path, const struct schema *schema,
+                                      document_record_fn *visit, void *context, struct error *error)
+{
+    const struct records records = {schema, visit, context, error};
+    struct bytes text, readable;
+    bytes_init(&text, 0);
+    bytes_init(&readable, 0);
+    enum error_code code = load_text(path, DOCUMENT_RECORDS_BYTES_MAX, &text, error);
+    if (code == ERROR_OK && !document_to_utf8(&text))
+        code = error_set(error, ERROR_INVALID, "%s: not UTF-16, though it begins so; save the file as UTF-8",
+                         name_of(path));
+    if (code == ERROR_OK)
+        code = document_check_encoding(name_of(path), text_of(&text), text.length, error);
+    if (code == ERROR_OK) {
+        document_readable(text_of(&text), text.length, &readable);
+        code = visit_records(&records, name_of(path), span_of(text_of(&readable), readable.length));
+    }
+    bytes_done(&readable);
+    bytes_done(&text);
     return code;
 }
 
 void document_done(struct document *self)
 {
     json_decref(self->json);
+    json_decref(self->texts);
     json_decref(self->lines);
     *self = (struct document){0};
 }

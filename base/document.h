@@ -6,8 +6,12 @@
  * and 1KiB of bytes are 1024. What could mean two things is left as it stands, for the table to refuse with its line.
  *
  * Without a table a plain scalar is null, true, false or a whole number where it reads as one, and text
- * otherwise. JSON is read by the same parser; its quoted texts are texts. Aliases, anchors, tags, several
- * documents and doubled keys are refused, so the result is never larger than the file. */
+ * otherwise. JSON is read by the same parser; its quoted texts are texts. Tags, several documents and doubled
+ * keys are refused.
+ *
+ * An alias is read like a copy of its anchor's value, by the table of the place where the alias is, and counts
+ * towards the bounds like one. `<<` merges mappings. A top-level key that begins with "x-" and holds an anchor
+ * is only there for it, and is left out. */
 #pragma once
 
 #include <stddef.h>
@@ -15,18 +19,22 @@
 #include "base/error.h"
 #include "base/schema/schema.h"
 
-#define DOCUMENT_BYTES_MAX  (1024u * 1024u) /* a request's body takes no more */
-#define DOCUMENT_DEPTH_MAX  32u
-#define DOCUMENT_VALUES_MAX 65536u
+#define DOCUMENT_BYTES_MAX         (1024u * 1024u) /* a request's body takes no more */
+#define DOCUMENT_DEPTH_MAX         32u
+#define DOCUMENT_VALUES_MAX        65536u
+#define DOCUMENT_TEXT_BYTES_MAX    (2u * DOCUMENT_BYTES_MAX) /* of keys and scalars, with aliases expanded */
+#define DOCUMENT_RECORDS_BYTES_MAX (256u * DOCUMENT_BYTES_MAX) /* a file with one record a line */
 
 struct json_t;
 
-/** Instead of a table: what stands there is JSON, also when it is written as YAML. A fraction is a number then. */
+/** Instead of a table: the file holds any JSON, maybe written as YAML. Plain scalars follow the core schema of
+ * YAML 1.2, but 007 stays a text: YAML 1.1 reads it as octal, and people mean a postcode. */
 extern const struct schema document_any;
 
 struct document {
     const char *name;     /* of the file; borrowed */
     struct json_t *json;  /* an object, a list or a scalar */
+    struct json_t *texts; /* of document_any: `json` with each scalar but null as it was written; else NULL */
     struct json_t *lines; /* "stages[0].target": on which line it stands */
     size_t second_line; /* where a second document began, which was taken for a part of the first; 0: none */
 };
@@ -40,6 +48,11 @@ enum error_code document_parse(const char *name, const char *text, size_t length
  * @return ERROR_NOT_FOUND, ERROR_IO, ERROR_TOO_BIG past `bytes_max`, and the above */
 enum error_code document_load(const char *path, size_t bytes_max, const struct schema *schema,
                               struct document *out, struct error *error) MUST_USE;
+/** Reads a file of records: one {...} a line, or one list of them. Each is read by `schema`, and given to `visit`.
+ * @return the first error, of the file or of `visit`, after the file's name and the record's line */
+typedef enum error_code document_record_fn(void *context, struct json_t *record, struct error *error);
+enum error_code document_load_records(const char *path, const struct schema *schema,
+                                      document_record_fn *visit, void *context, struct error *error) MUST_USE;
 void document_done(struct document *self);
 /** Judges it by the table. `json` is what the file holds, or that with more on top.
  * @param faults  gets a line for each: "plan.yaml:7: stages[0].target.percent: ...\n"

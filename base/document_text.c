@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <iconv.h>
 #include <jansson.h>
 #include <math.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 
 const struct field document_text_field = {.name = "text", .type = FIELD_TEXT};
 const struct field document_json_field = {.name = "json", .type = FIELD_VALUE};
+const struct field document_written_field = {.name = "written", .type = FIELD_TEXT};
 const struct schema document_any = {.name = "any"};
 
 /* --- encodings --- */
@@ -23,11 +25,33 @@ static bool begins(const char *text, size_t length, const char *mark, size_t mar
     return length >= mark_bytes && memcmp(text, mark, mark_bytes) == 0;
 }
 
+static bool is_utf16(const char *text, size_t length)
+{
+    return begins(text, length, "\xff\xfe", 2) || begins(text, length, "\xfe\xff", 2);
+}
+
+bool document_to_utf8(struct bytes *text)
+{
+    if (!is_utf16((const char *)text->data, text->length))
+        return true;
+    iconv_t converter = iconv_open("UTF-8", "UTF-16");
+    if ((intptr_t)converter == -1)
+        return false;
+    size_t left = text->length, room = 2 * text->length;
+    char *from = (char *)text->data, *converted = memory_new(room), *to = converted;
+    const bool done = iconv(converter, &from, &left, &to, &room) != (size_t)-1;
+    iconv_close(converter);
+    bytes_clear(text);
+    bytes_append(text, converted, (size_t)(to - converted));
+    free(converted);
+    return done;
+}
+
 enum error_code document_check_encoding(const char *name, const char *text, size_t length,
                                         struct error *error)
 {
     size_t line = 1;
-    if (begins(text, length, "\xff\xfe", 2) || begins(text, length, "\xfe\xff", 2))
+    if (is_utf16(text, length))
         return ERROR_OK; /* UTF-16 that says so: libyaml reads it */
     while (length > 0) {
         const char *end = memchr(text, '\n', length);
@@ -46,7 +70,7 @@ enum error_code document_check_encoding(const char *name, const char *text, size
     return ERROR_OK;
 }
 
-static bool escaped_unit(const char *at, const char *end, uint32_t *unit)
+bool document_escaped_unit(const char *at, const char *end, uint32_t *unit)
 {
     char digits[5] = "";
     uint8_t raw[2];
@@ -63,8 +87,8 @@ static bool escaped_unit(const char *at, const char *end, uint32_t *unit)
 static size_t copy_escape(const char *at, const char *end, struct bytes *out)
 {
     uint32_t high, low;
-    if (escaped_unit(at, end, &high) && (high & 0xfc00) == 0xd800 && escaped_unit(at + 6, end, &low) &&
-        (low & 0xfc00) == 0xdc00) {
+    if (document_escaped_unit(at, end, &high) && (high & 0xfc00) == 0xd800 &&
+        document_escaped_unit(at + 6, end, &low) && (low & 0xfc00) == 0xdc00) {
         bytes_printf(out, "\\U%08x", 0x10000 + ((high & 0x3ff) << 10) + (low & 0x3ff));
         return 12;
     }
@@ -145,6 +169,12 @@ static const char *first_value(const char *at, const char *end)
     return at;
 }
 
+char document_first_character(struct span text)
+{
+    const char *end = (const char *)text.data + text.bytes, *first = first_value(text.data, end);
+    return first < end ? *first : '\0';
+}
+
 /* Text that was copied with the fences around it, as chats and pages mark it: ```yaml ... ``` */
 static void leave_fences(const char **begin, const char **end)
 {
@@ -161,7 +191,7 @@ static void leave_fences(const char **begin, const char **end)
 void document_readable(const char *text, size_t length, struct bytes *out)
 {
     const char *at = text, *end = text + length;
-    if (begins(text, length, "\xff\xfe", 2) || begins(text, length, "\xfe\xff", 2)) {
+    if (is_utf16(text, length)) {
         bytes_append(out, text, length);
         return;
     }
@@ -264,25 +294,59 @@ static bool whole_number(const char *text, json_int_t *out)
     return errno == 0;
 }
 
-/* As JSON has it: 0.5, -1.5e3, 1E6. */
-static bool fraction(const char *text, double *out)
+#define DIGITS "0123456789"
+
+static const char *after_sign(const char *text)
 {
-    const char *at = *text == '-' ? text + 1 : text;
-    size_t whole = strspn(at, "0123456789"), more = 0;
-    if (whole == 0 || (*at == '0' && whole > 1))
+    return *text == '-' || *text == '+' ? text + 1 : text;
+}
+
+/* As YAML 1.2 has them, if they fit 64 bits: 5, +5, 0x1F, 0o17. */
+static bool core_integer(const char *text, json_int_t *out)
+{
+    const int base = strncmp(text, "0x", 2) == 0 ? 16 : strncmp(text, "0o", 2) == 0 ? 8 : 10;
+    if (base == 10)
+        return whole_number(text[0] == '+' && text[1] != '-' ? text + 1 : text, out);
+    const char *digits = text + 2;
+    if (*digits == '\0' || digits[strspn(digits, base == 16 ? DIGITS "abcdefABCDEF" : "01234567")] != '\0')
         return false;
-    at += whole;
-    if (*at == '.') {
-        more = strspn(at + 1, "0123456789");
-        at += more > 0 ? more + 1 : 0;
-    }
-    if (*at == 'e' || *at == 'E') {
-        at += strchr("+-", at[1]) != NULL && at[1] != '\0' ? 2 : 1;
-        more = strspn(at, "0123456789");
-        at += more;
-    }
-    *out = strtod(text, NULL);
-    return more > 0 && *at == '\0' && isfinite(*out);
+    errno = 0;
+    *out = strtoll(digits, NULL, base);
+    return errno == 0;
+}
+
+/* 0.5, .5, 5., -1.5e3, 1E6, and whole numbers of any size; not with leading zeros. */
+static bool core_real(const char *text, double *out)
+{
+    const char *digits = after_sign(text);
+    char *end;
+    if (digits[strspn(digits, DIGITS ".eE+-")] != '\0' ||
+        (digits[0] == '0' && isdigit((unsigned char)digits[1])))
+        return false;
+    *out = strtod(text, &end);
+    return end > text && *end == '\0' && isfinite(*out);
+}
+
+/* One of the three spellings of YAML 1.2. */
+static bool is_spelled(const char *text, const char *lower, const char *mixed, const char *upper)
+{
+    return strcmp(text, lower) == 0 || strcmp(text, mixed) == 0 || strcmp(text, upper) == 0;
+}
+
+/* @return NULL: JSON has no such number */
+static json_t *core_scalar(const char *text)
+{
+    json_int_t whole;
+    double real;
+    if (is_spelled(text, "true", "True", "TRUE"))
+        return json_true();
+    if (is_spelled(text, "false", "False", "FALSE"))
+        return json_false();
+    if (is_spelled(after_sign(text), ".inf", ".Inf", ".INF") || is_spelled(text, ".nan", ".NaN", ".NAN"))
+        return NULL;
+    if (core_integer(text, &whole))
+        return json_integer(whole);
+    return core_real(text, &real) ? json_real(real) : json_string(text);
 }
 
 static bool is_null(const char *text)
@@ -314,6 +378,8 @@ static json_t *number_of(const char *text, const struct field *field)
     json_int_t number;
     uint64_t duration_ms, bytes;
     char digits[32] = "";
+    if (core_integer(text, &number))
+        return json_integer(number);
     const size_t length = strspn(text, "-0123456789"),
                  zeros = text[length] == '.' ? strspn(text + length + 1, "0") : 0;
     const char *unit = text + length + (zeros > 0 ? zeros + 1 : 0);
@@ -351,9 +417,8 @@ static json_t *value_of(const char *text, bool plain, const struct field *field)
 {
     if (plain && is_null(text))
         return json_null();
-    double number;
-    if (field == &document_json_field && plain && fraction(text, &number))
-        return json_real(number);
+    if (field == &document_json_field && plain)
+        return core_scalar(text);
     if (field == NULL || field->type == FIELD_VALUE)
         return plain ? document_plain(text) : json_string(text);
     switch (field->type) {
@@ -380,6 +445,5 @@ json_t *document_scalar(const char *text, bool plain, const struct field *field)
     copy[value.bytes] = '\0';
     json_t *json = value_of(copy, plain, field);
     free(copy);
-    CHECK(json != NULL, "out of memory");
     return json;
 }

@@ -29,7 +29,7 @@ static void emit(struct writer *self, int initialised, yaml_event_t *event)
 static yaml_scalar_style_t style_of(const char *text)
 {
     json_t *plain = document_plain(text);
-    bool is_text = json_is_string(plain);
+    bool is_text = json_is_string(plain) && strcmp(text, "<<") != 0;
     json_decref(plain);
     return is_text ? YAML_ANY_SCALAR_STYLE : YAML_DOUBLE_QUOTED_SCALAR_STYLE;
 }

@@ -33,6 +33,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
         judge(&document);
         document_done(&document);
     }
+    if (document_parse("flags.yaml", (const char *)data, length, &document_any, &document, &error) ==
+        ERROR_OK)
+        document_done(&document);
     code = document_parse("plan.yaml", (const char *)data, length, NULL, &document, &error);
     if (code != ERROR_OK) {
         check_error(&error, code);

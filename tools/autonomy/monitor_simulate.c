@@ -1,17 +1,17 @@
 /* `monitor simulate`: what a monitor would decide, from a file of samples or of traffic that is made up (monitor_odds.c). The
  * rule is the cluster's own. */
-#include <errno.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/document.h"
 #include "fsm/rollout/monitor_rule.h"
 #include "tools/autonomy/monitor.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
 
-#define LINE_BYTES_MAX 65536u
+#define SAMPLE_BYTES_MAX (256u * 1024u) /* one, unpacked */
 
 static const char *const environment[] = {"WVO_ROLLBACK_CHECK_INTERVAL_MS", "WVO_ROLLBACK_GRACE_PERIOD_MS",
                                           "WVO_ROLLBACK_ERROR_THRESHOLD", "WVO_ROLLBACK_FAILURE_THRESHOLD"};
@@ -93,23 +93,15 @@ static enum error_code take_beside(json_t *json, struct arena *arena, struct mon
     return code;
 }
 
-/* Who leaves the probe out has none, and it fails in no check. */
-static enum error_code parse_line(const char *line, size_t length, struct arena *arena, struct line *out,
-                                  struct error *error)
+/* A sample without a probe fails no check for it. */
+static enum error_code read_sample(json_t *json, struct arena *arena, struct line *out, struct error *error)
 {
-    json_t *json = NULL;
-    enum error_code code = json_parse(span_of(line, length), &json, error);
-    if (code != ERROR_OK) {
-        const char *column = strstr(error->message, "column "); /* the line is named by the caller */
-        return column == NULL ? code : error_set(error, code, "%s", arena_printf(arena, "%s", column));
-    }
     const bool probed = json_object_get(json, "probe_ok") || json_object_get(json, "probe_reason");
-    code = json_is_object(json) ? take_beside(json, arena, &out->beside, error) : ERROR_OK;
+    enum error_code code = json_is_object(json) ? take_beside(json, arena, &out->beside, error) : ERROR_OK;
     if (code == ERROR_OK)
         code = schema_from_json(&monitor_sample_schema, json, arena, &out->sample, error);
     if (code == ERROR_OK && !probed)
         out->sample.probe_ok = true;
-    json_decref(json);
     return code;
 }
 
@@ -156,40 +148,41 @@ static void check(struct simulation *self, const struct line *line)
     append_check(self);
 }
 
-static enum cli_exit check_lines(struct simulation *self, const char *path, FILE *file)
+static enum error_code check_sample(void *context, json_t *json, struct error *error)
+{
+    struct line read = {0};
+    struct arena arena;
+    arena_init(&arena, SAMPLE_BYTES_MAX);
+    const enum error_code code = read_sample(json, &arena, &read, error);
+    if (code == ERROR_OK)
+        check(context, &read);
+    arena_done(&arena);
+    return code;
+}
+
+/* Both tables as one, for the reader: it only looks at names and types. */
+static struct schema line_schema(struct arena *arena)
+{
+    const size_t own = monitor_sample_schema.field_count, count = own + beside_schema.field_count;
+    struct field *fields = arena_new(arena, count * sizeof *fields);
+    memcpy(fields, monitor_sample_schema.fields, own * sizeof *fields);
+    memcpy(fields + own, beside_fields, sizeof beside_fields);
+    return (struct schema){.name = "sample", .fields = fields, .field_count = count};
+}
+
+static enum cli_exit check_file(struct simulation *self, const char *path)
 {
     struct cli *cli = self->cli;
-    char *line = NULL;
-    size_t room = 0, number = 0, samples = 0;
-    ssize_t length;
-    enum cli_exit exit = CLI_DONE;
-    while (exit == CLI_DONE && (length = getline(&line, &room, file)) >= 0) {
-        struct line read;
-        struct error error = {0};
-        struct arena arena;
-        number++;
-        if (line[strspn(line, " \t\r\n")] == '\0' && strlen(line) == (size_t)length)
-            continue;
-        arena_init(&arena, 4 * LINE_BYTES_MAX);
-        if ((size_t)length > LINE_BYTES_MAX)
-            exit = cli_fail(cli, CLI_USAGE, "%s:%zu: the line is longer than %u bytes", path, number,
-                            LINE_BYTES_MAX);
-        else if (parse_line(line, (size_t)length, &arena, &read, &error) != ERROR_OK)
-            exit = cli_fail(cli, CLI_USAGE, "%s:%zu: %s", path, number, error.message);
-        else
-            check(self, &read);
-        samples++;
-        arena_done(&arena);
-    }
-    if (exit == CLI_DONE && ferror(file))
-        exit = cli_fail(cli, CLI_USAGE, "%s: %s", path, strerror(errno));
-    if (exit == CLI_DONE && samples == 0)
-        exit = cli_fail(cli, CLI_USAGE,
+    struct error error = {0};
+    const struct schema schema = line_schema(&cli->arena);
+    if (document_load_records(path, &schema, check_sample, self, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    if (json_array_size(self->checks) == 0)
+        return cli_fail(cli, CLI_USAGE,
                         "%s has no sample; a line is for example "
                         "{\"errors\": 25, \"requests\": 100, \"probe_ok\": true}",
-                        path);
-    free(line);
-    return exit;
+                        strcmp(path, "-") == 0 ? "standard input" : path);
+    return CLI_DONE;
 }
 
 static void print(const struct simulation *self)
@@ -218,17 +211,11 @@ enum cli_exit run_monitor_simulate(struct cli *cli)
         return exit;
     if (path == NULL)
         return monitor_odds(cli, &settings);
-    const bool standard = strcmp(path, "-") == 0;
-    FILE *file = standard ? stdin : fopen(path, "re");
-    if (file == NULL)
-        return cli_fail(cli, CLI_USAGE, "%s: %s", path, strerror(errno));
     struct simulation self = {.cli = cli, .checks = json_array()};
     monitor_watch_begin(&self.watch, &settings, 0, true);
-    exit = check_lines(&self, standard ? "standard input" : path, file);
+    exit = check_file(&self, path);
     if (exit == CLI_DONE)
         print(&self);
     json_decref(self.checks);
-    if (!standard)
-        (void)fclose(file);
     return exit;
 }

@@ -64,18 +64,18 @@ static void yaml_reads_as_json(void **state)
     }
 }
 
-/* Goal: what can hide something, or grow past the file, is refused with file, line and column.
+/* Goal: what can hide something, or has no end, is refused with file, line and column.
  * Method: one text for each refusal. */
-static void hidden_and_growing_forms_are_refused(void **state)
+static void hidden_and_endless_forms_are_refused(void **state)
 {
     static const struct {
         const char *yaml, *says;
     } rows[] = {
-        {"a: &x [1]\nb: *x", "plan.yaml:1:4: anchors and tags"},
-        {"a: *x", "plan.yaml:1:4: aliases"},
-        {"a: !!str 1", "plan.yaml:1:4: anchors and tags"},
-        {"a: !evil {b: 1}", "anchors and tags"},
-        {"&k a: 1", "anchors and tags"},
+        {"a: *x", "plan.yaml:1:4: no value before this alias"},
+        {"a: &x [*x]", "plan.yaml:1:8: no value before this alias"},
+        {"a: !!str 1", "plan.yaml:1:4: tags aren't"},
+        {"a: !evil {b: 1}", "tags aren't"},
+        {"<<: 1", "plan.yaml:1:5: << takes a mapping"},
         {"a: 1\nb: 2\na: 3", "plan.yaml:3: a is given twice"},
         {"a: 1\n---\nb: 2", "plan.yaml:2: a second document"},
         {"", "the file is empty"},
@@ -86,7 +86,7 @@ static void hidden_and_growing_forms_are_refused(void **state)
         {"? [a]\n: 1", "a key must be a text"},
         {"a: \"\\0\"\nb: \xff", "plan.yaml:"},
         {"a: \"b\\0c\"", "plan.yaml:1:4: a text contains a zero byte"},
-        {"\"a\\0b\": 1", "a key isn't"},
+        {"\"a\\0b\": 1", "plan.yaml:1:1: a text contains a zero byte"},
     };
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
@@ -209,8 +209,8 @@ static void fractions_are_numbers_where_json_is_asked_for(void **state)
     (void)state;
     assert_int_equal(document_parse("f", text, strlen(text), &document_any, &document, &error), ERROR_OK);
     char *json = json_dumps(document.json, JSON_COMPACT | JSON_SORT_KEYS);
-    assert_string_equal(
-        json, "{\"a\":[0.5,-125.0,1000.0,\"01.5\",\"1.\",\".5\",\"1.2.3\",\"0.5\",7],\"b\":{\"c\":2.0}}");
+    assert_string_equal(json,
+                        "{\"a\":[0.5,-125.0,1000.0,\"01.5\",1.0,0.5,\"1.2.3\",\"0.5\",7],\"b\":{\"c\":2.0}}");
     free(json);
     document_done(&document);
 }
@@ -339,7 +339,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(yaml_reads_as_json),
-        cmocka_unit_test(hidden_and_growing_forms_are_refused),
+        cmocka_unit_test(hidden_and_endless_forms_are_refused),
         cmocka_unit_test(bounds_hold),
         cmocka_unit_test(written_yaml_reads_back),
         cmocka_unit_test(unreadable_files_are_named),

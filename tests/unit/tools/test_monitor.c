@@ -55,6 +55,29 @@ static void steady_errors_end_in_a_rollback(void **state)
     json_decref(list);
 }
 
+/* Goal: samples are read like other files that people write.
+ * Method: the same two samples in several forms give the same checks. */
+static void samples_are_read_as_people_write_them(void **state)
+{
+    static const char *const forms[] = {
+        "{\"errors\": 425, \"requests\": 1000}\n{\"requests\": 100, \"probe_ok\": false}",
+        "\xef\xbb\xbf{\"Errors\": \"425\", \"requests\": 1000.0}\r\n# a note\r\n{requests: 100, probe_ok: "
+        "False} // one more\r",
+        "```json\n[{\"errors\": 425, \"requests\": 1000},\n {\"requests\": 100, \"probe_ok\": false}]\n```",
+        "- errors: 425\n  requests: 1000\n- {requests: 100, probe-ok: no}"};
+    json_t *first = NULL;
+    for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
+        struct ran ran =
+            run("monitor", "simulate", "--samples", samples(*state, forms[i], 1), "--output", "json", NULL);
+        json_t *list = decisions(&ran);
+        first = first != NULL ? first : json_incref(list);
+        assert_int_equal(json_array_size(list), 2);
+        assert_true(json_equal(first, list));
+        json_decref(list);
+    }
+    json_decref(first);
+}
+
 static void a_clean_run_passes(void **state)
 {
     const char *path = samples(*state, "{\"requests\": 1000}", 22);
@@ -125,8 +148,9 @@ static void bad_input_is_named_with_its_line(void **state)
 {
     refuses(samples(*state, "{\"errors\": 1}\n\n{\"errors\": \"many\"}", 1), NULL,
             "samples.jsonl:3: errors: ");
-    refuses(samples(*state, "{\"errors\": 1}\n{\"errors\" 1}", 1), NULL, "samples.jsonl:2: column ");
+    refuses(samples(*state, "{\"errors\": 1}\n{\"errors\" 1}", 1), NULL, "samples.jsonl:2:11: ");
     refuses(samples(*state, "{\"error\": 1}", 1), NULL, "samples.jsonl:1: error");
+    refuses(samples(*state, "- errors: 1\n\n- errors: many", 1), NULL, "samples.jsonl:3: errors: ");
     refuses(samples(*state, "", 1), NULL, "has no sample");
     refuses_rate("5 %");
     refuses_rate("101%");
@@ -142,6 +166,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(steady_errors_end_in_a_rollback, home_set_up, home_tear_down),
+        cmocka_unit_test_setup_teardown(samples_are_read_as_people_write_them, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(a_clean_run_passes, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(settings_come_from_arguments_environment_and_preset, home_set_up,
                                         home_tear_down),

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/json_lenient.h"
 #include "base/json_text.h"
 #include "base/schema/schema.h"
 #include "node/evaluation/logic.h"
@@ -39,7 +40,7 @@ static bool read_context(const struct ofrep_question *question, json_t **body, c
         return true;
     if (json_tokens(question->body) > CONTEXT_VALUES_MAX)
         return refuse(question, "INVALID_CONTEXT", "the context has more than 65536 values and keys", out);
-    if (json_parse(question->body, body, &error) != ERROR_OK) {
+    if (json_parse_leniently(question->body, body, &error) != ERROR_OK) {
         *body = NULL;
         return refuse(question, "PARSE_ERROR", error.message, out);
     }

@@ -1,6 +1,7 @@
 /* Whatever comes as a request's body is refused with a sentence, or is a record within its bounds. */
 #include <jansson.h>
 
+#include "base/json_lenient.h"
 #include "base/schema/schema.h"
 #include "fuzz/fuzz.h"
 #include "support/sample_schema.h"
@@ -36,6 +37,18 @@ static void check_value(const json_t *json)
     bytes_done(&packed);
 }
 
+static void check_lenient(struct span text)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    const enum error_code code = json_parse_leniently(text, &json, &error);
+    if (code == ERROR_OK)
+        check_value(json);
+    else
+        check_error(&error, code);
+    json_decref(json);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
 {
     struct arena arena;
@@ -43,6 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     json_t *json = NULL;
     if (length > 65536)
         return 0;
+    check_lenient(span_of(data, length));
     const enum error_code code = json_parse(span_of(data, length), &json, &error);
     if (code != ERROR_OK) {
         check_error(&error, code);

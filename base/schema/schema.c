@@ -161,6 +161,15 @@ enum error_code field_check_count(const struct schema_context *context, const st
     return check_size(context, path, field, count, "elements");
 }
 
+bool wide_name_valid(const char *text)
+{
+    static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:/ -";
+    if (text == NULL || strchr("._:/ -", text[0]) != NULL)
+        return false;
+    const size_t length = strspn(text, allowed);
+    return text[length] == '\0' && length <= NAME_BYTES_MAX;
+}
+
 enum error_code field_take_text(const struct schema_context *context, const struct schema_path *path,
                                 const struct field *field, struct span text, const char **out)
 {
@@ -175,7 +184,10 @@ enum error_code field_take_text(const struct schema_context *context, const stru
     const char *copy = schema_text(context, path, text);
     if (copy == NULL)
         return context->error == NULL ? context->code : context->error->code;
-    if (field->type == FIELD_NAME && !name_valid(copy))
+    if (field->wide_level != 0 && !wide_name_valid(copy))
+        return schema_fail(context, path, "\"%s\" is not a name: " WIDE_NAME_FORM,
+                           schema_quote(text, quoted));
+    if (field->type == FIELD_NAME && field->wide_level == 0 && !name_valid(copy))
         return schema_fail(context, path, "\"%s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}",
                            schema_quote(text, quoted));
     *out = copy;
@@ -406,6 +418,8 @@ uint32_t schema_level(const struct schema *schema, const void *record)
             within = schema_level(field->schema, field_member_const(record, field->offset));
         else if (field->type == FIELD_LIST)
             within = list_level(field, record);
+        else if (field->wide_level != 0 && !name_valid(FIELD_GET(const char *, record, field->offset)))
+            within = field->wide_level;
         level = within > level ? within : level;
         level = field->level > level ? field->level : level;
     }

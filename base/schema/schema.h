@@ -73,6 +73,7 @@ struct field {
                       copied */
     bool nullable; /* of a SHAPE: null where the rule above has none */
     uint32_t level; /* of behaviour that brought it; 0: it was there from the first. Only at a table's end */
+    uint32_t wide_level; /* NAME: from this level on it may be a wide_name_valid() one; 0: never */
     /* Only for what comes as JSON; NULL: doesn't hold. */
     const char *instead; /* null is refused, and a STRUCT in which nothing is said: what to write instead */
     const char *not_in_keys; /* MAP: what no key has: it looks like an operator */
@@ -85,6 +86,11 @@ struct schema {
     size_t field_count;
     bool open; /* others define what it describes: fields that it doesn't know are passed over */
 };
+
+/** True for a name that may also have colons, slashes and spaces after its first character: a flag's key. None
+ * of them needs an escape in JSON. */
+bool wide_name_valid(const char *text);
+#define WIDE_NAME_FORM "[A-Za-z0-9][ /:A-Za-z0-9._-]{0,127}"
 
 /** A row of a field table: the member of a struct, under its own name or under another one. */
 #define ROW(record, member, field_type, ...) ROW_AS(record, member, #member, field_type, __VA_ARGS__)

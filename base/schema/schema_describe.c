@@ -138,9 +138,10 @@ static json_t *describe_text(const struct describe *self, const struct field *fi
     return out;
 }
 
-static json_t *describe_name(void)
+static json_t *describe_name(const struct field *field)
 {
-    return json_pack("{s:s, s:s}", "type", "string", "pattern", NAME_PATTERN);
+    return json_pack("{s:s, s:s}", "type", "string", "pattern",
+                     field->wide_level != 0 ? "^" WIDE_NAME_FORM "$" : NAME_PATTERN);
 }
 
 static json_t *describe_blob(const struct field *field)
@@ -222,7 +223,7 @@ static json_t *describe_field(const struct describe *self, const struct field *f
     case FIELD_TEXT:
         return describe_text(self, field);
     case FIELD_NAME:
-        return describe_name();
+        return describe_name(field);
     case FIELD_BLOB:
         return describe_blob(field);
     case FIELD_STRUCT:

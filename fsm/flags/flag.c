@@ -13,6 +13,7 @@ const char *const flag_type_names[FLAG_TYPE_COUNT] = {"bool", "string", "integer
 const char *const flag_reason_names[3] = {
     [FLAG_STATIC] = "STATIC", [FLAG_DEFAULT] = "DEFAULT", [FLAG_DISABLED] = "DISABLED"};
 
+#define KEY(type_name)    ROW(type_name, key, FIELD_NAME, .required = true, .wide_level = FLAG_WIDE_KEYS_LEVEL)
 #define REASON(type_name) ROW_AS(type_name, reason, "reason", FIELD_TEXT, .max = REASON_BYTES_MAX)
 #define TYPE(type_name, count)                                                                               \
     ROW_AS(type_name, type, "type", FIELD_ENUM, .names = flag_type_names, .names_count = (count),            \
@@ -21,7 +22,7 @@ const char *const flag_reason_names[3] = {
     ROW_AS(type_name, member, field_name, FIELD_VALUE, .required = (is_required), .max = FLAG_VALUE_BYTES_MAX)
 
 static const struct field flag_fields[] = {
-    ROW_AS(flag, key, "key", FIELD_NAME, .required = true),
+    KEY(flag),
     TYPE(flag, FLAG_TYPE_COUNT),
     VALUE(flag, value, "value", false),
     VALUE(flag, fallback, "default", false),
@@ -37,7 +38,7 @@ static const struct field flag_fields[] = {
 const struct schema flag_schema = SCHEMA("flag", struct flag, flag_fields);
 
 static const struct field define_fields[] = {
-    ROW_AS(flag_define, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_define),
     TYPE(flag_define, FLAG_TYPES_OF_DEFINE),
     VALUE(flag_define, fallback, "default", true),
     VALUE(flag_define, safe, "safe", false),
@@ -47,7 +48,7 @@ static const struct field define_fields[] = {
 const struct schema flag_define_schema = SCHEMA("flag definition", struct flag_define, define_fields);
 
 static const struct field imported_fields[] = {
-    ROW_AS(flag_define, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_define),
     TYPE(flag_define, FLAG_TYPE_COUNT),
     VALUE(flag_define, fallback, "default", false),
     VALUE(flag_define, safe, "safe", false),
@@ -70,7 +71,7 @@ const struct schema flags_import_schema = SCHEMA("flags import", struct flags_im
            .help = "the command is refused if the flag has another version")
 
 static const struct field set_fields[] = {
-    ROW_AS(flag_set, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_set),
     VALUE(flag_set, value, "value", true),
     REASON(flag_set),
     EXPECTED(flag_set),
@@ -78,7 +79,7 @@ static const struct field set_fields[] = {
 const struct schema flag_set_schema = SCHEMA("flag setting", struct flag_set, set_fields);
 
 static const struct field change_fields[] = {
-    ROW_AS(flag_change, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_change),
     VALUE(flag_change, value, "value", true),
     EXPECTED(flag_change),
 };
@@ -93,14 +94,14 @@ static const struct field set_many_fields[] = {
 const struct schema flags_set_schema = SCHEMA("flag settings", struct flags_set, set_many_fields);
 
 static const struct field unset_fields[] = {
-    ROW_AS(flag_remove, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_remove),
     REASON(flag_remove),
     EXPECTED(flag_remove),
 };
 const struct schema flag_unset_schema = SCHEMA("flag unsetting", struct flag_remove, unset_fields);
 
 static const struct field delete_fields[] = {
-    ROW_AS(flag_remove, key, "key", FIELD_NAME, .required = true),
+    KEY(flag_remove),
     ROW_AS(flag_remove, reason, "reason", FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
     EXPECTED(flag_remove),
 };
@@ -359,6 +360,13 @@ struct flag_obstacle flag_define_obstacle(struct reader reader, const struct fla
 {
     struct flag before;
     const struct span safe = request->safe.bytes != 0 ? request->safe : request->fallback;
+    const uint32_t level = reader_meta(reader)->level;
+    if (!name_valid(request->key) && level < FLAG_WIDE_KEYS_LEVEL)
+        return (struct flag_obstacle){
+            .code = RESULT_LEVEL_NOT_REACHED,
+            .why = arena_printf(
+                arena, "flag \"%s\": a key with a colon, slash or space needs level %u, the cluster is at %u",
+                request->key, FLAG_WIDE_KEYS_LEVEL, level)};
     const bool exists = flag_read(reader, request->key, arena, &before);
     const struct flag_obstacle found = find_obstacle(request, exists ? &before : NULL, arena);
     if (found.code != RESULT_OK || !exists)

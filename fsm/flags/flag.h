@@ -30,6 +30,7 @@ struct apply;
 #define FLAG_CHANGES_MAX     64u    /* of one flags.set */
 #define FLAG_VALUE_BYTES_MAX 16384u /* one value, packed */
 #define FLAG_TEXT_BYTES_MAX  1024u  /* a description */
+#define FLAG_WIDE_KEYS_LEVEL 3u     /* from it on, keys may have colons, slashes and spaces */
 #define FLAG_DISABLE_NEW     "DISABLE_NEW"
 
 enum flag_type { FLAG_BOOL, FLAG_STRING, FLAG_INTEGER, FLAG_OBJECT, FLAG_NUMBER, FLAG_TYPE_COUNT };

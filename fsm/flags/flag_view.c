@@ -140,7 +140,7 @@ static bool cursor_read(const char *cursor, char name[NAME_BYTES_MAX + 1])
     if (length == 0 || length > NAME_BYTES_MAX || !hex_decode(cursor, name, length))
         return false;
     name[length] = '\0';
-    return strlen(name) == length && name_valid(name);
+    return strlen(name) == length && wide_name_valid(name);
 }
 
 static bool stored_too(const struct name_list *list, const char *name)
@@ -255,10 +255,10 @@ enum error_code view_flag(struct view *self, const char *key, struct json_t **ou
     struct arena arena;
     const char *switch_name = NULL;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    if (name_valid(key))
+    if (wide_name_valid(key))
         (void)kill_switch_covering(view_reader(self), key, &arena, &switch_name);
-    const enum error_code code =
-        answer_one(self, name_valid(key) ? flag_item(self, key, switch_name) : NULL, "flag", key, out, error);
+    const enum error_code code = answer_one(
+        self, wide_name_valid(key) ? flag_item(self, key, switch_name) : NULL, "flag", key, out, error);
     arena_done(&arena);
     return code;
 }

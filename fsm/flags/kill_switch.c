@@ -22,7 +22,8 @@
 #define SCOPE(type_name)                                                                                     \
     ROW_AS(type_name, flags, "flags", FIELD_TEXTS, .count_offset = offsetof(struct type_name, flag_count),   \
            .max = KILL_SWITCH_FLAGS_MAX, .help = "keys of defined flags"),                                   \
-        ROW_AS(type_name, prefix, "prefix", FIELD_NAME, .help = "every flag whose key begins with this"),    \
+        ROW_AS(type_name, prefix, "prefix", FIELD_NAME, .wide_level = FLAG_WIDE_KEYS_LEVEL,                  \
+               .help = "every flag whose key begins with this"),                                             \
         ROW_AS(type_name, all, "all", FIELD_BOOL)
 
 static const struct field asked_fields[] = {
@@ -283,7 +284,7 @@ static bool check_flags(struct apply *apply, const struct switch_define *request
                          FLAG_DISABLE_NEW);
             return false;
         }
-        if (!name_valid(request->flags[i]) ||
+        if (!wide_name_valid(request->flags[i]) ||
             !flag_read(apply_reader(apply), request->flags[i], apply->arena, &flag)) {
             apply_refuse(apply, RESULT_FLAG_NOT_FOUND, "flags[%zu]: there is no flag \"%.128s\"", i,
                          request->flags[i]);

@@ -186,7 +186,7 @@ struct flag_snapshot *flag_file_compile(const struct json_t *file)
     const char *key;
     json_object_foreach(flags, key, flag)
     {
-        if (name_valid(key) && json_is_object(flag))
+        if (wide_name_valid(key) && json_is_object(flag))
             add(self, key, flag, json_object_get(file, RULE_EVALUATORS));
     }
     flag_snapshot_sort(self);

@@ -224,11 +224,11 @@ static enum error_code read_flag(const char *key, const json_t *flag, const json
     enum flag_type type = FLAG_TYPE_COUNT;
     bool off = false;
     json_t *fallback = NULL, *safe = NULL, *used = json_object();
-    enum error_code code =
-        name_valid(key)
-            ? ERROR_OK
-            : error_set(error, ERROR_INVALID,
-                        "a key has up to %u letters, digits, dots, dashes and underscores", NAME_BYTES_MAX);
+    enum error_code code = wide_name_valid(key) ? ERROR_OK
+                                                : error_set(error, ERROR_INVALID,
+                                                            "a key begins with a letter or digit, and has up "
+                                                            "to %u letters, digits, spaces and . _ - : /",
+                                                            NAME_BYTES_MAX);
     if (code == ERROR_OK)
         code = check_members(flag, error);
     if (code == ERROR_OK)
@@ -278,7 +278,7 @@ static enum error_code check_file(const json_t *file, struct error *error)
                              "%.64s: unknown member; a file has flags, " RULE_EVALUATORS " and metadata",
                              name);
     }
-    if (json_object_size(flags) + json_array_size(flags) == 0)
+    if (!json_is_object(flags) && !json_is_array(flags))
         return error_set(error, ERROR_INVALID, "flags: an object with flags by their keys is missing");
     if (evaluators != NULL && !json_is_object(evaluators))
         return error_set(error, ERROR_INVALID, RULE_EVALUATORS ": it is no object");
@@ -385,10 +385,13 @@ void definitions_in_force(struct json_t *flags, const struct flag_snapshot *snap
     size_t i;
     json_array_foreach(flags, i, flag)
     {
-        const char *name = flag_snapshot_switch(snapshot, json_string_value(json_object_get(flag, "key")));
+        const char *key = json_string_value(json_object_get(flag, "key"));
+        const char *name = flag_snapshot_switch(snapshot, key);
         json_t *definition = definition_of(flag), *set = json_object_get(flag, "stored");
         host_flag_name_safe(definition, json_object_get(flag, "safe"));
-        if (name[0] != '\0')
+        if (name[0] != '\0' && strcmp(key, FLAG_DISABLE_NEW) == 0) /* activated, and not on record yet */
+            host_flag_kill(definition, json_true(), name);
+        else if (name[0] != '\0')
             host_flag_kill(definition, json_object_get(flag, "safe"), name);
         else if (set != NULL && !json_is_null(set))
             host_flag_fix(definition, set, "set");

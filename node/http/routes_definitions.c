@@ -46,6 +46,10 @@ enum error_code definitions_check(struct request *request, struct error *error)
     json_object_set_new(request->json, "flags", flags);
     if (reason != NULL)
         json_object_set_new(request->json, "reason", reason);
+    if (json_array_size(flags) == 0) { /* nothing to commit: it is answered like a dry run */
+        request->parsed = arena_new(&request->arena, sizeof(struct flags_import));
+        return ERROR_OK;
+    }
     if (dry_run)
         request->parsed = flow_command(request, "flags.import", error);
     return !dry_run || request->parsed != NULL ? ERROR_OK : error->code;

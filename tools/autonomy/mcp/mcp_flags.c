@@ -10,8 +10,10 @@
 
 #include "base/check.h"
 #include "base/json_text.h"
+#include "base/schema/schema.h"
 
 #define THE_SWITCH     "DISABLE_NEW"
+#define KEY_FORM       "a flag's key has letters, digits, spaces and . _ - : /"
 #define REASON_DEFAULT "changed with the MCP tool " MCP_FLAGS_TOOL
 #define RESET_WORKFLOW                                                                                       \
     "autonomy kill-switch reset " THE_SWITCH " --reason REASON --approver ANOTHER_PERSON --root-cause CAUSE"
@@ -149,9 +151,8 @@ static json_t *read_set(const json_t *flags, struct mcp_line *line)
     json_object_foreach((json_t *)(uintptr_t)flags, key, value)
     {
         const enum wish wish = strcmp(key, THE_SWITCH) == 0 ? wish_of(value) : WISH_ON;
-        if (!name_valid(key))
-            return refused("unknown_flag", "a flag's name has letters, digits, dots, dashes and underscores",
-                           NULL);
+        if (!wide_name_valid(key))
+            return refused("unknown_flag", KEY_FORM, NULL);
         if (wish == WISH_OFF)
             return refused_off();
         if (wish == WISH_NONE)
@@ -176,9 +177,8 @@ static json_t *read_question(const json_t *arguments, struct mcp_line *line)
         return refused("invalid_input", "reset needs `flag`, the name of one", NULL);
     if (!gets && !sets && strcmp(flag, THE_SWITCH) == 0)
         return refused_off();
-    if (flag && !sets && !name_valid(flag))
-        return refused("unknown_flag", "a flag's name has letters, digits, dots, dashes and underscores",
-                       NULL);
+    if (flag && !sets && !wide_name_valid(flag))
+        return refused("unknown_flag", KEY_FORM, NULL);
     *line = mcp_line_new(mcp_command(sets    ? "flags set"
                                      : !gets ? "flags unset"
                                      : flag  ? "flags get"

@@ -77,10 +77,10 @@ static void mistakes_are_named(void **state)
          "flags.f: variants.b: it is a text, and others are a whole number"},
         {"{\"flags\": {\"f\": {\"variants\": {\"a\": [1]}}}}",
          "flags.f: variants.a: a variant has a name, and is true or false, a text, a number or an object"},
-        {"{\"flags\": {\"a b\": {}}}",
-         "flags.a b: a key has up to 128 letters, digits, dots, dashes and underscores"},
-        {"{\"flags\": [{\"variants\": {\"a\": 1}}]}",
-         "flags.: a key has up to 128 letters, digits, dots, dashes and underscores"},
+        {"{\"flags\": {\"a=b\": {}}}", "flags.a=b: a key begins with a letter or digit, and has up to 128 "
+                                       "letters, digits, spaces and . _ - : /"},
+        {"{\"flags\": [{\"variants\": {\"a\": 1}}]}", "flags.: a key begins with a letter or digit, and has "
+                                                      "up to 128 letters, digits, spaces and . _ - : /"},
         {ONE(", \"defaultVariant\": \"of\""), "flags.f: defaultVariant: there is no variant \"of\""},
         {ONE(", \"defaultvariant\": \"on\""), "flags.f: defaultvariant: unknown member; a flag has state, "
                                               "variants, defaultVariant, targeting, metadata, safe, "
@@ -173,7 +173,7 @@ static void long_texts_count_each_time(void **state)
 }
 
 /* Goal: what was imported comes out again as it was, and may be imported again.
- * Method: flags with shared rules, those of two files under one name, one without variants, a built-in one. */
+ * Method: flags with shared rules, those of two files under one name, one without variants, a=built-in one. */
 static void export_is_what_was_imported(void **state)
 {
     static const char first[] =

@@ -63,7 +63,17 @@ struct gathering {
     struct view *view;
     const struct flag_snapshot *before;
     struct flag_snapshot *set;
+    struct switch_local acts[LOCAL_ACTS_MAX]; /* that hold at this node alone */
+    uint32_t act_count;
 };
+
+static bool holds_here(const struct gathering *gathering, const char *switch_name)
+{
+    for (uint32_t i = 0; i < gathering->act_count; i++)
+        if (strcmp(gathering->acts[i].name, switch_name) == 0)
+            return true;
+    return false;
+}
 
 static bool take_stored(void *context, struct span key, struct span value)
 {
@@ -82,6 +92,17 @@ static bool take_stored(void *context, struct span key, struct span value)
     return true;
 }
 
+/* DISABLE_NEW tells whether its switch is active. Before that is on record it is true under the switch itself, so
+ * that it reaches hosts with the flags that the switch covers. */
+static void add_own_switch(struct flag_snapshot *snapshot)
+{
+    const struct flag_terms terms = {.key = FLAG_DISABLE_NEW,
+                                     .fallback = json_false(),
+                                     .safe = json_true(),
+                                     .switch_name = FLAG_DISABLE_NEW};
+    flag_snapshot_add(snapshot, &terms, (struct span){0});
+}
+
 /* Built-in flags that nobody has set stand nowhere; DISABLE_NEW never does. */
 static void add_built_in(struct gathering *gathering)
 {
@@ -90,7 +111,9 @@ static void add_built_in(struct gathering *gathering)
         struct arena arena;
         struct flag flag;
         arena_init(&arena, FLAG_ARENA_BYTES);
-        if (flag_read(view_reader(gathering->view), key, &arena, &flag) && !flag.kept)
+        if (strcmp(key, FLAG_DISABLE_NEW) == 0 && holds_here(gathering, key))
+            add_own_switch(gathering->set);
+        else if (flag_read(view_reader(gathering->view), key, &arena, &flag) && !flag.kept)
             add_flag(gathering->set, &flag, (struct span){0});
         arena_done(&arena);
     }
@@ -126,34 +149,32 @@ static void cover(struct flag_snapshot *self, struct view *view, const char *nam
 }
 
 /* By the switches that are active for all, and those that hold at this node alone. */
-static void cover_all(struct flag_snapshot *self, struct view *view, struct local_switches *local)
+static void cover_all(const struct gathering *gathering)
 {
     struct switch_names *names = memory_zero(1, sizeof *names);
     const struct store_key active = store_key1('K', span_of(NULL, 0));
-    struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
-    view_scan(view, &active, false, take_switch_name, names);
+    view_scan(gathering->view, &active, false, take_switch_name, names);
     for (uint32_t i = 0; i < names->count; i++)
-        cover(self, view, names->names[i]);
+        cover(gathering->set, gathering->view, names->names[i]);
     free(names);
-    arena_init(&arena, FLAG_ARENA_BYTES);
-    const uint32_t count = local_switches_holding(local, view_reader(view), &arena, acts);
-    for (uint32_t i = 0; i < count; i++)
-        cover(self, view, acts[i].name);
-    arena_done(&arena);
+    for (uint32_t i = 0; i < gathering->act_count; i++)
+        cover(gathering->set, gathering->view, gathering->acts[i].name);
 }
 
 static struct flag_snapshot *gather(struct view *view, const struct flag_snapshot *before,
                                     struct local_switches *local)
 {
-    struct flag_snapshot *self = flag_snapshot_new();
-    struct gathering gathering = {.view = view, .before = before, .set = self};
+    struct gathering gathering = {.view = view, .before = before, .set = flag_snapshot_new()};
     const struct store_key all = store_key1('f', span_of(NULL, 0));
+    struct arena arena;
+    arena_init(&arena, FLAG_ARENA_BYTES);
+    gathering.act_count = local_switches_holding(local, view_reader(view), &arena, gathering.acts);
     view_scan(view, &all, false, take_stored, &gathering);
     add_built_in(&gathering);
-    flag_snapshot_sort(self);
-    cover_all(self, view, local);
-    return self;
+    flag_snapshot_sort(gathering.set);
+    cover_all(&gathering);
+    arena_done(&arena);
+    return gathering.set;
 }
 
 /* --- what is current --- */

@@ -1,4 +1,7 @@
 /* Flags and kill switches: their reads. Their changes are rows of the table. */
+#include <string.h>
+
+#include "node/flags/local_view.h"
 #include "node/http/body.h"
 #include "node/http/routes.h"
 
@@ -12,12 +15,17 @@ static enum error_code with_index(struct view *view, enum error_code code, json_
 
 enum error_code flag_list(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    return view_flags(view, request->parsed, out, error);
+    const enum error_code code = view_flags(view, request->parsed, out, error);
+    if (code == ERROR_OK)
+        local_view_flags(server_local_switches(request->server), view, *out);
+    return code;
 }
 
 enum error_code flag_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     enum error_code code = view_flag(view, request_parameter(request, "key"), out, error);
+    if (code == ERROR_OK)
+        local_view_flags(server_local_switches(request->server), view, *out);
     return with_index(view, code, *out);
 }
 
@@ -36,13 +44,18 @@ enum error_code flag_remove_check(struct request *request, struct error *error)
     return code;
 }
 
+static void add_local(struct request *request, struct view *view, json_t *shown)
+{
+    const char *consistency = request_query(request, "consistency");
+    local_view_switches(server_local_switches(request->server), view,
+                        consistency != NULL && strcmp(consistency, "stale") == 0, shown);
+}
+
 enum error_code switch_list(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     const enum error_code code = view_switches(view, request->parsed, out, error);
-    size_t i;
-    json_t *item;
     if (code == ERROR_OK)
-        json_array_foreach(json_object_get(*out, "items"), i, item) switch_add_local(request, item);
+        add_local(request, view, *out);
     return code;
 }
 
@@ -50,6 +63,6 @@ enum error_code switch_get(struct request *request, struct view *view, json_t **
 {
     enum error_code code = view_switch(view, request_parameter(request, "name"), out, error);
     if (code == ERROR_OK)
-        switch_add_local(request, *out);
+        add_local(request, view, *out);
     return with_index(view, code, *out);
 }

@@ -223,27 +223,6 @@ void switch_reach(struct request *request)
     ask_hosts(request);
 }
 
-/* Adds to a kill switch how it was activated here, while that isn't on record. */
-void switch_add_local(struct request *request, json_t *item)
-{
-    struct local_switches *local = server_local_switches(request->server);
-    struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
-    struct view *view = NULL;
-    struct error error;
-    if (local_switches_version(local) == 0 || service_view(request->service, &view, &error) != ERROR_OK)
-        return;
-    arena_init(&arena, SWITCH_ARENA_BYTES);
-    const uint32_t count = local_switches_holding(local, view_reader(view), &arena, acts);
-    service_view_close(request->service, view);
-    for (uint32_t i = 0; i < count; i++)
-        if (strcmp(acts[i].name, json_string_value(json_object_get(item, "name"))) == 0) {
-            json_object_set_new(item, "local", schema_to_json(&switch_local_schema, &acts[i]));
-            break;
-        }
-    arena_done(&arena);
-}
-
 bool switch_answer_fate(struct request *request)
 {
     struct error error;

@@ -375,6 +375,10 @@ const struct flag with_flags_remove[] = {REASON_ROW(true),
                                          {0}};
 const struct flag with_flags_import[] = {
     REASON_ROW(false),
+    {.name = "safe",
+     .type = FLAG_SENTENCE,
+     .value = "VARIANT",
+     .help = "the value under a kill switch for flags that have no `safe`, such as off"},
     {.name = "dry-run", .type = FLAG_SWITCH, .help = "say what would change, and change nothing"},
     {0}};
 const struct flag with_flags_evaluate[] = {
@@ -382,7 +386,7 @@ const struct flag with_flags_evaluate[] = {
      .type = FLAG_SENTENCE,
      .repeat = true,
      .value = "KEY=VALUE",
-     .help = "an attribute of whoever asks, such as targetingKey=user-17"},
+     .help = "an attribute, such as targetingKey=user-17; KEY:=JSON sets its type, too"},
     {.name = "context-file",
      .type = FLAG_PATH,
      .value = "FILE",
@@ -538,7 +542,7 @@ const struct flag with_monitor_simulate[] = {
     {.name = "samples",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "one JSON object a line, each for one check; - reads standard input"},
+     .help = "one JSON object a line, or a JSON or YAML list, each for one check; - reads standard input"},
     {.name = "requests",
      .type = FLAG_NUMBER,
      .value = "NUMBER",

@@ -414,7 +414,9 @@ const struct command command_table[] = {
      .names = NAMES_CHANGES,
      .positional_min = 1,
      .positional_max = CLI_POSITIONALS_MAX,
-     .detail = "All of them are set, or none. DISABLE_NEW=1 activates that kill switch.",
+     .detail = "All of them are set, or none. One flag may also be given as KEY VALUE: flags set new_pay "
+               "off. Unless the flag holds texts, VALUE may be the name of a variant. DISABLE_NEW=1 "
+               "activates that kill switch.",
      .example = "autonomy flags set PROMPT_MODE=verbose RESEARCH_LAYER=0 --reason \"trial\""},
     {.path = "flags define",
      .summary = "Create a flag, or change its definition",
@@ -453,7 +455,9 @@ const struct command command_table[] = {
      .names = NAMES_FLAGS,
      .positional_min = 1,
      .positional_max = 1,
-     .detail = "Answers as programs are answered, from what the node has, also without a quorum.",
+     .detail = "Gives the answer that programs get, from what the node has, even without a quorum. In "
+               "zip=99999 the value is a text if the flag's rule compares zip with texts, and a number "
+               "otherwise; zip:=99999 and zip:='\"99999\"' are JSON.",
      .example = "autonomy flags evaluate new-checkout --context targetingKey=user-17 --context plan=premium"},
     {.path = "flags unset",
      .summary = "Return a flag to its default value",

@@ -1,4 +1,4 @@
-/* `autonomy flags import`, `export` and `evaluate`: flags in the flagd format. */
+/* `autonomy flags import` and `export`: flags in the flagd format. */
 #include <jansson.h>
 #include <string.h>
 
@@ -6,7 +6,7 @@
 #include "base/limits.h"
 #include "base/schema/schema.h"
 #include "tools/autonomy/cluster_client.h"
-#include "tools/autonomy/hints.h"
+#include "tools/autonomy/flags.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
 
@@ -15,7 +15,7 @@
 
 /* --- import --- */
 
-static enum cli_exit read_file(struct cli *cli, const char *path, struct document *out)
+enum cli_exit flag_file_load(struct cli *cli, const char *path, struct document *out)
 {
     struct error error = {0};
     if (document_load(path, DOCUMENT_BYTES_MAX, &document_any, out, &error) != ERROR_OK)
@@ -126,7 +126,7 @@ static enum cli_exit by_key(struct cli *cli, const json_t *file, json_t **out)
                             key == NULL ? "missing" : "another one's, too");
         json_object_set(*out, key, flag);
     }
-    return json_object_size(*out) > 0
+    return json_is_object(given) || json_is_array(given)
                ? CLI_DONE
                : cli_fail(cli, CLI_USAGE, "flags: an object with flags by their keys is missing");
 }
@@ -159,6 +159,8 @@ static void print_import(struct cli *cli, const json_t *done, size_t total, bool
     const size_t same = total - json_array_size(changed);
     if (json_array_size(changed) > 0)
         rows_print(cli, changed, names, members, NULL);
+    if (total == 0)
+        fputs("the file has no flags\n", cli->err);
     if (same > 0)
         fprintf(cli->err, "%zu flag%s unchanged\n", same, same == 1 ? "" : "s");
     if (is_trial)
@@ -186,12 +188,16 @@ static enum cli_exit import(struct import *self, json_t *flags)
                     json_array_size(self->done), json_object_size(changed));
     }
     progress_say(&cli->progress, "%s", "");
+    json_t *left_on = flags_left_on(flags);
     if (exit == CLI_DONE && cli->json) {
-        json_t *answer = json_pack("{s:O}", "flags", self->done);
+        json_t *answer = json_pack("{s:O, s:O}", "flags", self->done, "stays_on", left_on);
         json_print(cli, answer);
         json_decref(answer);
     } else if (exit == CLI_DONE)
         print_import(cli, self->done, total, is_trial);
+    if (exit == CLI_DONE)
+        left_on_warn(cli, left_on);
+    json_decref(left_on);
     json_decref(changed);
     return exit;
 }
@@ -200,11 +206,14 @@ enum cli_exit run_flags_import(struct cli *cli)
 {
     struct document file;
     json_t *flags = NULL;
-    enum cli_exit exit = read_file(cli, cli->positional[0], &file);
+    enum cli_exit exit = flag_file_load(cli, cli->positional[0], &file);
     if (exit != CLI_DONE)
         return exit;
     struct import work = {.cli = cli, .file = file.json, .done = json_array()};
+    flag_file_keep_texts(&file);
     exit = by_key(cli, file.json, &flags);
+    if (exit == CLI_DONE && cli_value(cli, "safe") != NULL)
+        flags_give_safe(cli, flags, cli_value(cli, "safe"));
     if (exit == CLI_DONE)
         exit = import(&work, flags);
     json_decref(flags);
@@ -222,62 +231,5 @@ enum cli_exit run_flags_export(struct cli *cli)
     if (exit == CLI_DONE)
         json_print(cli, file);
     json_decref(file);
-    return exit;
-}
-
-/* --- evaluate --- */
-
-/* The file first: what stands on the command line is added to it, or replaces it. */
-static enum cli_exit read_context(struct cli *cli, json_t *context)
-{
-    const char *path = cli_value(cli, "context-file");
-    struct document file;
-    enum cli_exit exit = path != NULL ? read_file(cli, path, &file) : CLI_DONE;
-    if (path != NULL && exit == CLI_DONE) {
-        json_object_update(context, file.json);
-        document_done(&file);
-    }
-    for (uint32_t i = 0; i < cli->given_count && exit == CLI_DONE; i++) {
-        const char *given = cli->given[i].value, *equals = strchr(given, '=');
-        if (strcmp(cli->given[i].flag->name, "context") != 0)
-            continue;
-        if (equals == NULL || equals == given)
-            return cli_fail(cli, CLI_USAGE, "\"%s\" is no KEY=VALUE", given);
-        const char *key = arena_text(&cli->arena, given, (size_t)(equals - given));
-        const bool is_text = strcmp(key, "targetingKey") == 0; /* 17 is somebody's id, too */
-        json_object_set_new(context, key, is_text ? json_string(equals + 1) : document_plain(equals + 1));
-    }
-    return exit;
-}
-
-static void print_evaluation(struct cli *cli, const json_t *answer)
-{
-    static const struct label labels[] = {
-        {"Value", "value", NULL}, {"Variant", "variant", NULL}, {"Reason", "reason", NULL}};
-    const json_t *metadata = json_object_get(answer, "metadata");
-    labels_print(cli, answer, "", 14, labels, sizeof labels / sizeof labels[0]);
-    if (json_object_get(metadata, "killSwitch") != NULL)
-        label_print(cli, "", 14, "Kill Switch", member_text(cli, metadata, "killSwitch"));
-    if (json_object_get(metadata, "problem") != NULL)
-        label_print(cli, "", 14, "Problem", member_text(cli, metadata, "problem"));
-    if (json_object_get(answer, "value") == NULL)
-        hint_say(cli, "the flag has no value for this context: programs use the default in their code");
-}
-
-enum cli_exit run_flags_evaluate(struct cli *cli)
-{
-    json_t *context = json_object(), *answer = NULL;
-    enum cli_exit exit = read_context(cli, context);
-    json_t *body = json_pack("{s:o}", "context", context);
-    const char *path =
-        arena_printf(&cli->arena, "/ofrep/v1/evaluate/flags/%s", cli_escape(cli, cli->positional[0]));
-    if (exit == CLI_DONE)
-        exit = cli_call(cli, "POST", path, body, &answer);
-    if (exit == CLI_DONE && cli->json)
-        json_print(cli, answer);
-    else if (exit == CLI_DONE)
-        print_evaluation(cli, answer);
-    json_decref(answer);
-    json_decref(body);
     return exit;
 }

@@ -1,9 +1,12 @@
 /* `autonomy flags`. A value's type is the flag's, so it is looked up before a text is turned into JSON. */
 #include <jansson.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/bytes.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cluster_client.h"
+#include "tools/autonomy/flags.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
@@ -12,6 +15,30 @@
 static const char *key_path(struct cli *cli, const char *key, const char *rest)
 {
     return arena_printf(&cli->arena, "/v1/flags/%s%s", cli_escape(cli, key), rest);
+}
+
+struct json_t *flag_truth(const char *word)
+{
+    static const char *const words[] = {"true", "false", "yes", "no", "on", "off"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strcasecmp(word, words[i]) == 0)
+            return json_boolean(i % 2 == 0);
+    return NULL;
+}
+
+struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *purpose)
+{
+    struct cluster_client *client = cli_client(cli);
+    struct cluster_answer answer;
+    if (client == NULL)
+        return NULL;
+    cluster_client_send(client, "GET", path, NULL, &answer);
+    progress_wipe(&cli->progress);
+    json_t *json = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
+    if (json == NULL)
+        fprintf(cli->err, "note: can't read %s: %s\n", purpose, printable(cli, answer.message));
+    cluster_answer_done(&answer);
+    return json;
 }
 
 enum cli_exit run_flags_list(struct cli *cli)
@@ -38,8 +65,8 @@ enum cli_exit run_flags_get(struct cli *cli)
     return answer_print(cli, exit, flag);
 }
 
-/* A typed text as JSON of that type; NULL after a sentence. "1" and "0" go to a bool flag as they are. */
-static json_t *typed_value(struct cli *cli, const char *key, const char *type, const char *text)
+/* @return NULL: it is no value of that type. "1" and "0" go to a bool flag as they are. */
+static json_t *literal_value(const char *type, const char *text)
 {
     struct error error = {0};
     json_t *value = NULL;
@@ -55,11 +82,39 @@ static json_t *typed_value(struct cli *cli, const char *key, const char *type, c
     if (fits)
         return value;
     json_decref(value);
+    return NULL;
+}
+
+static const char *variant_names(struct cli *cli, json_t *variants)
+{
+    const char *names = "", *name;
+    json_t *value;
+    json_object_foreach(variants, name, value) names =
+        arena_printf(&cli->arena, "%s%s%s", names, *names ? ", " : "; or a variant: ", printable(cli, name));
+    return names;
+}
+
+/* A value of that type, else a variant's name, else a word for true or false. @return NULL after a sentence */
+static json_t *typed_value(struct cli *cli, const char *key, const char *type, json_t *variants,
+                           const char *text)
+{
+    json_t *value = literal_value(type, text), *variant = json_object_get(variants, text);
+    if (json_is_string(variant) && !json_equal(variant, value))
+        fprintf(cli->err, "note: %s takes \"%s\" literally; the variant of that name has the value \"%s\"\n",
+                key, text, printable(cli, json_string_value(variant)));
+    if (value == NULL)
+        value = json_incref(variant);
+    if (value == NULL && strcmp(type, "bool") == 0)
+        value = flag_truth(text);
+    if (value != NULL)
+        return value;
     cli_fail(cli, CLI_USAGE, "%s is of type %s; \"%s\" is not", key, type, text);
-    hint_say(cli, "give %s",
+    hint_say(cli, "give %s%s",
              strcmp(type, "bool") == 0      ? "true, false, 1 or 0"
              : strcmp(type, "integer") == 0 ? "a whole number"
-                                            : "a JSON object, in single quotes: '{\"a\": 1}'");
+             : strcmp(type, "number") == 0  ? "a number"
+                                            : "a JSON object, in single quotes: '{\"a\": 1}'",
+             variant_names(cli, variants));
     return NULL;
 }
 
@@ -70,7 +125,8 @@ static enum cli_exit read_change(struct cli *cli, const char *key, const char *t
     enum cli_exit exit = cli_call(cli, "GET", key_path(cli, key, ""), NULL, &flag);
     if (exit != CLI_DONE)
         return exit;
-    *value = typed_value(cli, key, member_text(cli, flag, "type"), text);
+    json_t *variants = json_object_get(json_object_get(flag, "definition"), "variants");
+    *value = typed_value(cli, key, member_text(cli, flag, "type"), variants, text);
     json_decref(flag);
     return *value ? CLI_DONE : CLI_USAGE;
 }
@@ -130,6 +186,11 @@ static void print_changes(struct cli *cli, const json_t *answer)
 enum cli_exit run_flags_set(struct cli *cli)
 {
     json_t *changes = json_array(), *answer = NULL;
+    if (cli->positional_count == 2 && !strchr(cli->positional[0], '=') &&
+        !strchr(cli->positional[1], '=')) { /* KEY VALUE */
+        cli->positional[0] = arena_printf(&cli->arena, "%s=%s", cli->positional[0], cli->positional[1]);
+        cli->positional_count = 1;
+    }
     if (cli_typed(cli, "expected-version") && cli->positional_count > 1) {
         json_decref(changes);
         return cli_fail(cli, CLI_USAGE, "--expected-version goes with one flag, not with %u",
@@ -150,8 +211,8 @@ enum cli_exit run_flags_set(struct cli *cli)
 enum cli_exit run_flags_define(struct cli *cli)
 {
     const char *key = cli->positional[0], *type = cli_value(cli, "type");
-    json_t *fallback = typed_value(cli, key, type, cli_value(cli, "default"));
-    json_t *safe = fallback ? typed_value(cli, key, type, cli_value(cli, "safe")) : NULL;
+    json_t *fallback = typed_value(cli, key, type, NULL, cli_value(cli, "default"));
+    json_t *safe = fallback ? typed_value(cli, key, type, NULL, cli_value(cli, "safe")) : NULL;
     json_t *answer = NULL;
     if (!safe) {
         json_decref(fallback);

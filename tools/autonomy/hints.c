@@ -1,6 +1,7 @@
 #include "tools/autonomy/hints.h"
 
 #include <ctype.h>
+#include <jansson.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -9,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "tools/autonomy/flags.h"
 
 #define DESCRIBE "autonomy rollout plan describe --plan-id {plan-id}"
 
@@ -167,7 +169,8 @@ static const char *value_of(struct cli *cli, const char *name)
         return cli->command ? cli->command->path : "";
     if (!*name) {
         const char *word = cli->positional_count > 0 ? cli->positional[0] : "KEY";
-        return arena_text(&cli->arena, word, strcspn(word, "="));
+        const int length = (int)strcspn(word, "=");
+        return arena_printf(&cli->arena, memchr(word, ' ', (size_t)length) ? "'%.*s'" : "%.*s", length, word);
     }
     const char *value = cli->command ? cli_value(cli, name) : NULL;
     if (value && *value)
@@ -178,10 +181,60 @@ static const char *value_of(struct cli *cli, const char *name)
     return capitals;
 }
 
+static bool sets_disable_new(const char *change)
+{
+    static const char key[] = "DISABLE_NEW=";
+    return strncmp(change, key, strlen(key)) == 0 &&
+           (strcmp(change + strlen(key), "1") == 0 || json_is_true(flag_truth(change + strlen(key))));
+}
+
+/* @return the kill switch that the command activates by a quorum; NULL: none */
+static const char *switch_activated(const struct cli *cli)
+{
+    const char *path = cli->command ? cli->command->path : "";
+    if (strcmp(path, "kill-switch activate") == 0)
+        return cli_on(cli, "local") ? NULL : cli->positional[0];
+    for (uint32_t i = 0; i < cli->positional_count && strcmp(path, "flags set") == 0; i++)
+        if (sets_disable_new(cli->positional[i]))
+            return "DISABLE_NEW";
+    return NULL;
+}
+
+const char *hint_activate_locally(struct cli *cli)
+{
+    static const char *const kept[] = {"reason", "orchestrator-url", "operator"};
+    const char *words[4 + 2 * sizeof kept / sizeof kept[0]] = {"kill-switch", "activate",
+                                                               switch_activated(cli), "--local"};
+    if (words[2] == NULL)
+        return NULL;
+    const char **typed = cli->arguments;
+    const uint32_t typed_count = cli->argument_count;
+    cli->arguments = words; /* cli_repeat() quotes them for a shell */
+    cli->argument_count = 4;
+    for (size_t i = 0; i < sizeof kept / sizeof kept[0]; i++) {
+        if (cli_typed(cli, kept[i]) == NULL)
+            continue;
+        words[cli->argument_count++] = arena_printf(&cli->arena, "--%s", kept[i]);
+        words[cli->argument_count++] = cli_typed(cli, kept[i]);
+    }
+    const char *line = cli_repeat(cli, NULL, NULL);
+    cli->arguments = typed;
+    cli->argument_count = typed_count;
+    return line;
+}
+
+static bool lacks_quorum(const char *code)
+{
+    return strcmp(code, "unavailable") == 0 || strcmp(code, "not_leader") == 0 ||
+           strcmp(code, "timeout") == 0;
+}
+
 const char *hint_text(struct cli *cli, const char *code)
 {
-    const char *at = hint_find(code);
+    const char *at = hint_find(code), *local = lacks_quorum(code) ? hint_activate_locally(cli) : NULL;
     struct bytes out;
+    if (local != NULL)
+        return local;
     if (!at)
         return NULL;
     bytes_init(&out, 0);

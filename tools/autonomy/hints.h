@@ -14,3 +14,5 @@ const char *hint_text(struct cli *cli, const char *code);
 void hint_say(struct cli *cli, const char *format, ...) PRINTF(2, 3);
 /** Prints one by the exit code, if nothing has been said yet. */
 void hint_default(struct cli *cli, enum cli_exit exit);
+/** The line that does without a quorum what this command does. @return NULL: it activates no kill switch, or is that line */
+const char *hint_activate_locally(struct cli *cli);

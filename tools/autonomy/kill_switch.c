@@ -2,6 +2,8 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/flags.h"
+#include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
 
@@ -16,6 +18,32 @@ static enum cli_exit send(struct cli *cli, const char *method, const char *rest,
     enum cli_exit exit = cli_call(cli, method, switch_path(cli, rest), body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
+}
+
+/* The same, and then which flags stay on: the change doesn't wait for that, nor does it fail for it. */
+static enum cli_exit send_and_warn(struct cli *cli, const char *method, const char *rest, json_t *body)
+{
+    json_t *answer = NULL;
+    const enum cli_exit exit = cli_call(cli, method, switch_path(cli, rest), body, &answer);
+    json_decref(body);
+    if (exit != CLI_DONE)
+        return exit;
+    if (!cli->json)
+        object_print(cli, answer);
+    fflush(cli->out);
+    json_t *left_on = switch_left_on(cli, answer, cli_on(cli, "local"));
+    if (cli->json) {
+        json_object_set(answer, "stays_on", left_on != NULL ? left_on : json_null());
+        json_print(cli, answer);
+    }
+    left_on_warn(cli, left_on);
+    if (json_array_size(left_on) > 0 && strcmp(method, "POST") == 0)
+        fputs("  A safe value can't change while the switch is active, and `flags set` has no effect until "
+              "its reset.\n",
+              cli->err);
+    json_decref(left_on);
+    json_decref(answer);
+    return exit;
 }
 
 /* What a switch holds: "all", "prefix CART_", or its flags. */
@@ -44,7 +72,8 @@ enum cli_exit run_switch_list(struct cli *cli)
         json_array_foreach(switches, i, item)
         {
             table_cell(&table, member_text(cli, item, "name"));
-            table_cell(&table, member_text(cli, item, "active"));
+            table_cell(&table, json_object_get(item, "local") != NULL ? "true (local)"
+                                                                      : member_text(cli, item, "active"));
             table_cell(&table, scope_of(cli, item));
             for (size_t m = 0; m < sizeof members / sizeof members[0]; m++)
                 table_cell(&table, member_text(cli, item, members[m]));
@@ -57,8 +86,13 @@ enum cli_exit run_switch_list(struct cli *cli)
 
 enum cli_exit run_switch_activate(struct cli *cli)
 {
-    return send(cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
-                json_pack("{s:s}", "reason", cli_value(cli, "reason")));
+    const enum cli_exit exit =
+        send_and_warn(cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
+                      json_pack("{s:s}", "reason", cli_value(cli, "reason")));
+    const char *local = exit == CLI_UNKNOWN ? hint_activate_locally(cli) : NULL;
+    if (local != NULL)
+        fprintf(cli->err, "or, also without a quorum:\n  %s\n", local);
+    return exit;
 }
 
 enum cli_exit run_switch_reset(struct cli *cli)
@@ -92,7 +126,7 @@ enum cli_exit run_switch_define(struct cli *cli)
         json_object_set_new(body, "prefix", json_string(prefix));
     else
         json_object_set_new(body, "all", json_true());
-    return send(cli, "PUT", "", body);
+    return send_and_warn(cli, "PUT", "", body);
 }
 
 enum cli_exit run_switch_delete(struct cli *cli)

@@ -141,7 +141,10 @@ static void commands_send_what_the_interface_says(void **state)
             arguments[count] = (char *)lines[i].arguments[count - 1];
         struct ran ran = run_arguments(count, arguments);
         fake_stop(server);
-        if (ran.exit != CLI_DONE || server->request_count != 1)
+        const bool reads_flags =
+            strcmp(arguments[1], "kill-switch") == 0 &&
+            (strcmp(arguments[2], "activate") == 0 || strcmp(arguments[2], "define") == 0);
+        if (ran.exit != CLI_DONE || server->request_count != (reads_flags ? 2u : 1u)) /* which stay on */
             fail_msg("row %zu (%s): exit %d, %zu requests: %s", i, lines[i].request, ran.exit,
                      server->request_count, ran.err);
         const char *request = server->requests[0], *body = strstr(request, "\r\n\r\n") + 4;
@@ -384,7 +387,8 @@ static void flag_values_take_the_flags_type(void **state)
         {"object", "A={\"x\":[1]}", "{\"value\":{\"x\":[1]},\"reason\":\"r\"}"},
         {"integer", "A=five", NULL},
         {"integer", "A=1.5", NULL},
-        {"bool", "A=yes", NULL},
+        {"bool", "A=off", "{\"value\":false,\"reason\":\"r\"}"},
+        {"bool", "A=maybe", NULL},
         {"bool", "A=2", NULL},
         {"object", "A=[1]", NULL},
     };

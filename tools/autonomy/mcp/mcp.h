@@ -32,6 +32,7 @@ struct mcp_rule {
     const char *path; /* of the command */
     enum mcp_kind kind;
     const char *look; /* CHANGES: the command that shows what is there now; NULL: its own --dry-run */
+    bool looks_stale; /* CHANGES: it must work without a quorum, so `look` shows what the node has */
     bool adds_only;   /* CHANGES: nothing that was there is lost or replaced */
     const char *why;  /* LEFT_OUT: the reason */
 };

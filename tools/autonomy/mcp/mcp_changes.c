@@ -156,6 +156,19 @@ static struct mcp_line look_line(const struct mcp_line *line, const struct comma
     return out;
 }
 
+/* `flags set KEY VALUE` is one change: as KEY=VALUE it is shown and tied like one. */
+static void join_setting(struct mcp_line *line)
+{
+    if (line->command->names != NAMES_CHANGES || json_array_size(line->words) != 2)
+        return;
+    const char *key = json_string_value(json_array_get(line->words, 0));
+    const char *value = json_string_value(json_array_get(line->words, 1));
+    if (strchr(key, '=') != NULL || strchr(value, '=') != NULL)
+        return;
+    json_array_set_new(line->words, 0, json_sprintf("%s=%s", key, value));
+    json_array_remove(line->words, 1);
+}
+
 struct json_t *mcp_preview(struct mcp_server *server, const struct mcp_tool *tool,
                            const struct json_t *arguments)
 {
@@ -163,12 +176,15 @@ struct json_t *mcp_preview(struct mcp_server *server, const struct mcp_tool *too
     struct mcp_line line, shows;
     if (mcp_line_read(tool->command, arguments, &line, &error) != ERROR_OK)
         return mcp_result_error("%s", error.message);
+    join_setting(&line);
     shows = mcp_line_copy(&line);
     give_reason(&shows, "preview");
     const bool fits = mcp_line_check(&shows, server->cli, &error) == ERROR_OK;
     if (fits && tool->rule->look) {
         mcp_line_done(&shows);
         shows = look_line(&line, mcp_command(tool->rule->look));
+        if (tool->rule->looks_stale)
+            mcp_line_add(&shows, "consistency", "stale");
     } else if (fits)
         mcp_line_add(&shows, "dry-run", NULL);
     if (!fits) {

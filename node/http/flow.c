@@ -84,7 +84,8 @@ static void add_location(struct request *request, const json_t *fields)
             bytes_done(&path);
             return;
         }
-        bytes_append_text(&path, value); /* a name: nothing in it has to be escaped */
+        for (; *value != '\0'; value++) /* a name, or a flag's key: nothing else in them needs an escape */
+            bytes_printf(&path, strchr("/ ", *value) != NULL ? "%%%02X" : "%c", *value);
         at += length + 2;
     }
     if (path.length > 0)

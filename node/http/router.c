@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "fsm/view.h"
+#include "node/evaluation/ofrep.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -49,7 +50,10 @@ enum error_code path_split(const char *path, struct arena *arena, const char **p
     if (path[0] != '/')
         return error_set(error, ERROR_INVALID, "the path doesn't begin with a slash");
     for (const char *at = path; at != NULL && *at == '/';) {
-        const char *end = strchr(at + 1, '/');
+        /* OpenFeature's clients don't escape the slashes of a flag's key. */
+        const bool is_key = (size_t)(at - path) == strlen(OFREP_FLAGS) &&
+                            strncmp(path, OFREP_FLAGS, strlen(OFREP_FLAGS)) == 0;
+        const char *end = is_key ? NULL : strchr(at + 1, '/');
         size_t length = end != NULL ? (size_t)(end - at - 1) : strlen(at + 1);
         if (count == PATH_PARTS_MAX)
             return error_set(error, ERROR_NOT_FOUND, "no path has more than %u parts", PATH_PARTS_MAX);

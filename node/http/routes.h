@@ -112,7 +112,6 @@ void internal_switches(struct request *request);
 /** A reset is asked for again under its id: answers with the switch, if it was approved since. @return false: not yet */
 bool switch_answer_fate(struct request *request);
 void switch_reach(struct request *request);
-void switch_add_local(struct request *request, json_t *item);
 extern const struct schema switch_reach_shape, local_activation_schema, local_activation_shape,
     told_acts_schema, told_acts_shape;
 

@@ -17,6 +17,7 @@ SERVED = {"openapi.json": "/openapi.json", "metrics.txt": "/metrics"}
 PRINTED = {"autonomy.md": ("autonomy", "--help-markdown"), "autonomy.txt": ("autonomy", "help", "all"),
            "autonomyd.txt": ("autonomyd", "--help"), "autonomyd-backup.txt": ("autonomyd", "backup", "--help"),
            "autonomyd-recover.txt": ("autonomyd", "recover", "force-quorum", "--help")}
+WIDER_THAN = {"has the pattern ^[A-Za-z0-9][ /:A-Za-z0-9._-]{0,127}$": "has the pattern ^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"}
 BOUNDS = {"maximum": 1, "maxLength": 1, "maxItems": 1, "maxProperties": 1, "x-max-bytes": 1, "x-max-ms": 1,
           "minimum": -1, "minLength": -1, "minItems": -1, "x-min-ms": -1}
 Json = Dict[str, Any]
@@ -36,7 +37,8 @@ class Interface(NamedTuple):
 def missing(was: Interface, now: Interface) -> List[str]:
     """What a client of the interface that was would meet."""
     found = [f"gone: {offer}" for offer in was.offers - now.offers]
-    found += [f"demanded: {of} {demand}" for of, demand in now.demands - was.demands if of in was.offers]
+    found += [f"demanded: {of} {demand}" for of, demand in now.demands - was.demands
+              if of in was.offers and (of, WIDER_THAN.get(demand)) not in was.demands]
     found += [f"narrower: {bound}" for bound, value in now.bounds.items()
               if bound.rsplit(" ", 1)[0] in was.offers and value < was.bounds.get(bound, float("inf"))]
     return sorted(found)

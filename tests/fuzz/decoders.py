@@ -12,7 +12,7 @@ import sys
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-READERS = (r"\b(json_parse|json_load\w*|schema_unpack|schema_from_json|schema_peek_u64|value_to_json|value_get_\w+|view_unpack|view_get_record|"
+READERS = (r"\b(json_parse\w*|json_load\w*|schema_unpack|schema_from_json|schema_peek_u64|value_to_json|value_get_\w+|view_unpack|view_get_record|"
            r"store_unpack|store_get_record|reader_unpack|reader_get_record|cyaml_load\w*|yaml_parser_\w+|parse_u64|parse_duration_ms|time_parse\w*|"
            r"hex_decode|get_u(?:16|32|64)|strto[a-z]+|sscanf|getline|fread|disk_small_read|MHD_lookup_connection_value|request_header|serve_header|\w+_decode|command_inspect)"
            r"\s*\(")

@@ -2,6 +2,7 @@
 
 #include "base/schema/shape.h"
 #include "fsm/access/credential.h"
+#include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
@@ -478,8 +479,12 @@ const struct schema rehearsal_shape = SHAPE("rehearsed", rehearsed_fields);
 /* --- roles --- */
 
 static const struct field role_fields[] = {
-    SHAPE_TEXT("principal"),  SHAPE_TEXTS("roles"), SHAPE_TIME("changed_at"),
-    SHAPE_TEXT("changed_by"), SHAPE_TEXT("reason"),
+    SHAPE_TEXT("principal"),
+    SHAPE_TEXTS("roles"),
+    SHAPE_TIME("changed_at"),
+    SHAPE_TEXT("changed_by"),
+    SHAPE_TEXT("reason"),
+    SHAPE_LIST("limited", limited_role_schema, .help = "roles that hold for parts only", OR_LEFT_OUT),
 };
 static const struct schema role_shape = SHAPE("role holder shown", role_fields);
 static const struct field role_page_fields[] = SHAPE_PAGE(role_shape);
@@ -494,8 +499,10 @@ const struct schema role_changed_shape = SHAPE("role changed", role_changed_fiel
 
 static const struct field whoami_fields[] = {
     SHAPE_TEXT("principal"),
-    SHAPE_TEXTS("roles"),
-    SHAPE_TEXTS("permissions"),
+    SHAPE_TEXTS("roles", .help = "those without limits"),
+    SHAPE_TEXTS("grants", .help = "for people: each role with its limit, and the group that it comes from"),
+    SHAPE_TEXTS("permissions", .help = "also those that hold for parts only"),
+    SHAPE_TIME("expires_at", .help = "of your token, certificate or session", OR_LEFT_OUT),
     SHAPE_YES_NO("enforced", .help = "false: nobody has a role yet, and everybody may do everything"),
 };
 const struct schema whoami_shape = SHAPE("who you are", whoami_fields);
@@ -503,9 +510,15 @@ const struct schema whoami_shape = SHAPE("who you are", whoami_fields);
 /* --- tokens and certificates --- */
 
 static const struct field credential_fields[] = {
-    SHAPE_TEXT("credential_id"), SHAPE_TEXT("principal"), SHAPE_WORD("kind", credential_kind_names),
-    SHAPE_TIME("expires_at"),    SHAPE_TIME("added_at"),  SHAPE_TEXT("added_by"),
+    SHAPE_TEXT("credential_id"),
+    SHAPE_TEXT("principal"),
+    SHAPE_WORD("kind", credential_kind_names),
+    SHAPE_TIME("expires_at"),
+    SHAPE_TIME("added_at"),
+    SHAPE_TEXT("added_by"),
     SHAPE_TEXT("reason"),
+    SHAPE_TEXT("issuer", .help = "of a session", OR_LEFT_OUT),
+    SHAPE_TEXTS("groups", .help = "of a session: those that had a role at its login", OR_LEFT_OUT),
 };
 static const struct schema credential_shape = SHAPE("credential shown", credential_fields);
 static const struct field credential_page_fields[] = SHAPE_PAGE(credential_shape);
@@ -521,8 +534,17 @@ const struct schema credential_added_shape = SHAPE("credential added", credentia
 static const struct field credential_revoked_fields[] = {
     SHAPE_TEXT("principal"),
     SHAPE_COUNT("revoked"),
+    SHAPE_TEXT("issued_with_it",
+               .help = "tokens that were issued with what is revoked, and are still on record", OR_LEFT_OUT),
 };
 const struct schema credential_revoked_shape = SHAPE("credential revoked", credential_revoked_fields);
+
+/* --- issuers --- */
+
+static const struct field issuer_page_fields[] = SHAPE_PAGE(issuer_schema);
+const struct schema issuer_page_shape = SHAPE("issuer page", issuer_page_fields);
+static const struct field issuer_changed_fields[] = {SHAPE_TEXT("name"), SHAPE_COUNT("sessions_ended")};
+const struct schema issuer_changed_shape = SHAPE("issuer changed", issuer_changed_fields);
 
 /* --- break-glass --- */
 

@@ -38,3 +38,4 @@ extern const struct schema audit_prune_shape;
 extern const struct schema epoch_shape, level_shape, level_raised_shape;
 /* migration*.c; node/backup/rehearsal.c */
 extern const struct schema migration_shape, migration_begun_shape, rehearsal_shape;
+extern const struct schema issuer_page_shape, issuer_changed_shape;

@@ -27,6 +27,7 @@ struct apply {
     uint64_t time_ms;             /* the state's time: it neither leaps nor runs backwards */
     uint32_t level;               /* of behaviour, as committed */
     const char *principal;        /* who: "oncall@example.com", "anonymous", "system" */
+    const char *credential;       /* id of the token or certificate that has proven it; "": none */
     const char *request_id;       /* "" for a command that isn't remembered */
     bool break_glass;             /* he has taken a role for a while: his records say so */
     uint32_t source;              /* enum audit_source: where the command came in */

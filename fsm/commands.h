@@ -26,7 +26,7 @@ struct command_entry {
 #define COMMAND_MODULES(X) \
     X(leadership)   /* leadership*.c, members.c: 1, 31, 32, 60, 61, 70, 105, 106 */ \
     X(tick)         /* tick.c: 2 */ \
-    X(plan)         /* plan*.c: 10 .. 20 */ \
+    X(plan)         /* plan*.c: 10 .. 22 */ \
     X(rollback)     /* rollback.c: 30 */ \
     X(flag)         /* flag*.c: 40 .. 42 */ \
     X(switch)       /* kill_switch.c: 50, 51 */ \
@@ -40,8 +40,8 @@ struct command_entry {
     X(migration)    /* migration.c: 111, 112 */ \
     X(removal)      /* flag_remove.c: 43, 44, 53 */ \
     X(clock)        /* wall_clock.c: 120 */ \
-    X(role)         /* roles.c: 130 .. 132 */ \
-    X(credential)   /* credential.c: 133, 134 */ \
+    X(role)         /* role_change.c: 130 .. 132 */ \
+    X(credential)   /* credential.c: 133, 134, 138, 139 */ \
     X(break_glass)  /* break_glass.c: 135, 136 */ \
     X(authority)    /* authority.c: 137 */ \
     X(host)         /* host_report.c: 150 .. 153 */ \
@@ -52,6 +52,7 @@ struct command_entry {
     X(alert_rule)   /* alert_rule.c: 116, 117 */ \
     X(approval)     /* switch_reset.c: 55, 56 */ \
     X(restart)      /* restart.c: 160 .. 162 */ \
+    X(issuer)       /* issuer.c: 140 .. 142 */ \
     X(invitation)   /* invitation.c: 170, 171 */
 /* clang-format on */
 #define COMMAND_MODULE_EXTERN(name)                                                                          \

@@ -324,6 +324,7 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
         .time_ms = meta->time_ms,
         .level = meta->level,
         .principal = command.principal,
+        .credential = command.credential,
         .break_glass = rooms.access.break_glass_holds((struct reader){.store = self->store}, &self->arena,
                                                       command.principal),
         .request_id = command.request_id,

@@ -68,7 +68,7 @@ enum error_code fsm_identify(struct fsm *self, const char *cluster_id, uint64_t 
  */
 enum error_code fsm_disown(struct fsm *self, struct error *error) MUST_USE;
 
-/** Gives a state that fsm_disown() has freed the tokens, roles, break-glass, authority and removed members of `today`.
+/** Gives a state that fsm_disown() has freed the tokens, roles, issuers, break-glass, authority and removed members of `today`.
  * @return ERROR_CONFLICT: `today` is another cluster's, and nothing was written */
 enum error_code fsm_keep_access(struct fsm *self, struct fsm *today, struct error *error) MUST_USE;
 /** Does who may use the cluster depend on this logged command? */
@@ -331,23 +331,8 @@ enum error_code view_credentials(struct view *self, const struct page *page, str
 /** {principal, reason, began_at, until, active}: whoever took a role for a while, until somebody has looked. */
 enum error_code view_break_glass(struct view *self, const struct page *page, struct json_t **out,
                                  struct error *error) MUST_USE;
-/** Whose token or certificate that is. @param why  ERROR_DENIED with a sentence, when nobody's */
-bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES],
-                 char principal[PRINCIPAL_BYTES_MAX + 1], struct error *why);
-/** @param credential  id of the one that has proven who he is, which must still be good; "": none
- * @param why  ERROR_DENIED with a sentence, when not */
-bool view_permits(struct view *self, const char *principal, const char *credential, const char *permission,
-                  struct error *why);
 /** Time passes also while nothing changes: what follows judges by this one, if it is later than the view's. */
 void view_pass_time(struct view *self, uint64_t time_ms);
-/** Break-glass isn't for hosts and programs, and who acts by it approves and acknowledges nothing.
- * @param about  whom an acknowledgement is about; NULL: nobody
- * @param why    ERROR_DENIED with a sentence, when it keeps him from this command */
-bool view_break_glass_bars(struct view *self, const char *principal, const struct command_type *command,
-                           const char *about, struct error *why);
-/** {principal, roles, permissions, enforced}. */
-enum error_code view_whoami(struct view *self, const char *principal, struct json_t **out,
-                            struct error *error) MUST_USE;
 
 /* --- what the leader must do next --- */
 

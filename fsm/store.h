@@ -32,6 +32,13 @@
  *   'G' principal                        a break-glass that nobody else has looked at yet
  *   'C' sha256                           whose token or certificate that is
  *   'I' [sha256 sha256]                  a use of an invitation, by the new node's secret; alone: their series
+ *   'L' principal \0 sha256              - (credentials by owner)
+ *   'E' room(1) end(8) sha256            - (credentials by end)
+ *   'F' notice(8) sha256                 - (credentials whose end is still to be announced)
+ *   'v' id sha256                        - (credentials by the one that issued them)
+ *   'M' "credentials"                    how many there are in each room
+ *   'M' "responders"                     - (an admin has named one)
+ *   'O' name                             issuer
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'l' term(8)                          leadership epoch

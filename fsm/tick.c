@@ -1,4 +1,5 @@
 /* What time brings: the leader's tick goes through the rooms, and each does a bounded part of what has waited for it. */
+#include "fsm/access/credential.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration.h"
 #include "fsm/commands.h"
@@ -27,6 +28,7 @@ static void tick_apply(struct apply *apply, const void *data)
     request_expire(apply->store, apply->time_ms, REQUEST_EXPIRE_TICK_MAX);
     plan_tick(apply, body->stuck_after_ms);
     restart_tick(apply);
+    credential_tick(apply);
     audit_sweep(apply);
     migration_sweep(apply);
 }
@@ -37,14 +39,17 @@ const struct command_entry tick_commands[] = {
 };
 const size_t tick_command_count = sizeof(tick_commands) / sizeof(tick_commands[0]);
 
+/** @param a_ms, b_ms  0: never */
+static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
+{
+    return a_ms == 0 || (b_ms != 0 && b_ms < a_ms) ? b_ms : a_ms;
+}
+
 uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
 {
-    const uint64_t plan_ms = plan_next_deadline_ms(self, stuck_after_ms);
-    const uint64_t request_ms = request_next_deadline_ms(self);
     if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 ||
         restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
-    if (plan_ms == 0 || request_ms == 0)
-        return plan_ms + request_ms;
-    return plan_ms < request_ms ? plan_ms : request_ms;
+    return earlier_ms(earlier_ms(plan_next_deadline_ms(self, stuck_after_ms), request_next_deadline_ms(self)),
+                      credential_next_deadline_ms(self));
 }

@@ -1,4 +1,4 @@
-/* A restore undoes what the cluster did, and not who may use it: tokens, roles, break-glass, invitations, the authority and the
+/* A restore undoes what the cluster did, and not who may use it: tokens, roles, issuers, break-glass, invitations, the authority and the
  * removal of members stay as they are today. Otherwise a stolen token that was revoked would be good again.
  *
  * It changes a store that belongs to no cluster yet. Whoever joins the new cluster fetches that store, so all nodes have
@@ -89,7 +89,7 @@ static bool member_visit(void *context, struct span key, struct span value)
 /** The state's time goes on from where it is now: what ends at some time of it ends at the same moment. */
 static void replace_access(struct keeping *self)
 {
-    static const char prefixes[] = {'C', 'g', 'G', 'I'};
+    static const char prefixes[] = {'C', 'L', 'E', 'F', 'v', 'M', 'g', 'G', 'I', 'O'};
     const struct store_meta *today = reader_meta(view_reader(self->today));
     for (size_t i = 0; i < sizeof prefixes; i++) {
         const struct store_key all = store_key1(prefixes[i], span_of(NULL, 0));
@@ -143,8 +143,9 @@ enum error_code fsm_keep_access(struct fsm *self, struct fsm *today, struct erro
 bool fsm_access_depends_on(struct span command)
 {
     /* with the leaders: the first one says which cluster it is, and founds it at its level */
-    static const char *const names[] = {"role.",   "credential.", "break_glass.", "authority.", "member.",
-                                        "leader.", "level.raise", "clock.set",    "invitation."};
+    static const char *const names[] = {"role.",       "credential.", "break_glass.", "authority.",
+                                        "member.",     "leader.",     "level.raise",  "clock.set",
+                                        "invitation.", "issuer.",     "session."};
     struct command_header header;
     struct arena arena;
     struct error ignored = {0};

@@ -1,5 +1,5 @@
-/* For people who must act at once, and lack the role: whoever has proven who he is may take the role "operator" for a
- * while. Each of his acts says so in the trail, and it is shown until somebody else has looked at it.
+/* For people who must act at once, and lack the role: a responder may take the role "operator" for a
+ * while. Each of their acts says so in the trail, and it is shown until somebody else has looked at it.
  *
  * Tokens of hosts, programs and web pages are easily stolen, so it isn't for them. And whoever acts by it is no second
  * person: else two stolen tokens could confirm each other. */
@@ -40,28 +40,44 @@ bool break_glass_holds(struct reader reader, struct arena *arena, const char *pr
            reader_meta(reader)->time_ms < self.until_ms;
 }
 
-static bool is_host(const char *principal)
+#define ROLES_OF_PROGRAMS                                                                                    \
+    (ROLE_BIT(ROLE_CLIENT) | ROLE_BIT(ROLE_AGENT) | ROLE_BIT(ROLE_ALERTMANAGER) | ROLE_BIT(ROLE_SCRAPER))
+
+bool break_glass_excludes(const struct rights *rights)
 {
-    return strncmp(principal, PRINCIPAL_HOST, strlen(PRINCIPAL_HOST)) == 0;
+    return principal_is_host(rights->principal) || rights->job || (rights->assigned & ROLES_OF_PROGRAMS) != 0;
 }
 
-bool break_glass_excludes(const char *principal, uint64_t roles)
+static const char *exclusion(struct arena *arena, const struct rights *rights)
 {
-    return is_host(principal) || (roles & (1u << ROLE_CLIENT | 1u << ROLE_AGENT)) != 0;
-}
-
-static const char *exclusion(struct arena *arena, const char *principal, uint64_t roles)
-{
-    if (is_host(principal))
-        return arena_printf(
-            arena, "%s is a host, and break-glass is for people: use your own token (autonomy login)",
-            principal);
+    uint32_t role = 0;
+    if (principal_is_host(rights->principal) || rights->job)
+        return arena_printf(arena,
+                            "%s is a %s, and break-glass is for people: use your own token (autonomy login)",
+                            rights->principal, rights->job ? "job" : "host");
+    while (!(rights->assigned & ROLES_OF_PROGRAMS & ROLE_BIT(role)))
+        role++;
     return arena_printf(
         arena,
         "%s has the role %s, which is for programs, and break-glass is for people: use your own "
         "token (autonomy login). If this is a person, an admin takes the role back: autonomy "
         "rbac unassign",
-        principal, role_names[roles & 1u << ROLE_CLIENT ? ROLE_CLIENT : ROLE_AGENT]);
+        rights->principal, role_names[role]);
+}
+
+/** Until an admin has named a responder, anybody with a role is one: an upgrade locks nobody out.
+ * @return why they may not begin; NULL: they may */
+static const char *beginning_barred(struct reader reader, struct arena *arena, const struct rights *rights)
+{
+    if (break_glass_excludes(rights))
+        return exclusion(arena, rights);
+    if (responders_are_named(reader) ? (rights->assigned & ROLE_BIT(ROLE_RESPONDER)) != 0
+                                     : rights->assigned != 0 || reader_meta(reader)->level < LEVEL_IDENTITY)
+        return NULL;
+    return arena_printf(arena,
+                        "%s may not break glass: only people whom an admin has made responders may. In an "
+                        "emergency, on a node: sudo autonomyd admin-token",
+                        rights->principal);
 }
 
 /** For the word of a second person. */
@@ -76,19 +92,19 @@ bool break_glass_gives(const char *permission)
     return roles_have(1u << ROLE_OPERATOR, permission) && !is_approval(permission);
 }
 
-bool break_glass_bars(struct reader reader, struct arena *arena, const char *principal,
+bool break_glass_bars(struct reader reader, struct arena *arena, const struct rights *rights,
                       const struct command_type *type, const char *about, const char **why)
 {
     struct break_glass self;
+    const char *principal = rights->principal;
     const struct store_key key = key_of(principal);
     if (!roles_are_strict(reader))
         return false;
-    if (type->type == COMMAND_BEGIN) {
-        const uint64_t roles = roles_assigned(reader, arena, principal);
-        const bool excluded = break_glass_excludes(principal, roles);
-        if (excluded)
-            *why = exclusion(arena, principal, roles);
-        return excluded;
+    if (type->type == COMMAND_BEGIN)
+        return (*why = beginning_barred(reader, arena, rights)) != NULL;
+    if (rights->job && (is_approval(type->permission) || type->type == COMMAND_ACKNOWLEDGE)) {
+        *why = arena_printf(arena, "%s is a job, and this takes a second person", principal);
+        return true;
     }
     if (reader_meta(reader)->break_glass_count == 0)
         return false;
@@ -189,7 +205,7 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
         return;
     }
     const char *why;
-    if (break_glass_bars(apply_reader(apply), apply->arena, apply->principal,
+    if (break_glass_bars(apply_reader(apply), apply->arena, &(struct rights){.principal = apply->principal},
                          command_by_type(COMMAND_ACKNOWLEDGE), body->principal, &why)) {
         apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
         return;
@@ -207,7 +223,7 @@ const struct command_entry break_glass_commands[] = {
     {{.type = COMMAND_BEGIN,
       .name = "break_glass.begin",
       .schema = &begin_schema,
-      .permission = "", /* of whoever has proven who he is */
+      .permission = "", /* see break_glass_bars() */
       .safety_class = "reversible",
       .urgent = true,
       .level = 2},

@@ -2,118 +2,79 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
+#include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
-#define CREDENTIALS_MAX 1000u
-#define ONE_ARENA_BYTES 16384u
-#define VALID_MIN_S     60u
-#define VALID_MAX_S     (3650ull * 86400) /* ten years */
-#define ID_DIGEST_BYTES ((CREDENTIAL_ID_BYTES - 1) / 2)
+#define VALID_MIN_S  60u
+#define VALID_MAX_S  (3650ull * 86400) /* ten years */
+#define ISSUED_NAMED 100u              /* by the answer to a revocation */
 
-const char *const credential_kind_names[CREDENTIAL_KIND_COUNT] = {"token", "certificate"};
-
-static const struct field credential_fields[] = {
-    /* key 'C' digest */
-    ROW(credential, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
-    ROW(credential, kind, FIELD_ENUM, .names = credential_kind_names, .names_count = CREDENTIAL_KIND_COUNT),
-    ROW_AS(credential, expires_ms, "expires_at", FIELD_TIME),
-    ROW_AS(credential, added_ms, "added_at", FIELD_TIME),
-    ROW(credential, added_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
-    ROW(credential, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
-};
-const struct schema credential_schema = SCHEMA("credential", struct credential, credential_fields);
+const char *const credential_kind_names[CREDENTIAL_KIND_COUNT] = {"token", "certificate", "session"};
 
 /* --- finding --- */
 
-static struct store_key credential_key(struct span digest)
+bool principal_is_host(const char *principal)
 {
-    return store_key1('C', digest);
+    return strncmp(principal, PRINCIPAL_HOST, strlen(PRINCIPAL_HOST)) == 0;
+}
+
+uint64_t credential_end_ms(struct reader reader, const struct credential *self)
+{
+    return self->dated ? self->expires_ms : store_wall_ms(reader_meta(reader), self->expires_ms);
+}
+
+bool credential_is_good(struct reader reader, const struct credential *self)
+{
+    const struct store_meta *meta = reader_meta(reader);
+    return (self->dated ? store_wall_ms(meta, meta->time_ms) : meta->time_ms) < self->expires_ms;
+}
+
+static const char *how_to_replace(struct arena *arena, const struct credential *self)
+{
+    if (self->kind == CREDENTIAL_SESSION)
+        return self->job ? "log in again (autonomy login --jwt-file)" : "log in again (autonomy login --sso)";
+    if (principal_is_host(self->principal))
+        return arena_printf(arena, "have a new one issued (autonomy fleet add %s)",
+                            self->principal + strlen(PRINCIPAL_HOST));
+    return "have a new one issued (autonomy rbac token issue)";
 }
 
 bool credential_find(struct reader reader, struct arena *arena, struct span digest, struct credential *out,
                      const char **why)
 {
-    const struct store_key key = credential_key(digest);
-    const struct store_meta *meta = reader_meta(reader);
+    const struct store_key key = store_key1('C', digest);
     char end[TIME_TEXT_BYTES];
     *why = "this token or certificate is unknown here, or was revoked: have a new one issued (autonomy "
            "rbac token issue)";
     if (!reader_get_record(reader, &key, &credential_schema, arena, out))
         return false;
-    if (meta->time_ms < out->expires_ms)
+    if (credential_is_good(reader, out))
         return true;
-    time_format(store_wall_ms(meta, out->expires_ms), end);
-    *why =
-        arena_printf(arena, "this %s of %s expired at %s: have a new one issued (autonomy rbac token issue)",
-                     credential_kind_names[out->kind], out->principal, end);
+    time_format(credential_end_ms(reader, out), end);
+    *why = arena_printf(arena, "this %s of %s expired at %s: %s", credential_kind_names[out->kind],
+                        out->principal, end, how_to_replace(arena, out));
     return false;
 }
 
-struct search {
-    struct reader reader;
-    struct arena *arena;
-    const char *principal; /* NULL: of anybody */
-    uint64_t expired_ms;   /* 0: also those that are good */
-    struct found {
-        struct found *next;
-        struct store_key key;
-        struct credential credential;
-    } * found; /* in no order */
-    uint32_t seen;
-};
-
-static bool search_visit(void *context, struct span key, struct span value)
+bool credential_holds(struct reader reader, struct arena *arena, const char *id, const char *principal,
+                      struct credential *out)
 {
-    struct search *search = context;
-    struct credential credential;
-    struct arena one; /* of a thousand, few are kept */
-    arena_init(&one, ONE_ARENA_BYTES);
-    const bool good = reader_unpack(search->reader, &credential_schema, value, &one, &credential);
-    const bool wanted = good &&
-                        (!search->principal || strcmp(credential.principal, search->principal) == 0) &&
-                        (search->expired_ms == 0 || credential.expires_ms <= search->expired_ms);
-    arena_done(&one);
-    search->seen += good;
-    if (!wanted)
-        return good;
-    struct found *found = arena_new(search->arena, sizeof *found);
-    if (!reader_unpack(search->reader, &credential_schema, value, search->arena, &found->credential))
-        return false;
-    found->next = search->found;
-    CHECK(key.bytes <= sizeof found->key.data, "a key of %zu bytes", key.bytes);
-    memcpy(found->key.data, key.data, key.bytes);
-    found->key.length = key.bytes;
-    search->found = found;
-    return true;
-}
-
-/** All whose digest begins with what the id says. */
-static void search_id(struct search *search, const char *id)
-{
-    uint8_t digest[ID_DIGEST_BYTES];
-    if (strlen(id) != CREDENTIAL_ID_BYTES - 1 || !hex_decode(id, digest, sizeof digest))
-        return;
-    const struct store_key prefix = credential_key(span_of(digest, sizeof digest));
-    reader_scan(search->reader, &prefix, false, search_visit, search);
-}
-
-static void search_all(struct search *search)
-{
-    const struct store_key prefix = credential_key(span_of(NULL, 0));
-    reader_scan(search->reader, &prefix, false, search_visit, search);
-}
-
-bool credential_holds(struct reader reader, struct arena *arena, const char *id, const char *principal)
-{
-    struct search search = {.reader = reader, .arena = arena, .principal = principal};
-    search_id(&search, id);
-    return search.found != NULL && reader_meta(reader)->time_ms < search.found->credential.expires_ms;
+    for (const struct credential_found *found = credential_by_id(reader, arena, id); found;
+         found = found->next)
+        if (strcmp(found->credential.principal, principal) == 0) {
+            *out = found->credential;
+            return credential_is_good(reader, out);
+        }
+    return false;
 }
 
 /* --- adding --- */
+
+#define DIGEST_ROW(record, about)                                                                            \
+    ROW(record, digest, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES,              \
+        .help = (about))
 
 struct credential_add {
     const char *principal, *reason;
@@ -125,81 +86,171 @@ static const struct field add_fields[] = {
     ROW(credential_add, principal, FIELD_TEXT, .required = true, .min = 1, .max = PRINCIPAL_BYTES_MAX,
         .help = "whose it is"),
     ROW(credential_add, kind, FIELD_ENUM, .required = true, .names = credential_kind_names,
-        .names_count = CREDENTIAL_KIND_COUNT),
-    ROW(credential_add, digest, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES,
-        .help = "SHA-256 of the token, or of the certificate's public key, as hex"),
+        .names_count = CREDENTIAL_SESSION /* which only a login gives */),
+    DIGEST_ROW(credential_add, "SHA-256 of the token, or of the certificate's public key, as hex"),
     ROW(credential_add, valid_s, FIELD_U64, .required = true, .min = VALID_MIN_S, .max = VALID_MAX_S,
         .help = "for how many seconds from now"),
     ROW(credential_add, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
 };
 static const struct schema add_schema = SCHEMA("credential.add", struct credential_add, add_fields);
 
-/** Makes room, if need be: what has expired goes. */
-static bool has_room(struct apply *apply)
+static void answer_credential(struct bytes *body, struct span digest, const char *principal, uint64_t end_ms)
 {
-    struct search search = {
-        .reader = apply_reader(apply), .arena = apply->arena, .expired_ms = apply->time_ms};
-    search_all(&search);
-    if (search.seen < CREDENTIALS_MAX)
-        return true;
-    for (struct found *found = search.found; found; found = found->next)
-        store_delete(apply->store, &found->key);
-    return search.found != NULL;
-}
-
-static void answer_credential(struct apply *apply, struct bytes *body, struct span digest,
-                              const struct credential *self)
-{
-    char id[CREDENTIAL_ID_BYTES], end[TIME_TEXT_BYTES];
+    char id[CREDENTIAL_ID_BYTES];
     credential_id(digest.data, id);
-    time_format(store_wall_ms(store_meta(apply->store), self->expires_ms), end);
     value_map(body, 3);
     value_text(body, "credential_id", id);
-    value_text(body, "expires_at", end);
-    value_text(body, "principal", self->principal);
+    value_time(body, "expires_at", end_ms);
+    value_text(body, "principal", principal);
+}
+
+/** Asked for again, it is the same one. @return true: it is on record, and that was answered or refused */
+static bool is_on_record(struct apply *apply, struct span digest, const char *principal)
+{
+    struct credential known;
+    const char *why;
+    if (!credential_find(apply_reader(apply), apply->arena, digest, &known, &why))
+        return false;
+    if (strcmp(known.principal, principal) == 0)
+        answer_credential(apply_answer(apply), digest, principal,
+                          credential_end_ms(apply_reader(apply), &known));
+    else
+        apply_refuse(apply, RESULT_INVALID, "this token or certificate is somebody else's already");
+    return true;
+}
+
+static void put_and_answer(struct apply *apply, struct span digest, const struct credential *self)
+{
+    char id[CREDENTIAL_ID_BYTES], end[TIME_TEXT_BYTES];
+    if (!credential_put(apply, digest.data, self))
+        return;
+    credential_id(digest.data, id);
+    time_format(self->expires_ms, end);
+    struct field_pair fields[] = {
+        {"credential_id", id}, {"expires_at", end}, {"kind", credential_kind_names[self->kind]}};
+    apply_record_attempt(apply, fields, 3);
+    answer_credential(apply_created(apply), digest, self->principal, self->expires_ms);
+}
+
+static bool may_have_one(struct apply *apply, const char *principal)
+{
+    const char *issuer = issuer_of_name(apply_reader(apply), apply->arena, principal);
+    if (principal_is_reserved(principal))
+        apply_refuse_with(apply, RESULT_INVALID, "path", "principal",
+                          "principal: \"%s\" is a name that the cluster uses itself", principal);
+    else if (issuer != NULL)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "principal",
+                          "principal: names that begin with \"%s:\" are the groups and jobs of that issuer",
+                          issuer);
+    return !apply_refused(apply);
 }
 
 static void add_credential(struct apply *apply, const void *data)
 {
     const struct credential_add *body = data;
-    struct credential self;
-    char id[CREDENTIAL_ID_BYTES], end[TIME_TEXT_BYTES];
-    const char *why;
     apply_attempt(apply, AUDIT_AUTH, "auth.credential.added", "add", "principal", body->principal,
                   body->reason);
-    if (!apply_named(apply, "issuing a token or certificate"))
+    credentials_prepare(apply);
+    if (!apply_named(apply, "issuing a token or certificate") || !may_have_one(apply, body->principal) ||
+        is_on_record(apply, body->digest, body->principal))
         return;
-    if (principal_is_reserved(body->principal)) {
-        apply_refuse_with(apply, RESULT_INVALID, "path", "principal",
-                          "principal: \"%s\" is a name that the cluster uses itself", body->principal);
+    const struct credential self = {
+        .principal = body->principal,
+        .kind = body->kind,
+        .expires_ms = apply_wall_ms(apply) + body->valid_s * 1000,
+        .added_ms = apply_wall_ms(apply),
+        .added_by = apply->principal,
+        .reason = body->reason,
+        .added_with = text_given(apply->credential) ? apply->credential : NULL,
+        .unused = principal_is_host(body->principal) &&
+                  credentials_of(apply_reader(apply), apply->arena, body->principal) != NULL};
+    put_and_answer(apply, body->digest, &self);
+}
+
+/* --- a host's next token --- */
+
+struct credential_renew {
+    struct span digest;
+};
+static const struct field renew_fields[] = {DIGEST_ROW(credential_renew, "SHA-256 of the new token, as hex")};
+static const struct schema renew_schema = SCHEMA("credential.renew", struct credential_renew, renew_fields);
+
+/** The token with which a host has asked. @return NULL after a refusal */
+static struct credential_found *token_of_host(struct apply *apply)
+{
+    struct credential_found *own = credential_by_id(apply_reader(apply), apply->arena, apply->credential);
+    if (own != NULL && own->credential.kind == CREDENTIAL_TOKEN &&
+        principal_is_host(own->credential.principal))
+        return own;
+    apply_refuse(
+        apply, RESULT_FORBIDDEN,
+        "only the token of a host renews itself. An admin can issue a new one for %s: autonomy rbac token "
+        "issue",
+        apply->principal);
+    return NULL;
+}
+
+/** The old one stays good until the new one is used: the host may never hear this answer, or be unable to keep it. */
+static void renew_credential(struct apply *apply, const void *data)
+{
+    const struct credential_renew *body = data;
+    apply_attempt(apply, AUDIT_AUTH, "auth.credential.renewed", "renew", "principal", apply->principal, NULL);
+    credentials_prepare(apply);
+    const struct credential_found *own = token_of_host(apply);
+    if (own == NULL || is_on_record(apply, body->digest, apply->principal))
         return;
-    }
-    const bool known = credential_find(apply_reader(apply), apply->arena, body->digest, &self, &why);
-    if (known && strcmp(self.principal, body->principal) == 0) { /* asked for again: it is the same one */
-        answer_credential(apply, apply_answer(apply), body->digest, &self);
+    const struct credential *old = &own->credential;
+    for (const struct credential_found *other =
+             credentials_of(apply_reader(apply), apply->arena, old->principal);
+         other; other = other->next)
+        if (other->credential.renewed && other->credential.unused &&
+            memcmp(other->digest, own->digest, DIGEST_BYTES) != 0)
+            credential_delete(apply, other);
+    struct credential self = *old; /* whoever has issued that one still answers for it */
+    self.added_ms = apply_wall_ms(apply);
+    self.expires_ms = self.added_ms + (old->expires_ms > old->added_ms + VALID_MIN_S * 1000ull
+                                           ? old->expires_ms - old->added_ms
+                                           : VALID_MIN_S * 1000ull);
+    self.unused = self.renewed = true;
+    put_and_answer(apply, body->digest, &self);
+}
+
+static const struct field use_fields[] = {DIGEST_ROW(credential_use, "of the token that a host has shown")};
+static const struct schema use_schema = SCHEMA("credential.use", struct credential_use, use_fields);
+
+/** What an admin has issued since, and the host doesn't have yet, stays: else a thief could end it by renewing. */
+static bool outlives(const struct credential *other, const struct credential *used)
+{
+    return other->unused && !other->renewed && (used->renewed || other->added_ms > used->added_ms);
+}
+
+static void use_credential(struct apply *apply, const void *data)
+{
+    const struct credential_use *body = data;
+    struct credential_found used = {0};
+    char id[CREDENTIAL_ID_BYTES];
+    const char *why;
+    uint64_t ended = 0;
+    memcpy(used.digest, body->digest.data, DIGEST_BYTES);
+    if (!credential_find(apply_reader(apply), apply->arena, body->digest, &used.credential, &why) ||
+        !used.credential.unused)
         return;
-    }
-    if (known || !has_room(apply)) {
-        apply_refuse(apply, known ? RESULT_INVALID : RESULT_TOO_MANY,
-                     known ? "this token or certificate is somebody else's already"
-                           : "%u tokens and certificates are good, which is all there is room for",
-                     CREDENTIALS_MAX);
-        return;
-    }
-    self = (struct credential){.principal = body->principal,
-                               .kind = body->kind,
-                               .expires_ms = apply->time_ms + body->valid_s * 1000,
-                               .added_ms = apply_wall_ms(apply),
-                               .added_by = apply->principal,
-                               .reason = body->reason};
-    const struct store_key key = credential_key(body->digest);
-    store_put_record(apply->store, &key, &credential_schema, &self);
-    credential_id(body->digest.data, id);
-    time_format(store_wall_ms(store_meta(apply->store), self.expires_ms), end);
-    struct field_pair fields[] = {
-        {"credential_id", id}, {"expires_at", end}, {"kind", credential_kind_names[self.kind]}};
-    apply_record_attempt(apply, fields, 3);
-    answer_credential(apply, apply_created(apply), body->digest, &self);
+    for (const struct credential_found *other =
+             credentials_of(apply_reader(apply), apply->arena, used.credential.principal);
+         other; other = other->next)
+        if (memcmp(other->digest, used.digest, DIGEST_BYTES) != 0 &&
+            !outlives(&other->credential, &used.credential)) {
+            credential_delete(apply, other);
+            ended++;
+        }
+    const struct store_key key = store_key1('C', body->digest);
+    used.credential.unused = false; /* no index depends on it */
+    store_put_record(apply->store, &key, &credential_schema, &used.credential);
+    credential_id(used.digest, id);
+    apply_attempt(apply, AUDIT_AUTH, "auth.credential.replaced", "replace", "principal",
+                  used.credential.principal, "the host uses its new token");
+    struct field_pair fields[] = {{"count", apply_number(apply, ended)}, {"credential_id", id}};
+    apply_record_attempt(apply, fields, 2);
 }
 
 /* --- revoking --- */
@@ -209,51 +260,81 @@ struct credential_revoke {
 };
 static const struct field revoke_fields[] = {
     ROW(credential_revoke, credential, FIELD_TEXT, .required = true, .min = 1, .max = PRINCIPAL_BYTES_MAX,
-        .help = "the id of one, or a name: all that are his"),
+        .help = "the id of one, or a name: all that it has"),
     ROW(credential_revoke, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
 };
 const struct schema credential_revoke_schema =
     SCHEMA("credential.revoke", struct credential_revoke, revoke_fields);
 
-/** Anybody may take back what is his: a lost laptop can't wait for an admin. */
-static bool may_revoke(struct apply *apply, const struct found *found)
+/** Anybody may take back their own: a lost laptop can't wait for an admin. */
+static bool may_revoke(struct apply *apply, const struct credential_found *found)
 {
+    struct rights rights;
     const char *why;
+    (void)rights_read(apply_reader(apply), apply->arena, apply->principal, apply->credential, &rights);
     for (; found; found = found->next)
         if (strcmp(found->credential.principal, apply->principal) != 0 &&
-            !roles_permit(apply_reader(apply), apply->arena, apply->principal, PERMISSION_ROLES, &why)) {
+            !rights_permit(apply_reader(apply), apply->arena, &rights, PERMISSION_ROLES, &why)) {
             apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
             return false;
         }
     return true;
 }
 
+/** A thief may have issued them. @return "NAME (ID), ..."; NULL: none is left */
+static const char *issued_with(struct apply *apply, const struct credential_found *revoked)
+{
+    char id[CREDENTIAL_ID_BYTES];
+    struct bytes names;
+    uint32_t count = 0;
+    bytes_init(&names, 0);
+    for (; revoked && count <= ISSUED_NAMED; revoked = revoked->next) {
+        credential_id(revoked->digest, id);
+        for (const struct credential_found *found =
+                 credentials_added_with(apply_reader(apply), apply->arena, id, ISSUED_NAMED + 1 - count);
+             found; found = found->next) {
+            credential_id(found->digest, id);
+            if (++count > ISSUED_NAMED)
+                bytes_append_text(&names, ", and more");
+            else
+                bytes_printf(&names, "%s%s (%s)", count > 1 ? ", " : "", found->credential.principal, id);
+        }
+    }
+    const char *text = count > 0 ? arena_text(apply->arena, (const char *)names.data, names.length) : NULL;
+    bytes_done(&names);
+    return text;
+}
+
 static void revoke_credential(struct apply *apply, const void *data)
 {
     const struct credential_revoke *body = data;
-    struct search search = {.reader = apply_reader(apply), .arena = apply->arena};
     uint64_t count = 0;
-    search_id(&search, body->credential);
-    if (!search.found) {
-        search.principal = body->credential;
-        search_all(&search);
-    }
+    credentials_prepare(apply);
+    const struct credential_found *all =
+        credential_by_id(apply_reader(apply), apply->arena, body->credential);
+    if (all == NULL)
+        all = credentials_of(apply_reader(apply), apply->arena, body->credential);
     apply_attempt(apply, AUDIT_AUTH, "auth.credential.revoked", "revoke", "principal",
-                  search.found ? search.found->credential.principal : body->credential, body->reason);
-    if (!apply_named(apply, "revoking a token or certificate") || !may_revoke(apply, search.found))
+                  all ? all->credential.principal : body->credential, body->reason);
+    if (!apply_named(apply, "revoking a token or certificate") || !may_revoke(apply, all))
         return;
-    if (!search.found) {
-        apply_refuse(apply, RESULT_CREDENTIAL_NOT_FOUND, "no token or certificate is \"%s\", or is his",
+    if (all == NULL) {
+        apply_refuse(apply, RESULT_CREDENTIAL_NOT_FOUND,
+                     apply->level < LEVEL_IDENTITY ? "no token or certificate is \"%s\", or is his"
+                                                   : "no token or certificate has the id or the owner \"%s\"",
                      body->credential);
         return;
     }
-    for (const struct found *found = search.found; found; found = found->next, count++)
-        store_delete(apply->store, &found->key);
+    for (const struct credential_found *found = all; found; found = found->next, count++)
+        credential_delete(apply, found);
     struct field_pair fields[] = {{"count", apply_number(apply, count)}, {"credential", body->credential}};
     apply_record_attempt(apply, fields, 2);
+    const char *issued = issued_with(apply, all);
     struct bytes *out = apply_answer(apply);
-    value_map(out, 2);
-    value_text(out, "principal", search.found->credential.principal);
+    value_map(out, issued ? 3 : 2);
+    if (issued)
+        value_text(out, "issued_with_it", issued);
+    value_text(out, "principal", all->credential.principal);
     value_u64(out, "revoked", count);
 }
 
@@ -272,5 +353,19 @@ const struct command_entry credential_commands[] = {
       .safety_class = "terminal",
       .level = 2},
      revoke_credential},
+    {{.type = 138,
+      .name = "credential.renew",
+      .schema = &renew_schema,
+      .permission = "", /* see token_of_host() */
+      .safety_class = "reversible",
+      .level = LEVEL_IDENTITY},
+     renew_credential},
+    {{.type = 139,
+      .name = "credential.use",
+      .schema = &use_schema,
+      .permission = PERMISSION_SYSTEM,
+      .safety_class = "",
+      .level = LEVEL_IDENTITY},
+     use_credential},
 };
 const size_t credential_command_count = sizeof credential_commands / sizeof credential_commands[0];

@@ -1,109 +1,72 @@
 #include "fsm/access/roles.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
 #include "base/check.h"
-#include "fsm/access/credential.h"
 #include "fsm/commands.h"
 
-#define HOLDERS_MAX        1000u
-#define ADMIN_AMONG        16u /* the first so many holders, an admin is looked for to be named */
-#define HOLDER_ARENA_BYTES 8192u
-#define ROLE_BIT(role)     (1ull << (role))
+const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approver", "auditor",
+                                            "agent",        "admin",    "client",   "responder",
+                                            "alertmanager", "scraper",  "blocked"};
 
-const char *const role_names[ROLE_COUNT] = {"viewer", "operator", "approver", "auditor",
-                                            "agent",  "admin",    "client"};
+#define VIEWER       ROLE_BIT(ROLE_VIEWER)
+#define OPERATOR     ROLE_BIT(ROLE_OPERATOR)
+#define APPROVER     ROLE_BIT(ROLE_APPROVER)
+#define AUDITOR      ROLE_BIT(ROLE_AUDITOR)
+#define AGENT        ROLE_BIT(ROLE_AGENT)
+#define READERS      (VIEWER | OPERATOR | APPROVER | AUDITOR | AGENT)
+#define TO_OPERATORS "an operator or admin"
 
-/* With blanks around each, so that no name is found within another one. An admin may do all. */
-static const char *const permissions[ROLE_COUNT] = {
-    [ROLE_VIEWER] = " read flags:read ",
-    [ROLE_OPERATOR] =
-        /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one text */
-    " read flags:read audit:read rollout:write rollout:recover flags:write killswitch:write "
-    "killswitch:activate killswitch:reset killswitch:approve ha:write ",
-    [ROLE_APPROVER] = " read flags:read audit:read rollout:approve killswitch:approve ",
-    [ROLE_AUDITOR] = " read flags:read audit:read ",
-    [ROLE_AGENT] = " read flags:read rollout:report ",
-    [ROLE_ADMIN] = "",
-    [ROLE_CLIENT] = " flags:read ",
+/* An admin has all of them. */
+static const struct permission {
+    const char *name;
+    uint64_t roles;
+    bool for_parts;           /* a role with limits has it, too */
+    const char *deed, *takes; /* for refusals */
+} permissions[] = {
+    {PERMISSION_READ, READERS, true, "read this", "a viewer or operator"},
+    {PERMISSION_READ_FLAGS, READERS | ROLE_BIT(ROLE_CLIENT), true, "evaluate flags", "a client or viewer"},
+    {PERMISSION_READ_METRICS, READERS | ROLE_BIT(ROLE_SCRAPER), true, "read metrics", "a scraper or viewer"},
+    {PERMISSION_READ_AUDIT, OPERATOR | APPROVER | AUDITOR, true, "read the audit trail",
+     "an auditor or operator"},
+    {"rollout:write", OPERATOR, true, "change rollouts", TO_OPERATORS},
+    {"rollout:recover", OPERATOR, true, "roll back", TO_OPERATORS},
+    {"rollout:approve", APPROVER, true, "approve a stage", "an approver or admin"},
+    {"rollout:report", AGENT, false, "report for hosts", "an agent"},
+    {"flags:write", OPERATOR, true, "change flags", TO_OPERATORS},
+    {"killswitch:write", OPERATOR, true, "define kill switches", TO_OPERATORS},
+    {"killswitch:activate", OPERATOR, true, "activate a kill switch", TO_OPERATORS},
+    {"killswitch:reset", OPERATOR, true, "reset a kill switch", TO_OPERATORS},
+    {"killswitch:approve", OPERATOR | APPROVER, true, "approve a reset", "an approver, operator or admin"},
+    {"ha:write", OPERATOR, false, "change the cluster", TO_OPERATORS},
+    {"alerts:hook", OPERATOR | ROLE_BIT(ROLE_ALERTMANAGER), true, "call the webhook",
+     "the role alertmanager"},
+    {"alerts:write", 0, false, "change alerts", "an admin"},
+    {"audit:prune", 0, false, "prune the audit trail", "an admin"},
+    {PERMISSION_ROLES, 0, false, "give roles or tokens", "an admin"},
 };
+
+static const struct permission *permission_named(const char *name)
+{
+    static const struct permission other = {"", 0, false, "do this", "an admin"};
+    for (size_t i = 0; i < sizeof permissions / sizeof permissions[0]; i++)
+        if (strcmp(permissions[i].name, name) == 0)
+            return &permissions[i];
+    return &other;
+}
 
 bool roles_have(uint64_t roles, const char *permission)
 {
-    char word[64];
-    if (permission[0] == '\0') /* whoever has proven who he is */
-        return true;
-    const int length = snprintf(word, sizeof word, " %s ", permission);
-    CHECK(length > 2 && (size_t)length < sizeof word, "the permission %s", permission);
-    if (roles & ROLE_BIT(ROLE_ADMIN))
-        return true;
-    for (uint32_t role = 0; role < ROLE_COUNT; role++)
-        if (roles & ROLE_BIT(role) && strstr(permissions[role], word) != NULL)
-            return true;
-    return false;
-}
-
-/* --- whoever has one --- */
-
-struct role_holder { /* key 'g' principal */
-    const char *principal;
-    uint64_t roles; /* ROLE_BIT()s; never none */
-    uint64_t changed_ms;
-    const char *changed_by, *reason;
-};
-static const struct field holder_fields[] = {
-    ROW(role_holder, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
-    ROW(role_holder, roles, FIELD_U64, .min = 1, .max = ROLE_BIT(ROLE_COUNT) - 1),
-    ROW_AS(role_holder, changed_ms, "changed_at", FIELD_TIME),
-    ROW(role_holder, changed_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
-    ROW(role_holder, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
-};
-const struct schema role_holder_schema = SCHEMA("role holder", struct role_holder, holder_fields);
-
-static const struct field change_fields[] = {
-    ROW(role_change, principal, FIELD_TEXT, .required = true, .min = 1, .max = PRINCIPAL_BYTES_MAX),
-    ROW(role_change, role, FIELD_ENUM, .required = true, .names = role_names, .names_count = ROLE_COUNT),
-    ROW(role_change, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
-};
-const struct schema role_change_schema = SCHEMA("role change", struct role_change, change_fields);
-
-static struct store_key holder_key(const char *principal)
-{
-    return store_key1('g', span_text(principal));
-}
-
-struct admins {
-    struct reader reader;
-    struct arena *arena, one; /* `one` holder's record at a time: a thousand with long reasons are much */
-    const char *first;
-    uint32_t count, holders, holders_max;
-};
-
-static bool admins_visit(void *context, struct span key, struct span value)
-{
-    struct admins *admins = context;
-    struct role_holder holder;
-    (void)key;
-    if (!reader_unpack(admins->reader, &role_holder_schema, value, &admins->one, &holder))
+    if (roles & ROLE_BIT(ROLE_BLOCKED))
         return false;
-    admins->holders++;
-    if (holder.roles & ROLE_BIT(ROLE_ADMIN) && admins->count++ == 0)
-        admins->first = arena_text(admins->arena, holder.principal, strlen(holder.principal));
-    arena_clear(&admins->one);
-    return admins->holders < admins->holders_max;
+    return permission[0] == '\0' || /* whoever has proven who they are */
+           (roles & (permission_named(permission)->roles | ROLE_BIT(ROLE_ADMIN))) != 0;
 }
 
-/** @param holders_max  looks no further */
-static struct admins find_admins(struct reader reader, struct arena *arena, uint32_t holders_max)
+bool roles_have_for_parts(uint64_t roles, const char *permission)
 {
-    struct admins admins = {.reader = reader, .arena = arena, .holders_max = holders_max};
-    const struct store_key all = holder_key("");
-    arena_init(&admins.one, HOLDER_ARENA_BYTES);
-    reader_scan(reader, &all, false, admins_visit, &admins);
-    arena_done(&admins.one);
-    return admins;
+    return permission_named(permission)->for_parts && roles_have(roles, permission);
 }
 
 bool principal_is_reserved(const char *principal)
@@ -114,170 +77,118 @@ bool principal_is_reserved(const char *principal)
 
 bool roles_are_strict(struct reader reader)
 {
-    return reader.view != NULL || reader_meta(reader)->level >= 3;
+    return reader.view != NULL || reader_meta(reader)->level >= LEVEL_IDENTITY;
 }
 
-uint64_t roles_assigned(struct reader reader, struct arena *arena, const char *principal)
+/* --- what somebody has --- */
+
+static void add_holder(struct reader reader, struct arena *arena, const char *name, struct rights *self)
 {
-    struct role_holder holder = {0};
-    const struct store_key key = holder_key(principal);
-    (void)reader_get_record(reader, &key, &role_holder_schema, arena, &holder);
-    return holder.roles;
+    struct role_holder *holder = &self->holders[self->holder_count];
+    if (!role_holder_read(reader, name, arena, holder))
+        return;
+    self->holder_count++;
+    self->roles |= holder->roles;
+    for (size_t i = 0; i < holder->limited_count; i++)
+        self->limited |= ROLE_BIT(holder->limited[i].role);
 }
 
-uint64_t roles_of(struct reader reader, struct arena *arena, const char *principal)
+struct rights rights_of(struct reader reader, struct arena *arena, const char *principal,
+                        const struct credential *proof)
 {
+    struct rights self = {.principal = principal, .job = proof != NULL && proof->job};
+    const size_t group_count = proof != NULL ? proof->group_count : 0;
     if (reader_meta(reader)->role_holder_count == 0 ||
-        strncmp(principal, PRINCIPAL_ROOT, strlen(PRINCIPAL_ROOT)) == 0)
-        return ROLE_BIT(ROLE_ADMIN); /* nothing is read for it */
-    const uint64_t roles = roles_assigned(reader, arena, principal);
-    const bool taken = break_glass_holds(reader, arena, principal) &&
-                       !(roles_are_strict(reader) && break_glass_excludes(principal, roles));
-    return roles | (taken ? ROLE_BIT(ROLE_OPERATOR) : 0);
+        strncmp(principal, PRINCIPAL_ROOT, strlen(PRINCIPAL_ROOT)) == 0) {
+        self.roles = self.assigned = ROLE_BIT(ROLE_ADMIN); /* nothing is read for it */
+        return self;
+    }
+    self.holders = arena_new(arena, (1 + group_count) * sizeof *self.holders);
+    add_holder(reader, arena, principal, &self);
+    for (size_t i = 0; i < group_count; i++)
+        add_holder(reader, arena, proof->groups[i], &self);
+    if (self.roles & ROLE_BIT(ROLE_BLOCKED)) {
+        self.roles = ROLE_BIT(ROLE_BLOCKED);
+        self.limited = 0;
+    }
+    self.assigned = self.roles | self.limited;
+    if (break_glass_holds(reader, arena, principal) &&
+        !(roles_are_strict(reader) && break_glass_excludes(&self)))
+        self.roles |= OPERATOR;
+    return self;
 }
 
-bool roles_permit(struct reader reader, struct arena *arena, const char *principal, const char *permission,
-                  const char **why)
+bool rights_read(struct reader reader, struct arena *arena, const char *principal, const char *credential,
+                 struct rights *out)
 {
-    if (roles_have(roles_of(reader, arena, principal), permission))
+    struct credential proof = {0};
+    const bool holds =
+        credential[0] == '\0' || credential_holds(reader, arena, credential, principal, &proof);
+    *out = holds ? rights_of(reader, arena, principal, &proof) : (struct rights){.principal = principal};
+    return holds;
+}
+
+/* --- judging --- */
+
+bool rights_permit(struct reader reader, struct arena *arena, const struct rights *self,
+                   const char *permission, const char **why)
+{
+    if (roles_have(self->roles, permission) || roles_have_for_parts(self->limited, permission))
         return true;
-    /* Naming an admin is a courtesy: a refusal costs the same however many hold roles. */
-    const bool names_always = reader.store != NULL && reader_meta(reader)->level < 3;
-    const struct admins admins = find_admins(reader, arena, names_always ? UINT32_MAX : ADMIN_AMONG);
-    *why = arena_printf(arena, "%s has no role with the permission %s; %s can give one: autonomy rbac assign",
-                        principal, permission, admins.first ? admins.first : "an admin");
+    const struct permission *needed = permission_named(permission);
+    const char *found = roles_some_admin(reader, arena), *admin = found ? found : "An admin";
+    if (!roles_are_strict(reader)) /* the words are in the digest */
+        *why = arena_printf(arena,
+                            "%s has no role with the permission %s; %s can give one: autonomy rbac assign",
+                            self->principal, permission, found ? found : "an admin");
+    else if (self->roles & ROLE_BIT(ROLE_BLOCKED))
+        *why = arena_printf(arena, "%s is blocked here. %s can end that: autonomy rbac unassign",
+                            self->principal, admin);
+    else
+        *why =
+            arena_printf(arena, "%s may not %s: that takes %s%s. %s can give the role: autonomy rbac assign",
+                         self->principal, needed->deed, needed->takes,
+                         roles_have(self->limited, permission) ? " without limits" : "", admin);
     return false;
+}
+
+bool rights_limit(struct arena *arena, const struct rights *self, const char *permission, struct limits *out)
+{
+    if (roles_have(self->roles, permission))
+        return false;
+    *out =
+        (struct limits){.texts = arena_new(arena, (self->holder_count * LIMITED_ROLES_MAX * LIMITS_MAX + 1) *
+                                                      sizeof(char *))};
+    for (size_t i = 0; i < self->holder_count; i++)
+        for (size_t j = 0; j < self->holders[i].limited_count; j++) {
+            const struct limited_role *one = &self->holders[i].limited[j];
+            const bool counts = self->limited != 0 && roles_have(ROLE_BIT(one->role), permission);
+            for (size_t k = 0; counts && k < one->only_count; k++)
+                out->texts[out->count++] = one->only[k];
+        }
+    return true;
+}
+
+bool rights_cover(struct reader reader, struct arena *arena, const struct rights *self,
+                  const struct command_type *type, const void *body, const char **why)
+{
+    struct limits limits;
+    if (!rights_limit(arena, self, type->permission, &limits))
+        return true;
+    const char *beyond = touch_beyond(reader, arena, &limits, type, body);
+    if (beyond != NULL)
+        *why = arena_printf(arena, "%s %s, and %s", self->principal, limits_in_words(&limits, arena), beyond);
+    return beyond == NULL;
 }
 
 bool access_permits(struct reader reader, struct arena *arena, const struct command *command,
                     const char **why)
 {
     const struct command_type *type = &command->entry->type;
+    struct rights rights;
     *why = "the token or certificate with which this was asked for was revoked, or has expired";
-    return (command->credential[0] == '\0' ||
-            credential_holds(reader, arena, command->credential, command->principal)) &&
-           roles_permit(reader, arena, command->principal, type->permission, why) &&
-           !break_glass_bars(reader, arena, command->principal, type, NULL, why);
+    return rights_read(reader, arena, command->principal, command->credential, &rights) &&
+           rights_permit(reader, arena, &rights, type->permission, why) &&
+           rights_cover(reader, arena, &rights, type, command->body, why) &&
+           !break_glass_bars(reader, arena, &rights, type, NULL, why);
 }
-
-/* --- changing --- */
-
-static void save_holder(struct apply *apply, const struct role_change *body, struct role_holder *holder,
-                        bool was_there)
-{
-    const struct store_key key = holder_key(body->principal);
-    struct store_meta *meta = store_meta(apply->store);
-    if (holder->roles == 0) {
-        store_delete(apply->store, &key);
-        meta->role_holder_count--;
-        return;
-    }
-    holder->principal = body->principal;
-    holder->changed_ms = apply_wall_ms(apply);
-    holder->changed_by = apply->principal;
-    holder->reason = body->reason;
-    store_put_record(apply->store, &key, &role_holder_schema, holder);
-    meta->role_holder_count += !was_there;
-}
-
-static bool may_change(struct apply *apply, const struct role_change *body, const struct role_holder *holder,
-                       bool adds)
-{
-    const struct admins admins = find_admins(apply_reader(apply), apply->arena, UINT32_MAX);
-    const uint64_t bit = ROLE_BIT(body->role);
-    if (adds && admins.holders == 0 && body->role != ROLE_ADMIN)
-        apply_refuse_with(apply, RESULT_INVALID, "path", "role",
-                          "role: the first role must be admin, else nobody could give another one");
-    else if (adds && admins.holders >= HOLDERS_MAX && holder->roles == 0)
-        apply_refuse(apply, RESULT_TOO_MANY,
-                     "%u people and programs have roles, which is all there is room for", HOLDERS_MAX);
-    else if (!adds && body->role == ROLE_ADMIN && holder->roles & bit && admins.count == 1)
-        apply_refuse(apply, RESULT_LAST_ADMIN, "%s is the last admin; make somebody else one first",
-                     body->principal);
-    return !apply_refused(apply);
-}
-
-static void change_role(struct apply *apply, const struct role_change *body, bool adds)
-{
-    struct role_holder holder = {0};
-    const struct store_key key = holder_key(body->principal);
-    apply_attempt(apply, AUDIT_AUTH, adds ? "auth.role.assigned" : "auth.role.unassigned",
-                  adds ? "assign" : "unassign", "principal", body->principal, body->reason);
-    const bool was_there =
-        reader_get_record(apply_reader(apply), &key, &role_holder_schema, apply->arena, &holder);
-    if (!apply_named(apply, "changing roles") || !may_change(apply, body, &holder, adds))
-        return;
-    const uint64_t before = holder.roles, bit = ROLE_BIT(body->role);
-    holder.roles = adds ? before | bit : before & ~bit;
-    if (holder.roles != before) {
-        save_holder(apply, body, &holder, was_there);
-        struct field_pair fields[] = {{"role", role_names[body->role]}};
-        apply_record_attempt(apply, fields, 1);
-    }
-    struct bytes *answer = apply_answer(apply);
-    value_map(answer, 3);
-    value_bool(answer, "changed", holder.roles != before);
-    value_text(answer, "principal", body->principal);
-    value_text(answer, "role", role_names[body->role]);
-}
-
-static void assign_role(struct apply *apply, const void *body)
-{
-    change_role(apply, body, true);
-}
-
-static void unassign_role(struct apply *apply, const void *body)
-{
-    change_role(apply, body, false);
-}
-
-/* --- refused before it came to the log --- */
-
-static const struct field denied_fields[] = {
-    ROW(access_denied, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
-    ROW(access_denied, permission, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX),
-    ROW(access_denied, action, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX),
-    ROW(access_denied, unrecorded, FIELD_U64, .help = "refusals before this one that left no record"),
-};
-static const struct schema denied_schema = SCHEMA("access denied", struct access_denied, denied_fields);
-
-static void record_denied(struct apply *apply, const void *data)
-{
-    const struct access_denied *body = data;
-    struct field_pair fields[] = {{"unrecorded", apply_number(apply, body->unrecorded)}};
-    apply_record(apply, &(struct audit_record){.category = AUDIT_AUTH,
-                                               .outcome = AUDIT_DENIED,
-                                               .event_name = "auth.access.denied",
-                                               .action = body->action,
-                                               .actor = body->principal,
-                                               .resource_type = "permission",
-                                               .resource = body->permission,
-                                               .fields = fields,
-                                               .field_count = body->unrecorded > 0 ? 1 : 0});
-    value_map(apply_answer(apply), 0);
-}
-
-const struct command_entry role_commands[] = {
-    {{.type = 130,
-      .name = "role.assign",
-      .schema = &role_change_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "reversible",
-      .level = 2},
-     assign_role},
-    {{.type = 131,
-      .name = "role.unassign",
-      .schema = &role_change_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "reversible",
-      .level = 2},
-     unassign_role},
-    {{.type = 132,
-      .name = "access.denied",
-      .schema = &denied_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = 2},
-     record_denied},
-};
-const size_t role_command_count = sizeof role_commands / sizeof role_commands[0];

@@ -2,12 +2,14 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "fsm/access/credential.h"
+#include "base/clock.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 #include "fsm/fsm.h"
 
-#define VIEW_ARENA_BYTES (1u << 20)
+#define VIEW_ARENA_BYTES (16u << 20) /* a session with all its groups and limits, and a kill switch */
+
+#define REVOKED "this token or certificate was revoked, or has expired"
 
 static json_t *names_of(uint64_t roles)
 {
@@ -39,47 +41,80 @@ enum error_code view_roles(struct view *self, const struct page *page, struct js
     return view_page(self, &all, page, holder_item, NULL, out, error);
 }
 
+/** What can't be read says nothing. */
+static void deny(struct view *self, const char *sentence, struct error *why)
+{
+    if (view_result(self, why) == ERROR_OK)
+        (void)error_set(why, ERROR_DENIED, "%s", sentence);
+}
+
+enum access_verdict view_judge(struct view *self, const struct access_question *question, struct error *why)
+{
+    const struct reader reader = view_reader(self);
+    const char *sentence = REVOKED;
+    struct arena arena;
+    struct rights rights;
+    enum access_verdict verdict = ACCESS_BARRED;
+    arena_init(&arena, VIEW_ARENA_BYTES);
+    const bool proven = rights_read(reader, &arena, question->principal, question->credential, &rights);
+    if (proven && !rights_permit(reader, &arena, &rights, question->permission, &sentence))
+        verdict = rights.roles & ROLE_BIT(ROLE_BLOCKED) ? ACCESS_BARRED : ACCESS_NO_ROLE;
+    else if (proven &&
+             (question->command == NULL ||
+              !break_glass_bars(reader, &arena, &rights, question->command, question->about, &sentence)))
+        verdict = roles_have(rights.roles, question->permission) ? ACCESS_PERMITTED : ACCESS_FOR_PARTS;
+    if (view_result(self, why) != ERROR_OK) /* the record that can't be read may be the one that blocks */
+        verdict = ACCESS_BARRED;
+    if (verdict < ACCESS_FOR_PARTS)
+        deny(self, sentence, why);
+    arena_done(&arena);
+    return verdict;
+}
+
 bool view_permits(struct view *self, const char *principal, const char *credential, const char *permission,
                   struct error *why)
 {
-    struct arena arena;
-    const struct reader reader = view_reader(self);
-    const char *sentence = "this token or certificate was revoked, or has expired";
-    arena_init(&arena, VIEW_ARENA_BYTES);
-    const bool permitted =
-        (credential[0] == '\0' || credential_holds(reader, &arena, credential, principal)) &&
-        roles_permit(reader, &arena, principal, permission, &sentence);
-    if (!permitted && view_result(self, why) == ERROR_OK) /* what can't be read says nothing */
-        (void)error_set(why, ERROR_DENIED, "%s", sentence);
-    arena_done(&arena);
-    return permitted;
+    const struct access_question question = {
+        .principal = principal, .credential = credential, .permission = permission};
+    return view_judge(self, &question, why) >= ACCESS_FOR_PARTS;
 }
 
-bool view_break_glass_bars(struct view *self, const char *principal, const struct command_type *command,
-                           const char *about, struct error *why)
+bool view_covers(struct view *self, const char *principal, const char *credential,
+                 const struct command_type *command, const void *body, struct error *why)
 {
+    const struct reader reader = view_reader(self);
+    const char *sentence = REVOKED;
     struct arena arena;
-    const char *sentence;
+    struct rights rights;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    const bool barred = break_glass_bars(view_reader(self), &arena, principal, command, about, &sentence);
-    if (barred)
-        (void)error_set(why, ERROR_DENIED, "%s", sentence);
+    const bool covered = rights_read(reader, &arena, principal, credential, &rights) &&
+                         rights_permit(reader, &arena, &rights, command->permission, &sentence) &&
+                         rights_cover(reader, &arena, &rights, command, body, &sentence) &&
+                         view_result(self, why) == ERROR_OK;
+    if (!covered)
+        deny(self, sentence, why);
     arena_done(&arena);
-    return barred;
+    return covered;
+}
+
+static bool has_somewhere(const struct rights *rights, const char *permission)
+{
+    return roles_have(rights->roles, permission) || roles_have_for_parts(rights->limited, permission);
 }
 
 /* Every permission that some command or read asks for, once. */
-static json_t *permissions_of(uint64_t roles)
+static json_t *permissions_of(const struct rights *rights)
 {
-    static const char *const reads[] = {PERMISSION_READ, PERMISSION_READ_FLAGS, PERMISSION_READ_AUDIT};
+    static const char *const reads[] = {PERMISSION_READ, PERMISSION_READ_FLAGS, PERMISSION_READ_AUDIT,
+                                        PERMISSION_READ_METRICS};
     json_t *out = json_object(); /* its keys are in the order in which they came */
     for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++)
-        if (roles_have(roles, reads[i]))
+        if (has_somewhere(rights, reads[i]))
             json_object_set_new(out, reads[i], json_true());
     const struct command_type *type;
     for (uint32_t i = 0; (type = command_at(i)) != NULL; i++)
         if (type->permission[0] != '\0' && strcmp(type->permission, PERMISSION_SYSTEM) != 0 &&
-            roles_have(roles, type->permission))
+            has_somewhere(rights, type->permission))
             json_object_set_new(out, type->permission, json_true());
     json_t *names = json_array(), *one;
     const char *name;
@@ -88,19 +123,47 @@ static json_t *permissions_of(uint64_t roles)
     return names;
 }
 
-enum error_code view_whoami(struct view *self, const char *principal, struct json_t **out,
-                            struct error *error)
+/** ["operator (okta:sre)", "operator of rollout:checkout"] */
+static json_t *grants_of(const struct rights *rights, struct arena *arena)
 {
-    struct arena arena;
+    json_t *grants = json_array();
+    for (size_t i = 0; i < rights->holder_count; i++) {
+        const struct role_holder *holder = &rights->holders[i];
+        const bool own = strcmp(holder->principal, rights->principal) == 0;
+        const char *through = own ? "" : arena_printf(arena, " (%s)", holder->principal);
+        if (own && i > 0) /* a job's name matches itself */
+            continue;
+        for (uint32_t role = 0; role < ROLE_COUNT; role++)
+            if (holder->roles & ROLE_BIT(role))
+                json_array_append_new(grants, json_sprintf("%s%s", role_names[role], through));
+        for (size_t j = 0; j < holder->limited_count; j++)
+            for (size_t k = 0; k < holder->limited[j].only_count; k++)
+                json_array_append_new(grants, json_sprintf("%s of %s%s", role_names[holder->limited[j].role],
+                                                           holder->limited[j].only[k], through));
+    }
+    return grants;
+}
+
+enum error_code view_whoami(struct view *self, const char *principal, const char *credential,
+                            struct json_t **out, struct error *error)
+{
     const struct reader reader = view_reader(self);
     const bool enforced = reader_meta(reader)->role_holder_count > 0;
+    char end[TIME_TEXT_BYTES];
+    struct credential proof;
+    struct arena arena;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    const uint64_t roles = roles_of(reader, &arena, principal);
-    arena_done(&arena);
+    const bool on_record = credential_holds(reader, &arena, credential, principal, &proof);
+    const struct rights rights = rights_of(reader, &arena, principal, on_record ? &proof : NULL);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
-        *out =
-            json_pack("{s:s, s:o, s:o, s:b}", "principal", principal, "roles", names_of(enforced ? roles : 0),
-                      "permissions", permissions_of(roles), "enforced", (int)enforced);
+        *out = json_pack("{s:s, s:o, s:o, s:o, s:b}", "principal", principal, "roles",
+                         names_of(enforced ? rights.roles : 0), "grants", grants_of(&rights, &arena),
+                         "permissions", permissions_of(&rights), "enforced", (int)enforced);
+    if (code == ERROR_OK && on_record) {
+        time_format(credential_end_ms(reader, &proof), end);
+        json_object_set_new(*out, "expires_at", json_string(end));
+    }
+    arena_done(&arena);
     return code;
 }

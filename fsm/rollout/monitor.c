@@ -75,7 +75,7 @@ static void save_monitor(struct apply *apply, const struct monitor *self)
 
 /* --- what a plan says of it --- */
 
-static bool given_value(struct span value)
+bool monitor_is_given(struct span value)
 {
     return value.bytes != 0 && !(value.bytes == 1 && *(const uint8_t *)value.data == MSGPACK_NIL);
 }
@@ -85,7 +85,7 @@ bool monitor_take(struct apply *apply, struct reader reader, struct span given, 
     struct monitor_settings settings = {0};
     struct error error = {0};
     struct kill_switch named;
-    if (!given_value(given))
+    if (!monitor_is_given(given))
         return true;
     if (apply->level < 2) {
         apply_refuse_with(apply, RESULT_MONITOR_UNSUPPORTED, "path", "monitor",

@@ -55,6 +55,8 @@ extern const struct schema monitor_start_schema, monitor_report_schema, monitor_
 
 /* --- for the plan machine --- */
 
+/** Does this `monitor` of a new plan ask for one? */
+bool monitor_is_given(struct span value);
 /** Reads what rollout.create says of a monitor. @return false after apply_refuse() */
 bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out);
 /** Files a plan whose open stage is watched (key 'W'), or no longer. */

@@ -256,6 +256,9 @@ const struct command_entry plan_commands[] = {
       .safety_class = "", .level = 2}, plan_delete_handle},
     {{.type = 21, .name = "rollout.share", .schema = &plan_share_schema, .permission = PERMISSION_SYSTEM,
       .safety_class = "", .level = LEVEL_WANTED}, plan_share_handle},
+    /* The same as a halt, under a permission that halts nothing but by the rules of alerts. */
+    {{.type = 22, .name = "rollout.halt_by_alert", .schema = &plan_halt_schema, .permission = "alerts:hook",
+      .safety_class = "terminal", .urgent = true, .level = LEVEL_WANTED}, halt_stage},
 };
 /* clang-format on */
 const size_t plan_command_count = sizeof plan_commands / sizeof plan_commands[0];

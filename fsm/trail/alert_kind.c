@@ -33,6 +33,8 @@ static const struct alert_kind kinds[] = {
      "The cluster's nodes agree again"},
     {2, "break-glass", "auth.break_glass.begun", NULL, NULL, "autonomy.break_glass.begun", WARNING,
      "{actor} has taken the role of an operator until {until} UTC: {reason}"},
+    {3, "token", "auth.credential.ending", NULL, NULL, "autonomy.token.ending", WARNING,
+     "Tokens end soon; issue new ones, and revoke those that aren't used: {tokens}"},
     {2, "host", "host.file.changed", NULL, NULL, "autonomy.host.file_changed", WARNING,
      "Files of {artifact} were changed on host {resource}: {detail}"},
     {3, "host", "host.worker.ending", NULL, NULL, "autonomy.host.worker_ending", WARNING,

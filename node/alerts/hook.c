@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/logger.h"
+#include "fsm/access/credential.h"
 #include "fsm/result.h"
 #include "fsm/trail/alert.h"
 #include "node/alerts/alerts.h"
@@ -185,7 +186,9 @@ static void halt_next(struct operation *operation)
         origin.principal = OWN_PRINCIPAL;
     origin.request_id = json_string_value(json_object_get(halt, "request_id"));
     operation_hold(operation);
-    change_from(operation->service, "rollout.halt", &origin,
+    change_from(operation->service,
+                operation->service->level >= LEVEL_IDENTITY ? "rollout.halt_by_alert" : "rollout.halt",
+                &origin,
                 json_pack("{s:O, s:O}", "plan_id", json_object_get(halt, "plan_id"), "reason",
                           json_object_get(halt, "reason")),
                 on_halted, operation);

@@ -60,12 +60,19 @@ static uint32_t evaluate(const struct flag_snapshot *flags, const struct ofrep_q
     uint32_t steps_left = STEPS_MAX, status = 200;
     struct arena arena;
     arena_init(&arena, LOGIC_ARENA_BYTES);
-    struct flag_asker asker = {.context = context, .wall_s = question->wall_s, .arena = &arena};
+    struct flag_asker asker = {.context = context,
+                               .wall_s = question->wall_s,
+                               .arena = &arena,
+                               .sees = question->sees,
+                               .viewer = question->viewer};
     if (question->key == NULL) {
         asker.steps_left = &steps_left;
         bytes_append_text(out, "{\"flags\":[");
         flag_snapshot_evaluate_all(flags, &asker, out);
         bytes_append_text(out, "]");
+    } else if (question->sees != NULL && !question->sees(question->viewer, question->key)) {
+        ofrep_refuse(question->key, "FLAG_NOT_FOUND", "this flag is beyond the limits of your role", out);
+        status = 404;
     } else if (!flag_snapshot_evaluate(flags, question->key, &asker, question->metadata, out)) {
         ofrep_refuse(question->key, "FLAG_NOT_FOUND", "there is no such flag", out);
         status = 404;

@@ -18,6 +18,9 @@ struct ofrep_question {
     struct span body;     /* {"context": {...}}, or nothing */
     uint64_t wall_s;      /* what targeting sees as the time */
     const char *metadata; /* members for the metadata of one flag, as JSON without braces; "": none */
+    bool (*sees)(const void *viewer,
+                 const char *key); /* to this client, other flags don't exist; NULL: all do */
+    const void *viewer;
 };
 /** @param out  gets the JSON; of all flags only `{"flags":[...]`, for the caller to say more and close it
  * @return the HTTP status */

@@ -351,9 +351,12 @@ bool flag_snapshot_evaluate(const struct flag_snapshot *self, const char *key, c
 void flag_snapshot_evaluate_all(const struct flag_snapshot *self, const struct flag_asker *asker,
                                 struct bytes *out)
 {
+    const char *comma = "";
     for (size_t i = 0; i < self->count; i++) {
-        if (i > 0)
-            bytes_append_text(out, ",");
+        if (asker->sees != NULL && !asker->sees(asker->viewer, self->flags[i].flag->key))
+            continue;
+        bytes_append_text(out, comma);
+        comma = ",";
         evaluate(&self->flags[i], asker, "", out);
     }
 }

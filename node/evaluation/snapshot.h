@@ -62,6 +62,8 @@ struct flag_asker {
     uint64_t wall_s;
     struct arena *arena;  /* cleared between two flags; takes LOGIC_ARENA_BYTES */
     uint32_t *steps_left; /* see logic.h */
+    bool (*sees)(const void *viewer, const char *key); /* which of all flags are answered; NULL: all */
+    const void *viewer;
 };
 
 /** Appends what OFREP answers for one flag: {key, reason, value?, variant?, metadata?}.

@@ -7,6 +7,7 @@
 
 #include "base/authority.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/hash.h"
 #include "base/tls.h"
 #include "fsm/access/credential.h"
@@ -20,9 +21,9 @@
 #define RECORD_WAITS_MS 5000u
 #define SETTLE_MS       2000u /* for the question whether this node's state is up to date */
 
-/* --- the record of a refusal --- */
+/* --- what the node puts on record, without anybody waiting for it --- */
 
-struct denial {
+struct note {
     struct service_call call;
     struct bytes command;
     struct http_server *server;
@@ -30,40 +31,43 @@ struct denial {
 
 static void on_recorded(void *context, const struct outcome *outcome)
 {
-    struct denial *denial = context;
-    struct http_server *server = denial->server;
+    struct note *note = context;
+    struct http_server *server = note->server;
     (void)outcome; /* without a leader nothing is recorded, and nothing happens either */
-    bytes_done(&denial->command);
-    free(denial);
+    bytes_done(&note->command);
+    free(note);
     server_call_end(server);
+}
+
+static void propose_note(struct request *request, const char *command_name, const void *body)
+{
+    struct error error = {0};
+    struct note *note = memory_zero(1, sizeof *note);
+    bytes_init(&note->command, COMMAND_BYTES_MAX);
+    note->server = request->server;
+    const struct command_origin origin = {.source = request->source, .request_id = "", .principal = "system"};
+    const enum error_code code =
+        command_encode_from(command_by_name(command_name), &origin, service_wall_ms(request->service), body,
+                            &note->command, &error);
+    note->call = (struct service_call){.command = bytes_span(&note->command),
+                                       .deadline_ms = service_now_ms(request->service) + RECORD_WAITS_MS,
+                                       .done = on_recorded,
+                                       .context = note};
+    server_call_begin(request->server);
+    if (code != ERROR_OK || service_change(request->service, &note->call, &error) != ERROR_OK)
+        on_recorded(note, NULL);
 }
 
 static void record_denial(struct request *request, const char *permission)
 {
     static struct seldom records;
-    const uint64_t now_ms = service_now_ms(request->service);
-    struct error error = {0};
     uint32_t unrecorded = 0;
-    if (!seldom_allows(&records, now_ms, &unrecorded))
-        return;
-    struct denial *denial = memory_zero(1, sizeof *denial);
-    bytes_init(&denial->command, COMMAND_BYTES_MAX);
-    denial->server = request->server;
-    const struct access_denied body = {.principal = request->principal,
-                                       .permission = permission,
-                                       .action = request->route->id,
-                                       .unrecorded = unrecorded};
-    const struct command_origin origin = {.source = request->source, .request_id = "", .principal = "system"};
-    const enum error_code code =
-        command_encode_from(command_by_name("access.denied"), &origin, service_wall_ms(request->service),
-                            &body, &denial->command, &error);
-    denial->call = (struct service_call){.command = bytes_span(&denial->command),
-                                         .deadline_ms = now_ms + RECORD_WAITS_MS,
-                                         .done = on_recorded,
-                                         .context = denial};
-    server_call_begin(request->server);
-    if (code != ERROR_OK || service_change(request->service, &denial->call, &error) != ERROR_OK)
-        on_recorded(denial, NULL);
+    if (seldom_allows(&records, service_now_ms(request->service), &unrecorded))
+        propose_note(request, "access.denied",
+                     &(struct access_denied){.principal = request->principal,
+                                             .permission = permission,
+                                             .action = request->route->id,
+                                             .unrecorded = unrecorded});
 }
 
 /* --- who is it? --- */
@@ -158,14 +162,27 @@ static bool is_sure(struct request *request, const struct error *against)
     return false;
 }
 
-/** Finds out whose token or certificate that is. */
-static void take_credential(struct request *request, struct view *view, const uint8_t digest[DIGEST_BYTES])
+/** Finds out whose token or certificate that is. @return is it a session? */
+static bool take_credential(struct request *request, struct view *view, const uint8_t digest[DIGEST_BYTES])
 {
+    char end[TIME_TEXT_BYTES];
     struct error error = {0};
-    if (view_proves(view, digest, request->prover, &error))
-        credential_id(digest, request->credential);
-    else if (is_sure(request, &error))
-        unproven(request, error.message);
+    struct proof proof;
+    if (!view_proves(view, digest, &proof, &error)) {
+        if (is_sure(request, &error))
+            unproven(request, error.message);
+        return false;
+    }
+    const bool judged_before = request->prover[0] != '\0';
+    snprintf(request->prover, sizeof request->prover, "%s", proof.principal);
+    credential_id(digest, request->credential);
+    if (proof.first_use && !judged_before) /* if that fails, the next request says it again */
+        propose_note(request, "credential.use", &(struct credential_use){span_of(digest, DIGEST_BYTES)});
+    if (proof.ends_ms != 0 && !judged_before) {
+        time_format(proof.ends_ms, end);
+        answer_header(request, "X-Autonomy-Token-Ends", end);
+    }
+    return proof.session;
 }
 
 /** A host's token is good for that host only: whoever steals it speaks for no other. */
@@ -180,22 +197,26 @@ static bool speaks_for_another_host(const struct request *request)
     return value != NULL && strcmp(value, request->prover + strlen(PRINCIPAL_HOST)) != 0;
 }
 
-/** May he, by his roles? Otherwise this was answered, unless the node isn't sure. @param credential  as below */
+/** May they, by their roles? Otherwise this was answered, unless the node isn't sure. @param credential  as below */
 static bool is_permitted(struct request *request, struct view *view, const char *credential)
 {
     const char *permission = route_permission(request->route);
-    const struct command_type *command =
-        request->route->command != NULL ? command_by_name(request->route->command) : NULL;
-    const char *about = route_parameter(request->route, "principal", request->parts, request->part_count);
+    const struct access_question question = {
+        .principal = request->principal,
+        .credential = credential,
+        .permission = permission,
+        .command = request->route->command != NULL ? command_by_name(request->route->command) : NULL,
+        .about = route_parameter(request->route, "principal", request->parts, request->part_count)};
     struct error error = {0};
-    const bool has_role = view_permits(view, request->principal, credential, permission, &error);
-    if (has_role &&
-        (command == NULL || !view_break_glass_bars(view, request->principal, command, about, &error)))
+    const enum access_verdict verdict = view_judge(view, &question, &error);
+    request->limited = verdict == ACCESS_FOR_PARTS;
+    if (verdict >= ACCESS_FOR_PARTS)
         return true;
     if (!is_sure(request, &error))
         return false;
     problem_members(request, 403, "forbidden", error.message,
-                    json_pack("{s:b}", "operators_may", (int)(!has_role && break_glass_gives(permission))));
+                    json_pack("{s:b}", "operators_may",
+                              (int)(verdict == ACCESS_NO_ROLE && break_glass_gives(permission))));
     record_denial(request, permission[0] != '\0' ? permission : "break-glass");
     return false;
 }
@@ -252,10 +273,9 @@ static void check_person(struct request *request, const char *token, const struc
         undecided(request, error.message);
         return;
     }
-    if (!is_permit)
-        take_credential(request, view, token != NULL ? digest : peer->key);
+    const bool is_session = !is_permit && take_credential(request, view, token != NULL ? digest : peer->key);
     if (!request->answer.ready && !request->doubted)
-        settle_person(request, view, is_permit ? request->credential : "");
+        settle_person(request, view, is_permit || is_session ? request->credential : "");
     if (view != NULL)
         service_view_close(request->service, view);
 }
@@ -312,6 +332,26 @@ void access_settle(struct request *request)
 {
     request->deadline_ms = service_now_ms(request->service) + SETTLE_MS;
     request_confirm(request, judge_again);
+}
+
+bool access_covers(struct request *request, const char *command_name, const void *body)
+{
+    const struct command_type *type = command_by_name(command_name);
+    struct view *view = NULL;
+    struct error error = {0};
+    if (!request->limited)
+        return true;
+    if (open_view(request->service, &view, &error) == ERROR_OK) {
+        (void)view_covers(view, request->principal, request->credential, type, body, &error);
+        service_view_close(request->service, view);
+    }
+    if (error.code == ERROR_DENIED) {
+        problem_members(request, 403, "forbidden", error.message, json_pack("{s:b}", "operators_may", 1));
+        record_denial(request, type->permission);
+    } else if (error.code != ERROR_OK) {
+        undecided(request, error.message);
+    }
+    return error.code == ERROR_OK;
 }
 
 /* --- what goes on for long --- */

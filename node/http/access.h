@@ -19,6 +19,10 @@ void access_check(struct request *request);
  * that its state is up to date, and is judged by that; nothing is kept of its body before. */
 void access_settle(struct request *request);
 
+/** For what a node does without the log, which judges all else: is what this command would touch within the limits of
+ * whoever asks? Otherwise the request is answered. */
+bool access_covers(struct request *request, const char *command_name, const void *body);
+
 /** For an answer that goes on for hours: with what it was asked for. */
 struct access_claim {
     char principal[PRINCIPAL_BYTES_MAX + 1], credential[CREDENTIAL_ID_BYTES];

@@ -223,6 +223,14 @@ static void write_hosts(struct metric_writer *writer, const struct metrics *metr
     write_tally(writer, metrics, &(struct states){"state", host_health_names, 0, HEALTH_COUNT, TALLY_HOSTS});
 }
 
+static void write_tokens_ending(struct metric_writer *writer, const struct metrics *metrics)
+{
+    if (!metrics->tokens_ending.known)
+        return;
+    sample_with(writer, "of", "hosts", metrics->tokens_ending.of_hosts, 1);
+    sample_with(writer, "of", "others", metrics->tokens_ending.of_others, 1);
+}
+
 static void write_leading(struct metric_writer *writer, const struct metrics *metrics)
 {
     sample(writer, "", "", metrics->node.consensus.role == CONSENSUS_LEADER, 1);
@@ -455,6 +463,9 @@ static const struct metric table[] = {
             FIELD(READ_U64, node.counts.alerts_truncated)),
     GAUGE("break_glass", "", "", "Roles that somebody took for a while, and nobody else has looked at yet.",
           FIELD(READ_U64, node.break_glass)),
+    GAUGE("tokens_ending", "", "of",
+          "Tokens and certificates that end within 14 days, of hosts and of others; counted up to 1,000.",
+          BY(write_tokens_ending, "tokens_ending")),
     GAUGE("fenced", "", "", "1 while this node takes part in nothing, since the cluster goes on without it.",
           BY(write_fenced, "node.fenced")),
     GAUGE("quorum", "", "", "1 while this node is in contact with a majority of voters.",

@@ -66,6 +66,10 @@ struct metrics {
     struct service_status node;
     struct metrics_http http;
     struct usage usage;
+    struct {
+        bool known; /* the state could be read */
+        uint64_t of_hosts, of_others;
+    } tokens_ending;
 };
 
 const struct metric *metric_all(uint32_t *count);

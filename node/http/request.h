@@ -32,7 +32,7 @@
 #define QUERY_MAX          24u                   /* arguments of a URL */
 #define REQUEST_ARENA_MAX  (4u * 1024u * 1024u)  /* path, query, headers, one refusal's sentence */
 #define DECODED_ARENA_MAX  (16u * 1024u * 1024u) /* a body of 1 MiB as structs */
-#define ANSWER_HEADERS_MAX 8u
+#define ANSWER_HEADERS_MAX 10u
 
 struct http_server;
 struct stream_hub;
@@ -101,6 +101,8 @@ struct request {
     bool anybody; /* nobody proves who he is, and while the cluster is turned over, that is enough */
     bool
         stranger; /* nobody has proven to be there, where that is asked for: it learns nothing of the cluster */
+    bool
+        limited; /* its role holds for parts only: what doesn't go through the log has to look at the limits */
     bool doubted;   /* this node's state speaks against who asks, and may be behind: access_settle() */
     bool confirmed; /* it isn't behind */
     bool whole;     /* everything of it has come */

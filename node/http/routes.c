@@ -74,8 +74,8 @@ static const struct route routes[] = {
     LOCAL("/v1/support/configuration", system_configuration, .id = "get_configuration",
           .about = "The effective configuration of this node, secrets redacted.",
           ANSWERS(&configuration_shape)),
-    LOCAL("/metrics", metrics_show, .id = "get_metrics", .about = "This node's metrics, as Prometheus text.",
-          .content = METRICS_CONTENT_TYPE),
+    LOCAL("/metrics", metrics_show, .permission = "metrics:read", .id = "get_metrics",
+          .about = "This node's metrics, as Prometheus text.", .content = METRICS_CONTENT_TYPE),
     LOCAL("/openapi.json", openapi_show, .id = "get_openapi", .about = "This interface, as OpenAPI 3.0.3.",
           ANSWERS(&openapi_shape)),
 
@@ -409,11 +409,29 @@ static const struct route routes[] = {
         EXAMPLE("{\"principal\": \"bob@example.com\", \"kind\": \"token\", \"digest\": "
                 "\"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\", \"valid_s\": 7776000, "
                 "\"reason\": \"new on call\"}")),
+    CHANGE(
+        "POST", "/v1/renewal", "credential.renew", .prepare = proof_check, .id = "renew_credential",
+        .about =
+            "For hosts: puts the next token on record. The one that asks ends when that one is first used.",
+        ANSWERS(&credential_added_shape), .location = "/v1/credentials",
+        EXAMPLE("{\"digest\": \"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\"}")),
     CHANGE("DELETE", "/v1/credentials/{credential}", "credential.revoke", .query = "reason",
            .prepare = proof_check, .id = "revoke_credential",
-           .about =
-               "Revokes one by its id, or all that somebody has by his name. Everybody may revoke his own.",
+           .about = "Revokes one by its id, or all of a name. You may always revoke your own.",
            ANSWERS(&credential_revoked_shape), EXAMPLE("{\"reason\": \"a lost laptop\"}")),
+
+    LIST("/v1/issuers", issuer_list, "limit cursor", .id = "list_issuers",
+         .about = "Whose JWTs let people and jobs log in.", ANSWERS(&issuer_page_shape)),
+    CHANGE(
+        "PUT", "/v1/issuers/{name}", "issuer.set", .prepare = proof_check, .id = "set_issuer",
+        .about =
+            "Adds an issuer, or replaces it. Its sessions end unless only its keys or their length change.",
+        ANSWERS(&issuer_changed_shape), .location = "/v1/issuers",
+        EXAMPLE("{\"url\": \"https://example.okta.com\", \"audience\": \"0oa1b2\", \"domain\": "
+                "\"example.com\", \"reason\": \"single sign-on\"}")),
+    CHANGE("DELETE", "/v1/issuers/{name}", "issuer.remove", .query = "reason", .prepare = proof_check,
+           .id = "remove_issuer", .about = "Removes an issuer, and ends its sessions.",
+           ANSWERS(&issuer_changed_shape), EXAMPLE("{\"reason\": \"moved to another provider\"}")),
 
     LIST("/v1/kill-switches", switch_list, "limit cursor", .id = "list_kill_switches",
          .about = "Kill switches, in the order of their names.", ANSWERS(&kill_switch_page_shape)),
@@ -499,7 +517,7 @@ static const struct route routes[] = {
     CHANGE("DELETE", "/v1/alerts/rules/{name}", "alert.rule.remove", .query = "reason",
            .prepare = query_reason, .id = "remove_alert_rule", .about = "These alerts halt nothing more.",
            ANSWERS(&alert_removed_shape), EXAMPLE("{\"reason\": \"too many false alarms\"}")),
-    ACT("POST", "/v1/hooks/alertmanager", flow_act, .act = SERVICE_ALERT_HOOK, .permission = "rollout:write",
+    ACT("POST", "/v1/hooks/alertmanager", flow_act, .act = SERVICE_ALERT_HOOK, .permission = "alerts:hook",
         .id = "hear_alertmanager",
         .about = "Alertmanager's webhook, version 4: halts what the rules name, once a firing.",
         .body = &alert_news_schema, ANSWERS(&alert_hook_shape),

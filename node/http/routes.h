@@ -145,6 +145,7 @@ enum error_code role_check(struct request *request, struct error *error);
 /* routes_credentials.c */
 enum error_code credential_list(struct request *request, struct view *view, json_t **out,
                                 struct error *error);
+enum error_code issuer_list(struct request *request, struct view *view, json_t **out, struct error *error);
 enum error_code break_glass_list(struct request *request, struct view *view, json_t **out,
                                  struct error *error);
 /** A change that makes sense only where names are proven; takes the argument `reason` if the route has one. */

@@ -1,6 +1,7 @@
-/* Tokens, certificates, tickets, and roles that somebody takes for a while. Most changes are rows of the table. */
+/* Tokens, certificates, issuers, tickets, and roles that somebody takes for a while. Most changes are rows of the table. */
 #include "base/authority.h"
 #include "base/clock.h"
+#include "fsm/access/issuer.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/problem.h"
@@ -12,6 +13,11 @@
 enum error_code credential_list(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     return view_credentials(view, request->parsed, out, error);
+}
+
+enum error_code issuer_list(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    return view_issuers(view, request->parsed, out, error);
 }
 
 enum error_code break_glass_list(struct request *request, struct view *view, json_t **out,

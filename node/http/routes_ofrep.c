@@ -7,6 +7,7 @@
 #include "base/authority.h"
 #include "base/schema/schema.h"
 #include "base/schema/shape.h"
+#include "fsm/access/roles.h"
 #include "node/evaluation/ofrep.h"
 #include "node/evaluation/snapshot.h"
 #include "node/flags/evaluator.h"
@@ -58,8 +59,26 @@ static const struct field news_fields[] = {
 };
 const struct schema ofrep_news_shape = SHAPE("flag news", news_fields);
 
+static bool sees_flag(const void *limits, const char *key)
+{
+    return limits_cover_flag(limits, key);
+}
+
+/** Limits narrow what a client evaluates, and nothing that other roles read. */
+static void narrow(struct request *request, struct view *view, struct ofrep_question *question)
+{
+    struct limits *limits = arena_new(&request->arena, sizeof *limits);
+    struct rights rights;
+    (void)rights_read(view_reader(view), &request->arena, request->principal, request->credential, &rights);
+    if (!roles_have(rights.limited, PERMISSION_READ) &&
+        rights_limit(&request->arena, &rights, PERMISSION_READ_FLAGS, limits)) {
+        question->sees = sees_flag;
+        question->viewer = limits;
+    }
+}
+
 /* @return false: answered */
-static bool take_flags(struct request *request, const char *key, struct flag_snapshot **out)
+static bool take_flags(struct request *request, struct ofrep_question *question, struct flag_snapshot **out)
 {
     struct error error = {0};
     struct view *view = NULL;
@@ -67,13 +86,15 @@ static bool take_flags(struct request *request, const char *key, struct flag_sna
         (void)error_set(&error, ERROR_UNAVAILABLE, "this node has started and is still catching up");
     else if (service_view(request->service, &view, &error) == ERROR_OK) {
         request->answer.index = view_index(view);
+        if (request->limited)
+            narrow(request, view, question);
         (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
         service_view_close(request->service, view);
     }
     if (error.code != ERROR_OK) {
         struct bytes text;
         bytes_init(&text, 0);
-        ofrep_refuse(key, "GENERAL", error.message, &text);
+        ofrep_refuse(question->key, "GENERAL", error.message, &text);
         answer_raw(request, 500, CONTENT_TYPE, &text);
         bytes_done(&text);
     }
@@ -94,12 +115,11 @@ static const char *freshness(struct request *request)
 static uint32_t ask(struct request *request, const char *key, struct bytes *out)
 {
     struct flag_snapshot *flags = NULL;
-    if (!take_flags(request, key, &flags))
+    struct ofrep_question question = {
+        .key = key, .body = bytes_span(&request->body), .wall_s = service_wall_ms(request->service) / 1000};
+    if (!take_flags(request, &question, &flags))
         return 500;
-    const struct ofrep_question question = {.key = key,
-                                            .body = bytes_span(&request->body),
-                                            .wall_s = service_wall_ms(request->service) / 1000,
-                                            .metadata = freshness(request)};
+    question.metadata = freshness(request);
     const uint32_t status = ofrep_answer(flags, &question, out);
     flag_snapshot_release(flags);
     return status;

@@ -5,6 +5,7 @@
 #include "base/schema/shape.h"
 #include "fsm/flags/kill_switch.h"
 #include "node/flags/local_switches.h"
+#include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -103,7 +104,8 @@ static void activate(struct request *request)
     const struct local_activation *given = request->parsed;
     struct seen seen;
     struct error error = {0};
-    if (!read_switch(request, given->name, &seen))
+    if (!read_switch(request, given->name, &seen) ||
+        !access_covers(request, "switch.activate", &(struct switch_activate){.name = given->name}))
         return;
     if (seen.level < 2) {
         problem_answer(request, 409, "level_not_reached",

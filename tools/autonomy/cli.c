@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tools/autonomy/cluster_client.h"
+#include "tools/autonomy/credential.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/screen.h"
@@ -59,6 +60,7 @@ static enum cli_exit run(struct cli *cli)
     progress_init(&cli->progress, cli->err);
     exit = cli_typed(cli, "watch") ? watch_run(cli) : cli->command->run(cli);
     progress_wipe(&cli->progress);
+    credential_warn(cli);
     return exit;
 }
 

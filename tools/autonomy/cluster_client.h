@@ -52,11 +52,12 @@ struct cluster_client {
     bool says_who;                             /* that was typed: it is sent beside a proof, too */
     char request_id[REQUEST_ID_BYTES_MAX + 1]; /* one for each invocation */
     uint64_t timeout_ms;
-    uint64_t give_up_ms; /* "nothing happened" is asked again no longer than this; 0: until the timeout */
-    bool watches;        /* asks again and again */
-    uint32_t closed;     /* connections without an answer, of all reads of the command or of one change */
-    bool member_sync;    /* refresh the remembered members after an answer */
-    void *multi;         /* libcurl's, made by the first request: it keeps connections */
+    uint64_t give_up_ms;    /* "nothing happened" is asked again no longer than this; 0: until the timeout */
+    bool watches;           /* asks again and again */
+    uint32_t closed;        /* connections without an answer, of all reads of the command or of one change */
+    uint64_t token_ends_ms; /* a node has said that it does so soon; 0: none has */
+    bool member_sync;       /* refresh the remembered members after an answer */
+    void *multi;            /* libcurl's, made by the first request: it keeps connections */
     /* Called about ten times a second while a request is under way, with who is asked and for how long;
      * false ends the waiting. May be NULL. */
     bool (*look)(struct cluster_client *self, const char *url, uint64_t waited_ms);

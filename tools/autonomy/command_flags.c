@@ -418,14 +418,15 @@ const struct flag with_flags_define[] = {
      .value = "REASON",
      .help = "why, for the record; required if the flag already exists"},
     {0}};
-const struct flag with_role[] = {{.name = "role",
-                                  .type = FLAG_CHOICE,
-                                  .required = true,
-                                  .value = "ROLE",
-                                  .choices = "viewer|operator|approver|auditor|agent|admin|client",
-                                  .help = "what it permits: docs/security.md"},
-                                 REASON_ROW(true),
-                                 {0}};
+const struct flag with_role[] = {
+    {.name = "role",
+     .type = FLAG_CHOICE,
+     .required = true,
+     .value = "ROLE",
+     .choices = "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked",
+     .help = "what it permits: docs/security.md"},
+    REASON_ROW(true),
+    {0}};
 #define FOR_ROW(how_long, what)                                                                              \
     {                                                                                                        \
         .name = "for", .type = FLAG_DURATION, .value = "DURATION", .fallback = (how_long), .help = (what)    \

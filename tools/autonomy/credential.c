@@ -165,6 +165,17 @@ enum cli_exit run_credential_revoke(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
+void credential_warn(const struct cli *cli)
+{
+    char end[TIME_TEXT_BYTES];
+    if (cli->client == NULL || cli->client->token_ends_ms == 0)
+        return;
+    time_format(cli->client->token_ends_ms, end);
+    fprintf(cli->err,
+            "warning: your token ends on %.10s; an admin can issue a new one: autonomy rbac token issue\n",
+            end);
+}
+
 /** By the clock of this machine, and only for people: what programs read has the date alone. */
 static void mark_ends(struct cli *cli, json_t *rows)
 {
@@ -175,7 +186,9 @@ static void mark_ends(struct cli *cli, json_t *rows)
     size_t i;
     json_array_foreach(rows, i, row)
     {
-        if (time_parse(member_text(cli, row, "expires_at"), &end_ms) == 0 && end_ms < now_ms + ENDS_SOON_MS)
+        const bool is_session = json_object_get(row, "issuer") != NULL; /* they all end soon */
+        if (time_parse(member_text(cli, row, "expires_at"), &end_ms) == 0 &&
+            end_ms < now_ms + (is_session ? 0 : ENDS_SOON_MS))
             json_object_set_new(
                 row, "end",
                 end_ms <= now_ms

@@ -8,3 +8,5 @@ enum cli_exit credential_issue(struct cli *cli, const char *who, const char *rea
                                size_t out_bytes);
 /** @param id  or a name: all that are his */
 enum cli_exit credential_revoke(struct cli *cli, const char *id, const char *reason, struct json_t **answer);
+/** One line on stderr, if a node has said that the token of this command ends soon. */
+void credential_warn(const struct cli *cli);

@@ -2,14 +2,31 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/access_commands.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
+
+const struct flag with_limits[] = {{.name = "only",
+                                    .type = FLAG_WORD,
+                                    .repeat = true,
+                                    .value = "LIMIT",
+                                    .help = "for operator, approver and client: rollout:ARTIFACT, "
+                                            "rollout:ARTIFACT@KEY=VALUE or flag:NAME; a name "
+                                            "may end with *"},
+                                   {0}};
 
 static enum cli_exit change(struct cli *cli, const char *method)
 {
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
     const char *path = arena_printf(&cli->arena, "/v1/roles/%s/%s", cli_escape(cli, cli->positional[0]),
                                     cli_escape(cli, cli_value(cli, "role")));
+    for (uint32_t i = 0; i < cli->given_count; i++) {
+        if (cli->given[i].flag != &with_limits[0])
+            continue;
+        if (!json_object_get(body, "only"))
+            json_object_set_new(body, "only", json_array());
+        json_array_append_new(json_object_get(body, "only"), json_string(cli->given[i].value));
+    }
     enum cli_exit exit = cli_call(cli, method, path, body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
@@ -25,6 +42,19 @@ enum cli_exit run_rbac_unassign(struct cli *cli)
     return change(cli, "DELETE");
 }
 
+/** "operator of rollout:checkout", beside the roles without limits. */
+static json_t *with_limited_roles(json_t *holders)
+{
+    json_t *holder, *limited, *only;
+    size_t i, j, k;
+    json_array_foreach(holders, i, holder) json_array_foreach(json_object_get(holder, "limited"), j, limited)
+        json_array_foreach(json_object_get(limited, "only"), k, only) json_array_append_new(
+            json_object_get(holder, "roles"),
+            json_sprintf("%s of %s", json_string_value(json_object_get(limited, "role")),
+                         json_string_value(only)));
+    return holders;
+}
+
 enum cli_exit run_rbac_list(struct cli *cli)
 {
     static const char *const names[] = {"WHO", "ROLES", "SINCE", "GIVEN BY", "REASON", NULL};
@@ -34,7 +64,8 @@ enum cli_exit run_rbac_list(struct cli *cli)
     if (exit == CLI_DONE && cli->json)
         json_print(cli, holders);
     else if (exit == CLI_DONE)
-        rows_print(cli, holders, names, members, "nobody has a role, so everybody may do everything");
+        rows_print(cli, with_limited_roles(holders), names, members,
+                   "nobody has a role, so everybody may do everything");
     json_decref(holders);
     return exit;
 }

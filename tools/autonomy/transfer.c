@@ -117,10 +117,13 @@ static uint64_t index_of(CURL *curl)
 static enum attempt read_answer(struct transfer *self)
 {
     struct cluster_answer *out = &self->answer;
+    struct curl_header *ends = NULL;
     bool change = transfer_is_change(self->method, self->path);
     curl_easy_getinfo(self->curl, CURLINFO_RESPONSE_CODE, &out->status);
     out->url = self->url;
     out->index = index_of(self->curl);
+    if (curl_easy_header(self->curl, "X-Autonomy-Token-Ends", 0, CURLH_HEADER, -1, &ends) == CURLHE_OK)
+        (void)time_parse(ends->value, &self->client->token_ends_ms);
     struct span body = bytes_span(&self->response);
     struct error error = {0};
     if (body.bytes > 0 && json_parse(body, &out->json, &error) != ERROR_OK)

@@ -1,6 +1,7 @@
 /* What a restore leaves as it is today: who may use the cluster. */
 #include "support/fsm_fixture.h"
 
+#include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/view.h"
 
@@ -19,12 +20,12 @@ static void add_token(struct fixture *fixture, const char *whose, const char *di
 
 static bool is_good(struct fixture *fixture, const char *digest)
 {
-    char principal[PRINCIPAL_BYTES_MAX + 1];
+    struct proof proof;
     uint8_t bytes[DIGEST_BYTES];
     struct error why = {0};
     struct view *view = view_open(fixture->fsm);
     assert_true(hex_decode(digest, bytes, sizeof bytes));
-    const bool good = view_proves(view, bytes, principal, &why);
+    const bool good = view_proves(view, bytes, &proof, &why);
     view_close(view);
     return good;
 }

@@ -28,15 +28,15 @@ static struct result take_back(struct fixture *fixture, const char *by, const ch
 static const char *owner_later(struct fixture *fixture, const char *digest, uint64_t later_ms,
                                struct error *why)
 {
-    static char principal[PRINCIPAL_BYTES_MAX + 1];
+    static struct proof proof;
     uint8_t bytes[DIGEST_BYTES];
     struct view *view = view_open(fixture->fsm);
-    principal[0] = '\0';
+    proof.principal[0] = '\0';
     view_pass_time(view, fixture_describe(fixture).time_ms + later_ms);
     assert_true(hex_decode(digest, bytes, sizeof bytes));
-    (void)!view_proves(view, bytes, principal, why);
+    (void)!view_proves(view, bytes, &proof, why);
     view_close(view);
-    return principal;
+    return proof.principal;
 }
 
 /** Whose it is; "" and the reason in `why`: nobody's. */

@@ -92,6 +92,8 @@ static void roles_have_what_they_are_for(void **state)
         {"ha:write", "operator"},
         {"alerts:write", ""},
         {"audit:prune", ""},
+        {"alerts:hook", "operator alertmanager"},
+        {"metrics:read", "viewer operator approver auditor agent scraper"},
         {"roles:write", ""},
     };
     (void)state;
@@ -114,8 +116,8 @@ static void roles_have_what_they_are_for(void **state)
 /* Goal: who has a role has the same one in every later release. A role is stored by its number. */
 static void roles_keep_their_numbers(void **state)
 {
-    static const char *const names[] = {"viewer", "operator", "approver", "auditor",
-                                        "agent",  "admin",    "client"};
+    static const char *const names[] = {"viewer", "operator",  "approver",     "auditor", "agent",  "admin",
+                                        "client", "responder", "alertmanager", "scraper", "blocked"};
     (void)state;
     assert_int_equal(ROLE_COUNT, sizeof names / sizeof names[0]);
     for (size_t i = 0; i < ROLE_COUNT; i++)
@@ -140,9 +142,8 @@ static void refusals_do_not_read_every_holder(void **state)
     }
     struct view *view = view_open(fixture->fsm);
     assert_false(view_permits(view, "bob", "", "flags:write", &why));
-    assert_string_equal(
-        why.message,
-        "bob has no role with the permission flags:write; an admin can give one: autonomy rbac assign");
+    assert_string_equal(why.message, "bob may not change flags: that takes an operator or admin. An admin "
+                                     "can give the role: autonomy rbac assign");
     assert_true(view_permits(view, "a-0999", "", "read", &why));
     assert_int_equal(view_result(view, &why), ERROR_OK);
     view_close(view);

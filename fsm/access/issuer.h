@@ -1,0 +1,62 @@
+/* Issuers: who signs JWTs about people (single sign-on) or about jobs (CI systems, Kubernetes), and the sessions that
+ * come of them.
+ *
+ * A node checks a JWT once, at login. What it proposes is no JWT, but who that is and the digest of a token of ours. */
+#pragma once
+
+#include "fsm/access/credential.h"
+
+#define ISSUERS_MAX           16u
+#define ISSUER_NAME_BYTES_MAX 32u
+
+struct issuer { /* key 'O' name; with its defaults filled in */
+    const char *name, *url;
+    bool jobs;
+    const char *audience;                  /* for people: the client id */
+    const char *domain;                    /* of people's addresses; NULL for jobs */
+    const char *name_claim, *groups_claim; /* the latter NULL: jobs have no groups unless it is set */
+    uint64_t session_s;
+    struct span keys; /* {"keys": [...]} as msgpack; none: nodes fetch them */
+    const char *reason;
+    uint64_t version; /* the index of the entry that wrote it */
+    uint64_t changed_ms;
+    const char *changed_by;
+};
+extern const struct schema issuer_schema;
+
+bool issuer_read(struct reader reader, const char *name, struct arena *arena, struct issuer *out);
+/** In the order of their names. @return how many */
+uint32_t issuers_read(struct reader reader, struct arena *arena, struct issuer out[ISSUERS_MAX]);
+/** Does the name begin like an issuer's groups and jobs? @return that issuer's name; NULL: no */
+const char *issuer_of_name(struct reader reader, struct arena *arena, const char *principal);
+/** In credential_view.c. */
+enum error_code view_issuers(struct view *self, const struct page *page, struct json_t **out,
+                             struct error *error) MUST_USE;
+
+/* --- session.c --- */
+
+/** The body of session.begin, which only nodes propose. It answers as credential.add does; RESULT_FORBIDDEN as
+ * session_judge() says; RESULT_VERSION_MISMATCH when the issuer has changed or gone: judge the JWT again. */
+struct session_begin {
+    const char *issuer;
+    uint64_t version;    /* of the issuer's record by which the JWT was judged */
+    const char *subject; /* the value of the issuer's name claim */
+    const char **groups; /* as the issuer calls them; in a command those of session_verdict */
+    size_t group_count;
+    struct span digest; /* SHA-256 of the session's token */
+};
+extern const struct schema session_begin_schema;
+
+struct session_verdict {
+    const char *principal;
+    const char *groups[CREDENTIAL_GROUPS_MAX]; /* of those given: the ones that matter */
+    size_t group_count;
+    const char *holders[CREDENTIAL_GROUPS_MAX]; /* of roles, that the groups or a job's name match */
+    size_t holder_count;
+};
+/** Who that is, and whether they get a session. A node asks its view first, so that strangers leave nothing in the log.
+ * @param claims  its digest and version aren't looked at; it may have any number of groups
+ * @param why     a sentence when not; everything lives in the arena */
+bool session_judge(struct reader reader, struct arena *arena, const struct issuer *issuer,
+                   const struct session_begin *claims, struct session_verdict *out, const char **why);
+void session_begin_apply(struct apply *apply, const void *body);

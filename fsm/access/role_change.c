@@ -1,0 +1,329 @@
+/* Who holds roles, the commands that give and take them, and the record of a refusal. */
+#include <string.h>
+
+#include "fsm/access/roles.h"
+#include "fsm/commands.h"
+
+#define HOLDERS_MAX        1000u   /* people, programs and groups */
+#define HOST_HOLDERS_MAX   125000u /* since LEVEL_IDENTITY, beside those */
+#define ADMIN_AMONG        16u     /* the first so many holders, an admin is looked for to be named */
+#define HOLDER_ARENA_BYTES (64u * 1024u)
+
+#define ONLY_ROW(record, ...)                                                                                \
+    ROW(record, only, FIELD_TEXTS, .count_offset = offsetof(struct record, only_count), .max = LIMITS_MAX,   \
+        __VA_ARGS__)
+#define ROLE_ROW(record)                                                                                     \
+    ROW(record, role, FIELD_ENUM, .required = true, .names = role_names, .names_count = ROLE_COUNT)
+
+static const struct field limited_fields[] = {ROLE_ROW(limited_role),
+                                              ONLY_ROW(limited_role, .required = true, .min = 1)};
+const struct schema limited_role_schema = SCHEMA("limited role", struct limited_role, limited_fields);
+
+static const struct field holder_fields[] = {
+    ROW(role_holder, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
+    ROW(role_holder, roles, FIELD_U64, .max = ROLE_BIT(ROLE_COUNT) - 1),
+    ROW_AS(role_holder, changed_ms, "changed_at", FIELD_TIME),
+    ROW(role_holder, changed_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
+    ROW(role_holder, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
+    ROW(role_holder, limited, FIELD_LIST, .schema = &limited_role_schema,
+        .count_offset = offsetof(struct role_holder, limited_count), .max = LIMITED_ROLES_MAX,
+        .level = LEVEL_IDENTITY, .omit_empty = true),
+};
+const struct schema role_holder_schema = SCHEMA("role holder", struct role_holder, holder_fields);
+
+static const struct field change_fields[] = {
+    ROW(role_change, principal, FIELD_TEXT, .required = true, .min = 1, .max = PRINCIPAL_BYTES_MAX),
+    ROLE_ROW(role_change),
+    ROW(role_change, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    ONLY_ROW(
+        role_change, .level = LEVEL_IDENTITY, .omit_empty = true,
+        .help =
+            "when assigning: limits, such as rollout:checkout or flag:checkout-*; they replace those that "
+            "the role had"),
+};
+const struct schema role_change_schema = SCHEMA("role change", struct role_change, change_fields);
+
+static struct store_key holder_key(const char *principal)
+{
+    return store_key1('g', span_text(principal));
+}
+
+bool role_holder_read(struct reader reader, const char *principal, struct arena *arena,
+                      struct role_holder *out)
+{
+    const struct store_key key = holder_key(principal);
+    return reader_get_record(reader, &key, &role_holder_schema, arena, out);
+}
+
+static struct store_key responders_key(void)
+{
+    return store_key1('M', span_text("responders"));
+}
+
+bool responders_are_named(struct reader reader)
+{
+    const struct store_key key = responders_key();
+    return reader_has(reader, &key);
+}
+
+/* --- admins --- */
+
+struct admins {
+    struct reader reader;
+    struct arena *arena, one; /* `one` holder's record at a time: a thousand with long reasons are much */
+    const char *first, *except;
+    uint32_t count, holders, holders_max;
+};
+
+/** Issuers fail, and groups change without us: only a plain name can be relied on. */
+static bool is_admin(struct reader reader, const struct role_holder *holder)
+{
+    return holder->roles & ROLE_BIT(ROLE_ADMIN) &&
+           !(roles_are_strict(reader) &&
+             (holder->roles & ROLE_BIT(ROLE_BLOCKED) || strpbrk(holder->principal, ":*") != NULL));
+}
+
+static bool admins_visit(void *context, struct span key, struct span value)
+{
+    struct admins *admins = context;
+    struct role_holder holder;
+    (void)key;
+    if (!reader_unpack(admins->reader, &role_holder_schema, value, &admins->one, &holder))
+        return false;
+    admins->holders++;
+    if (is_admin(admins->reader, &holder) && strcmp(holder.principal, admins->except) != 0 &&
+        admins->count++ == 0)
+        admins->first = arena_text(admins->arena, holder.principal, strlen(holder.principal));
+    arena_clear(&admins->one);
+    return admins->holders < admins->holders_max;
+}
+
+/** Since level 3 it passes over hosts. @param holders_max  looks no further @param except  isn't counted as an admin */
+static struct admins find_admins(struct reader reader, struct arena *arena, uint32_t holders_max,
+                                 const char *except)
+{
+    struct admins admins = {.reader = reader, .arena = arena, .holders_max = holders_max, .except = except};
+    const struct store_key all = holder_key(""), end = store_key_after(&all),
+                           hosts = holder_key(PRINCIPAL_HOST),
+                           after_hosts = roles_are_strict(reader) ? store_key_after(&hosts) : hosts;
+    arena_init(&admins.one, HOLDER_ARENA_BYTES);
+    reader_scan_range(reader, &all, &hosts, admins_visit, &admins);
+    if (admins.holders < holders_max)
+        reader_scan_range(reader, &after_hosts, &end, admins_visit, &admins);
+    arena_done(&admins.one);
+    return admins;
+}
+
+const char *roles_some_admin(struct reader reader, struct arena *arena)
+{
+    /* Naming an admin is a courtesy: a refusal costs the same however many hold roles. */
+    return find_admins(reader, arena, roles_are_strict(reader) ? ADMIN_AMONG : UINT32_MAX, "").first;
+}
+
+/* --- changing --- */
+
+static bool refuse_field(struct apply *apply, const char *path, const char *problem)
+{
+    apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: %s", path, problem);
+    return false;
+}
+
+static bool check_request(struct apply *apply, const struct role_change *body, bool adds)
+{
+    if (body->role >= ROLE_RESPONDER && apply->level < LEVEL_IDENTITY) {
+        apply_refuse(apply, RESULT_LEVEL_NOT_REACHED, "the role %s needs level %u", role_names[body->role],
+                     LEVEL_IDENTITY);
+        return false;
+    }
+    if (body->only_count > 0 && !adds)
+        return refuse_field(apply, "only", "a role is taken back whole; to narrow it, assign it again");
+    if (body->only_count > 0 && !(ROLE_BIT(body->role) & ROLES_OF_PARTS))
+        return refuse_field(apply, "only", "limits go with the roles operator, approver and client");
+    for (size_t i = 0; i < body->only_count; i++) {
+        const char *fault = limit_fault(body->only[i]);
+        if (fault == NULL && body->role == ROLE_CLIENT && strncmp(body->only[i], "flag:", 5) != 0)
+            fault = "a client only evaluates flags";
+        if (fault != NULL)
+            return refuse_field(apply, arena_printf(apply->arena, "only[%zu]", i), fault);
+    }
+    return true;
+}
+
+static bool has_none(const struct role_holder *holder)
+{
+    return holder->roles == 0 && holder->limited_count == 0;
+}
+
+static bool has_room(struct apply *apply, const struct role_holder *after, uint32_t others)
+{
+    const bool host = apply->level >= LEVEL_IDENTITY && principal_is_host(after->principal);
+    const uint32_t room = host ? HOST_HOLDERS_MAX : HOLDERS_MAX;
+    if ((host ? store_meta(apply->store)->role_holder_count - others : others) < room)
+        return true;
+    apply_refuse(apply, RESULT_TOO_MANY, "%u %s have roles, which is all there is room for", room,
+                 host ? "hosts" : "people and programs");
+    return false;
+}
+
+static bool may_change(struct apply *apply, const struct role_holder *before, const struct role_holder *after)
+{
+    const struct reader reader = apply_reader(apply);
+    if (has_none(after) && has_none(before))
+        return true;
+    const struct admins others = find_admins(reader, apply->arena, UINT32_MAX, after->principal);
+    const uint64_t both = ROLE_BIT(ROLE_ADMIN) | ROLE_BIT(ROLE_BLOCKED);
+    if (store_meta(apply->store)->role_holder_count == 0 && !(after->roles & ROLE_BIT(ROLE_ADMIN)))
+        return refuse_field(apply, "role",
+                            "the first role must be admin, else nobody could give another one");
+    if (store_meta(apply->store)->role_holder_count == 0 && !is_admin(reader, after))
+        return refuse_field(apply, "principal", "the first admin must be a person with a token, not a group");
+    if (has_none(before))
+        return has_room(apply, after, others.holders);
+    if ((before->roles & both) == ROLE_BIT(ROLE_ADMIN) && (after->roles & both) != ROLE_BIT(ROLE_ADMIN) &&
+        others.count == 0)
+        apply_refuse(apply, RESULT_LAST_ADMIN, "%s is the last admin; make somebody else one first",
+                     after->principal);
+    return !apply_refused(apply);
+}
+
+/** The holder with this change made; its limited roles stand in the order of their numbers. */
+static struct role_holder changed(struct apply *apply, const struct role_holder *before,
+                                  const struct role_change *body, bool adds)
+{
+    struct role_holder after = *before;
+    after.principal = body->principal;
+    after.roles &= ~ROLE_BIT(body->role);
+    after.roles |= adds && body->only_count == 0 ? ROLE_BIT(body->role) : 0;
+    after.limited = arena_new(apply->arena, (LIMITED_ROLES_MAX + 1) * sizeof *after.limited);
+    after.limited_count = 0;
+    for (uint32_t role = 0; role < ROLE_COUNT; role++) {
+        if (role == body->role && body->only_count > 0)
+            after.limited[after.limited_count++] = (struct limited_role){role, body->only, body->only_count};
+        for (size_t i = 0; i < before->limited_count; i++)
+            if (before->limited[i].role == role && role != body->role)
+                after.limited[after.limited_count++] = before->limited[i];
+    }
+    return after;
+}
+
+static bool are_same(const struct role_holder *a, const struct role_holder *b)
+{
+    struct bytes packed[2];
+    for (size_t i = 0; i < 2; i++) {
+        bytes_init(&packed[i], 0);
+        schema_pack(&role_holder_schema, i == 0 ? a : b, &packed[i]);
+    }
+    const bool same =
+        packed[0].length == packed[1].length && memcmp(packed[0].data, packed[1].data, packed[0].length) == 0;
+    bytes_done(&packed[0]);
+    bytes_done(&packed[1]);
+    return same;
+}
+
+static void save_holder(struct apply *apply, const struct role_change *body, struct role_holder *holder,
+                        bool was_there)
+{
+    const struct store_key key = holder_key(body->principal), responders = responders_key();
+    struct store_meta *meta = store_meta(apply->store);
+    if (has_none(holder)) {
+        store_delete(apply->store, &key);
+        meta->role_holder_count--;
+        return;
+    }
+    holder->changed_ms = apply_wall_ms(apply);
+    holder->changed_by = apply->principal;
+    holder->reason = body->reason;
+    store_put_record(apply->store, &key, &role_holder_schema, holder);
+    meta->role_holder_count += !was_there;
+    if (holder->roles & ROLE_BIT(ROLE_RESPONDER))
+        store_put(apply->store, &responders, span_of(NULL, 0));
+}
+
+static void change_role(struct apply *apply, const struct role_change *body, bool adds)
+{
+    struct role_holder before = {.principal = body->principal};
+    apply_attempt(apply, AUDIT_AUTH, adds ? "auth.role.assigned" : "auth.role.unassigned",
+                  adds ? "assign" : "unassign", "principal", body->principal, body->reason);
+    const bool was_there = role_holder_read(apply_reader(apply), body->principal, apply->arena, &before);
+    if (!apply_named(apply, "changing roles") || !check_request(apply, body, adds))
+        return;
+    struct role_holder after = changed(apply, &before, body, adds);
+    if (!may_change(apply, &before, &after))
+        return;
+    const bool differs = !are_same(&before, &after);
+    if (differs) {
+        const char *only = "";
+        for (size_t i = 0; i < body->only_count; i++)
+            only = arena_printf(apply->arena, "%s%s%s", only, i > 0 ? " " : "", body->only[i]);
+        save_holder(apply, body, &after, was_there);
+        struct field_pair fields[] = {{"role", role_names[body->role]},
+                                      {"only", audit_value_text(apply->arena, span_text(only))}};
+        apply_record_attempt(apply, fields, body->only_count > 0 ? 2 : 1);
+    }
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 3);
+    value_bool(answer, "changed", differs);
+    value_text(answer, "principal", body->principal);
+    value_text(answer, "role", role_names[body->role]);
+}
+
+static void assign_role(struct apply *apply, const void *body)
+{
+    change_role(apply, body, true);
+}
+
+static void unassign_role(struct apply *apply, const void *body)
+{
+    change_role(apply, body, false);
+}
+
+/* --- refused before it came to the log --- */
+
+static const struct field denied_fields[] = {
+    ROW(access_denied, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
+    ROW(access_denied, permission, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX),
+    ROW(access_denied, action, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX),
+    ROW(access_denied, unrecorded, FIELD_U64, .help = "refusals before this one that left no record"),
+};
+static const struct schema denied_schema = SCHEMA("access denied", struct access_denied, denied_fields);
+
+static void record_denied(struct apply *apply, const void *data)
+{
+    const struct access_denied *body = data;
+    struct field_pair fields[] = {{"unrecorded", apply_number(apply, body->unrecorded)}};
+    apply_record(apply, &(struct audit_record){.category = AUDIT_AUTH,
+                                               .outcome = AUDIT_DENIED,
+                                               .event_name = "auth.access.denied",
+                                               .action = body->action,
+                                               .actor = body->principal,
+                                               .resource_type = "permission",
+                                               .resource = body->permission,
+                                               .fields = fields,
+                                               .field_count = body->unrecorded > 0 ? 1 : 0});
+    value_map(apply_answer(apply), 0);
+}
+
+const struct command_entry role_commands[] = {
+    {{.type = 130,
+      .name = "role.assign",
+      .schema = &role_change_schema,
+      .permission = PERMISSION_ROLES,
+      .safety_class = "reversible",
+      .level = 2},
+     assign_role},
+    {{.type = 131,
+      .name = "role.unassign",
+      .schema = &role_change_schema,
+      .permission = PERMISSION_ROLES,
+      .safety_class = "reversible",
+      .level = 2},
+     unassign_role},
+    {{.type = 132,
+      .name = "access.denied",
+      .schema = &denied_schema,
+      .permission = PERMISSION_SYSTEM,
+      .safety_class = "",
+      .level = 2},
+     record_denied},
+};
+const size_t role_command_count = sizeof role_commands / sizeof role_commands[0];

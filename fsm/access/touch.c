@@ -1,0 +1,266 @@
+/* What each command touches, for those whose role has limits. A command that isn't in the table touches something that no
+ * limit covers. What doesn't exist can't be changed: its handler says that it isn't there. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/access/limit.h"
+#include "fsm/flags/flag.h"
+#include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/restart.h"
+#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/rollback.h"
+
+#define NO_PART "this is neither a rollout nor a flag"
+
+struct touch {
+    struct reader reader;
+    struct arena *arena;
+    const struct limits *limits;
+    const struct command_type *type;
+    const void *body;
+};
+/** @return as touch_beyond() */
+typedef const char *beyond_fn(const struct touch *self);
+
+static const char *text_of(const struct touch *self, const char *name)
+{
+    const struct field *field = schema_field(self->type->schema, name);
+    const char *text;
+    CHECK(field != NULL, "%s has no %s", self->type->name, name);
+    memcpy((void *)&text, (const char *)self->body + field->offset, sizeof text);
+    return text != NULL ? text : "";
+}
+
+/* --- flags and kill switches --- */
+
+static const char *flag_beyond(const struct touch *self, const char *key)
+{
+    if (strcmp(key, FLAG_DISABLE_NEW) == 0) /* the switch of that name */
+        return limits_cover_prefix(self->limits, "") ? NULL : FLAG_DISABLE_NEW " covers all flags";
+    return limits_cover_flag(self->limits, key) ? NULL
+                                                : arena_printf(self->arena, "this changes the flag %s", key);
+}
+
+static const char *one_flag(const struct touch *self)
+{
+    return flag_beyond(self, text_of(self, "key"));
+}
+
+static const char *set_flags(const struct touch *self)
+{
+    const struct flags_set *body = self->body;
+    const char *beyond = NULL;
+    for (size_t i = 0; i < body->change_count && beyond == NULL; i++)
+        beyond = flag_beyond(self, body->changes[i].key);
+    return beyond;
+}
+
+static const char *imported_flags(const struct touch *self)
+{
+    const struct flags_import *body = self->body;
+    const char *beyond = NULL;
+    for (size_t i = 0; i < body->flag_count && beyond == NULL; i++)
+        beyond = flag_beyond(self, body->flags[i].key);
+    return beyond;
+}
+
+static const char *scope_beyond(const struct touch *self, const struct kill_switch *scope)
+{
+    const char *covered = NULL;
+    if (scope->all && !limits_cover_prefix(self->limits, ""))
+        covered = "all flags";
+    else if (scope->prefix != NULL && !limits_cover_prefix(self->limits, scope->prefix))
+        covered = arena_printf(self->arena, "%s*", scope->prefix);
+    for (size_t i = 0; i < scope->flag_count && covered == NULL; i++)
+        if (!limits_cover_flag(self->limits, scope->flags[i]))
+            covered = scope->flags[i];
+    return covered ? arena_printf(self->arena, "the kill switch %s covers %s", scope->name, covered) : NULL;
+}
+
+static const char *switch_beyond(const struct touch *self, const char *name)
+{
+    struct kill_switch found;
+    return kill_switch_read(self->reader, name, self->arena, &found) ? scope_beyond(self, &found) : NULL;
+}
+
+static const char *one_switch(const struct touch *self)
+{
+    return switch_beyond(self, text_of(self, "name"));
+}
+
+static const char *defined_switch(const struct touch *self)
+{
+    const struct switch_define *body = self->body;
+    const struct kill_switch scope = {.name = body->name,
+                                      .flags = body->flags,
+                                      .flag_count = body->flag_count,
+                                      .prefix = body->prefix,
+                                      .all = body->all};
+    const char *before = switch_beyond(self, body->name);
+    return before != NULL ? before : scope_beyond(self, &scope);
+}
+
+/* --- plans and restarts --- */
+
+static const char *hosts_in_words(struct arena *arena, const struct plan_target *target)
+{
+    const char *labels = "";
+    if (target->node_count > 0)
+        return "hosts by name";
+    for (size_t i = 0; i < target->label_count; i++)
+        labels = arena_printf(arena, "%s%s%.64s=%.64s", labels, i > 0 ? "," : "", target->labels[i].key,
+                              target->labels[i].value);
+    if (target->label_count > 0)
+        return arena_printf(arena, "hosts with %.*s", (int)utf8_fit(labels, NAME_BYTES_MAX), labels);
+    return target->percent % 100 != 0 ? arena_printf(arena, "%" PRIu64 "%% of all hosts", target->percent)
+                                      : "all hosts";
+}
+
+/** @param what  "this plan" @param part  "the stage canary" */
+static const char *target_beyond(const struct touch *self, const char *artifact,
+                                 const struct plan_target *target, const char *what, const char *part)
+{
+    if (limits_cover_rollout(self->limits, artifact, target->labels, target->label_count))
+        return NULL;
+    if (!limits_name_artifact(self->limits, artifact))
+        return arena_printf(self->arena, "%s is for %s", what, artifact);
+    return arena_printf(self->arena, "%s goes to %s", part, hosts_in_words(self->arena, target));
+}
+
+static const char *stage_beyond(const struct touch *self, const char *artifact,
+                                const struct plan_stage_spec *stage)
+{
+    return target_beyond(
+        self, artifact, &stage->target, "this plan",
+        text_given(stage->stage_id) ? arena_printf(self->arena, "the stage %s", stage->stage_id) : "a stage");
+}
+
+static const char *plan_beyond(const struct touch *self, const char *plan_id)
+{
+    struct plan plan;
+    const char *beyond = NULL;
+    if (!plan_read_alone(self->reader, plan_id, self->arena, &plan))
+        return NULL;
+    for (size_t i = 0; i < plan.stage_count && beyond == NULL; i++)
+        beyond = stage_beyond(self, plan.artifact.name, &plan.stages[i].spec);
+    return beyond;
+}
+
+static const char *one_plan(const struct touch *self)
+{
+    return plan_beyond(self, text_of(self, "plan_id"));
+}
+
+/** A monitor that rolls back activates a kill switch. The one that is named like the artifact is there for that. */
+static const char *monitor_beyond(const struct touch *self, const struct plan_create *body)
+{
+    struct monitor_settings settings = {0};
+    struct error error = {0};
+    if (!monitor_is_given(body->monitor) ||
+        monitor_settings_read(body->monitor, self->arena, &settings, &error) != ERROR_OK)
+        return NULL;
+    const char *name = monitor_switch(self->reader, &settings, body->artifact.name, self->arena);
+    if (name == NULL || (strcmp(name, body->artifact.name) == 0 && strcmp(name, FLAG_DISABLE_NEW) != 0) ||
+        switch_beyond(self, name) == NULL)
+        return NULL;
+    return arena_printf(
+        self->arena,
+        "this plan's monitor would activate the kill switch %s. Give the monitor `switch: none`, or "
+        "have a switch with the name %s defined",
+        name, body->artifact.name);
+}
+
+static const char *new_plan(const struct touch *self)
+{
+    const struct plan_create *body = self->body;
+    const char *beyond = NULL;
+    for (size_t i = 0; i < body->stage_count && beyond == NULL; i++)
+        beyond = stage_beyond(self, body->artifact.name, &body->stages[i]);
+    return beyond != NULL ? beyond : monitor_beyond(self, body);
+}
+
+static const char *rolled_back(const struct touch *self)
+{
+    const struct rollback_target *target = rollback_target_find(text_of(self, "target"));
+    struct rollback_resource resource;
+    if (target == NULL || (target->object != ROLLBACK_PLAN && target->object != ROLLBACK_STAGE))
+        return NO_PART;
+    return rollback_resource_parse(target, text_of(self, "resource"), self->arena, &resource)
+               ? plan_beyond(self, resource.plan_id)
+               : NULL;
+}
+
+static const char *restart_beyond(const struct touch *self, const struct restart_request *request)
+{
+    const struct plan_target target = {.labels = request->labels, .label_count = request->label_count};
+    return target_beyond(self, request->artifact, &target, "this restart", "this restart");
+}
+
+static const char *one_restart(const struct touch *self)
+{
+    struct restart found;
+    return restart_read(self->reader, text_of(self, "artifact"), self->arena, &found)
+               ? restart_beyond(self, &found.request)
+               : NULL;
+}
+
+static const char *new_restart(const struct touch *self)
+{
+    return restart_beyond(self, self->body);
+}
+
+static const char *no_part(const struct touch *self)
+{
+    (void)self;
+    return NO_PART;
+}
+
+/* --- the table --- */
+
+static const struct {
+    const char *names; /* of commands, with blanks around each */
+    beyond_fn *beyond;
+} touches[] = {
+    {" flag.define flag.set flag.unset flag.delete ", one_flag},
+    {" flags.set ", set_flags},
+    {" flags.import ", imported_flags},
+    {" switch.define ", defined_switch},
+    {" switch.activate switch.activate_local switch.reset switch.ask_reset switch.approve_reset "
+     "switch.delete ",
+     one_switch},
+    {" rollout.create ", new_plan},
+    {" rollout.publish rollout.pause rollout.resume rollout.cancel rollout.halt rollout.halt_by_alert ",
+     one_plan},
+    {" rollout.recover rollout.gate.approve rollout.delete monitor.stop monitor.acknowledge ", one_plan},
+    {" rollback.execute ", rolled_back},
+    {" fleet.restart ", new_restart},
+    {" fleet.restart.stop fleet.restart.resume ", one_restart},
+    {" host.remove fleet.adopt break_glass.acknowledge ", no_part},
+};
+
+static beyond_fn *beyond_of(const char *name)
+{
+    char word[NAME_BYTES_MAX];
+    snprintf(word, sizeof word, " %s ", name);
+    for (size_t i = 0; i < sizeof touches / sizeof touches[0]; i++)
+        if (strstr(touches[i].names, word) != NULL)
+            return touches[i].beyond;
+    return NULL;
+}
+
+bool touch_is_known(const char *command_name)
+{
+    return beyond_of(command_name) != NULL;
+}
+
+const char *touch_beyond(struct reader reader, struct arena *arena, const struct limits *limits,
+                         const struct command_type *type, const void *body)
+{
+    beyond_fn *beyond = beyond_of(type->name);
+    const struct touch self = {
+        .reader = reader, .arena = arena, .limits = limits, .type = type, .body = body};
+    return beyond != NULL ? beyond(&self) : NO_PART;
+}

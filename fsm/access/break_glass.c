@@ -65,14 +65,13 @@ static const char *exclusion(struct arena *arena, const struct rights *rights)
         rights->principal, role_names[role]);
 }
 
-/** Until an admin has named a responder, anybody with a role is one: an upgrade locks nobody out.
+/** Until an admin has named a responder, every person is one: an upgrade locks nobody out.
  * @return why they may not begin; NULL: they may */
 static const char *beginning_barred(struct reader reader, struct arena *arena, const struct rights *rights)
 {
     if (break_glass_excludes(rights))
         return exclusion(arena, rights);
-    if (responders_are_named(reader) ? (rights->assigned & ROLE_BIT(ROLE_RESPONDER)) != 0
-                                     : rights->assigned != 0 || reader_meta(reader)->level < LEVEL_IDENTITY)
+    if (rights->assigned & ROLE_BIT(ROLE_RESPONDER) || !responders_are_named(reader))
         return NULL;
     return arena_printf(arena,
                         "%s may not break glass: only people whom an admin has made responders may. In an "

@@ -4,6 +4,7 @@
 
 #include "base/schema/schema.h"
 #include "fsm/rollout/targets.h"
+#include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -137,6 +138,7 @@ void rollback_execute(struct request *request)
     const char *resource = json_string_value(json_object_get(request->json, "resource"));
     if (!given(resource))
         json_object_set_new(request->json, "resource", json_string("current"));
-    if (body_take(request, request->route->body) != NULL)
+    const void *body = body_take(request, request->route->body);
+    if (body != NULL && access_covers(request, "rollback.execute", body))
         resign(request);
 }

@@ -20,7 +20,7 @@ import threading
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from harness import BIN, PEOPLE, ROOT, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
+from harness import BIN, PEOPLE, ROOT, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
 
 SECRETS = [b"planted-plan-name", b"planted-reason", b"planted-flag-value"]
 
@@ -162,7 +162,7 @@ def test_log_in_work_and_lose_a_laptop():
         bob = {"HOME": str(cluster.folder / "bob"), "AUTONOMY_ASSUME_YES": "1"}
         cli(bob, "login", node.url, "--pin", pin, stdin=issued)
         denied = cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r", check=False)
-        assert denied.returncode == 4 and re.search("bob@example.com has no role .*; ann@example.com can give one", denied.stderr), denied
+        assert denied.returncode == 4 and re.search("bob@example.com may not .*: that takes .*. ann@example.com can give the role", denied.stderr), denied
         cli(bob, "rbac", "break-glass", "--reason", "nobody else answers tonight")
         cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r")
         assert "bob@example.com" in cli(env, "ha", "status").stdout
@@ -313,7 +313,8 @@ def test_a_stream_ends_with_its_token():
         assert ask(node, None, f"/v1/events?ticket={ticket}")[0] == 403
 
 
-ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", None)
+ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "blocked", "limited", None, "responder")
+OPEN = {"get_health", "get_health_alias", "get_read_ready", "get_write_ready"}
 
 
 def test_a_long_poll_ends_with_its_token():
@@ -342,19 +343,50 @@ def test_each_role_may_do_what_its_permissions_say():
         looked_at = refused = 0
         for role, own in people.items():
             if role:
-                cli(admin, "rbac", "assign", f"{role}@example.com", "--role", role, "--reason", "r")
-            may = json.loads(ask(node, own, "/v1/whoami")[1])["permissions"]
-            assert bool(may) == bool(role), (role, may)
+                given = ("operator", "--only", "rollout:a") if role == "limited" else (role,)
+                cli(admin, "rbac", "assign", f"{role}@example.com", "--role", *given, "--reason", "r")
+            may = json.loads(ask(node, own, "/v1/whoami")[1]).get("permissions", [])
+            assert bool(may) == (role not in (None, "responder", "blocked")), (role, may)
+            assert ("ha:write" in may) == (role in ("operator", "admin")), (role, may)
             for method, path, operation in operations:
-                wanted = operation.get("x-permission")
+                wanted, name = operation.get("x-permission"), operation["operationId"]
                 status, body = ask(node, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
                 forbidden = status == 403 and '"code":"forbidden"' in body
-                no_person = role in ("agent", "client") and operation["operationId"] == "begin_break_glass"
-                assert forbidden == (no_person or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)
+                no_person = role in ("agent", "client", "alertmanager", "scraper") and name == "begin_break_glass"
+                barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and "a only, and" in body)
+                assert role != "limited" or status >= 400 or method == "GET" or wanted in ("flags:read", "audit:read"), (method, path, body)
+                assert forbidden == (barred or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)
                 looked_at, refused = looked_at + 1, refused + forbidden
         assert looked_at > 300 and refused > 100, (looked_at, refused)
         denied = json.loads(ask(node, token, "/v1/audit?event_type=auth.access.denied&limit=1000")[1])["items"]
         assert 0 < len(denied) <= 20, f"{len(denied)} records of {refused} refusals"
+
+
+def test_limits_hold_also_where_no_log_judges() -> None:
+    """A kill switch at one node, the flags that a client evaluates, and the leader's resignation as a rollback."""
+    with Cluster(1) as cluster:
+        node, admin = cluster.nodes[0], cli_env(cluster)
+
+        def act(who: str, path: str, body: dict[str, object]) -> Answer:
+            return node.ask("POST", path, body, {"X-Autonomy-Operator": who})
+
+        for who in ("bob", "page"):
+            cluster.security.issue(node, who)
+        for team in ("checkout", "search"):
+            cli(admin, "flags", "define", f"{team}-new", "--type", "bool", "--default", "true", "--safe", "false")
+            cli(admin, "kill-switch", "define", team, "--prefix", f"{team}-", "--reason", "r")
+        cli(admin, "rbac", "assign", "oncall@example.com", "--role", "admin", "--reason", "the first")
+        cli(admin, "rbac", "assign", "bob", "--role", "operator", "--only", "flag:checkout-*", "--only", "rollout:*", "--reason", "r")
+        cli(admin, "rbac", "assign", "page", "--role", "client", "--only", "flag:checkout-*", "--reason", "r")
+        assert "operator of flag:checkout-*, operator of rollout:*" in cli(admin, "rbac", "list").stdout
+        assert [flag["key"] for flag in act("page", "/ofrep/v1/evaluate/flags", {}).json()["flags"]] == ["checkout-new"]
+        assert [act(who, "/ofrep/v1/evaluate/flags/search-new", {}).status for who in ("page", "bob")] == [404, 200]
+        refused = act("bob", "/v1/kill-switches/search/activate-here", {"reason": "r"})
+        assert refused.status == 403 and refused.json()["detail"].endswith("only, and the kill switch search covers search-*"), refused
+        assert act("bob", "/v1/kill-switches/checkout/activate-here", {"reason": "r"}).status == 200
+        wait_for("the switch on record", lambda: node.ask("GET", "/v1/kill-switches/checkout", None, {"X-Autonomy-Operator": "bob"}).json()["active"])
+        assert act("bob", "/ofrep/v1/evaluate/flags/search-new", {}).json()["value"] is True
+        assert act("bob", "/v1/rollback/execute", {"target": "ha_leader_resign", "reason": "r"}).status == 403
 
 
 def test_two_people_end_a_kill_switch():

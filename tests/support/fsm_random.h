@@ -170,6 +170,41 @@ FIXTURE_FN const char *random_invitation(const struct draws *a, char *json, size
     return "invitation.use";
 }
 
+/* Issuers, sessions, limits, and the tokens of hosts. */
+FIXTURE_FN const char *random_identity(const struct draws *a, const struct fixture_log *log, char *json,
+                                       size_t bytes)
+{
+    switch (a->d[0] % 8) {
+    case 0:
+    case 1:
+        snprintf(json, bytes,
+                 "{\"name\": \"ci\", \"url\": \"https://ci\", \"audience\": \"%s\", \"jobs\": true, "
+                 "\"reason\": \"r\"}",
+                 PICK(a->d[1], "a", "b"));
+        return "issuer.set";
+    case 2:
+        snprintf(json, bytes, "{\"name\": \"ci\", \"reason\": \"r\"}");
+        return "issuer.remove";
+    case 3:
+        snprintf(json, bytes,
+                 "{\"issuer\": \"ci\", \"version\": %u, \"subject\": \"job\", \"digest\": \"%064x\"}",
+                 1 + a->d[1] % log->count, a->d[2] % 6);
+        return "session.begin";
+    case 4:
+    case 5:
+        snprintf(json, bytes, "{\"digest\": \"%064x\"}", a->d[1] % 6);
+        return a->d[0] % 8 == 4 ? "credential.renew" : "credential.use";
+    case 6:
+        snprintf(json, bytes,
+                 "{\"principal\": \"%s\", \"role\": \"operator\", \"only\": [\"%s\"], \"reason\": \"r\"}",
+                 PICK(a->d[1], "bob", "ci:*"), PICK(a->d[2], "rollout:app", "flag:f*"));
+        return "role.assign";
+    default:
+        snprintf(json, bytes, "{\"plan_id\": \"p%u\", \"reason\": \"r\"}", a->d[1] % 6);
+        return "rollout.halt_by_alert";
+    }
+}
+
 /* Restarts, and hosts whose agents can do them. */
 FIXTURE_FN const char *random_restart(const struct draws *a, char *json, size_t bytes)
 {
@@ -211,6 +246,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12, a.d[2] % 3, PICK(a.d[3], "retry", "force", "purge"));
         return "rollback.execute";
     }
+    if (r->level >= 3 && a.d[9] % 5 == 0)
+        return random_identity(&(struct draws){{a.d[6], a.d[1], a.d[2]}}, log, json, bytes);
     if (r->level >= 3 && a.d[0] % 16 >= 12)
         return random_restart(&a, json, bytes);
     if (a.d[0] % 16 == 4) {

@@ -56,7 +56,7 @@ enum cli_exit run_issuer_remove(struct cli *cli);
      .sets = {with_break_glass, with_server_write, with_output_text}, \
      .needs_operator = true, \
      .detail = \
-         "For responders; until an admin has named one, for everybody with a role that isn't for programs. The " \
+         "For responders; until an admin has named one, for every person. The " \
          "reason has at least 20 characters. Everything that you " \
          "do meanwhile says so in the trail, and autonomy ha status shows it until somebody else has " \
          "acknowledged it.", \

@@ -28,7 +28,12 @@ static bool is_barred(struct fixture *fixture, const char *who, const char *comm
 {
     struct error why = {0};
     struct view *view = view_open(fixture->fsm);
-    const bool barred = view_break_glass_bars(view, who, command_by_name(command), about, &why);
+    const struct access_question question = {.principal = who,
+                                             .credential = "",
+                                             .permission = "",
+                                             .command = command_by_name(command),
+                                             .about = about};
+    const bool barred = view_judge(view, &question, &why) == ACCESS_BARRED;
     view_close(view);
     assert_int_equal(barred, why.message[0] != '\0');
     return barred;

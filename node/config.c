@@ -15,6 +15,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/document.h"
+#include "base/network.h"
 #include "node/config_text.h"
 
 /* --- the settings --- */
@@ -37,6 +38,8 @@ enum kind {
 struct raw_api {
     const char *listen, *advertise_url, *threads, *connections, *connections_per_address, *body_bytes,
         *header_timeout, *write_timeout;
+    const char **names, **proxies;
+    size_t names_count, proxies_count;
 };
 struct raw_tls {
     const char *dir, *listen, *certificate, *key;
@@ -51,7 +54,7 @@ struct raw_rollout {
     const char *stuck_after, *monitor;
 };
 struct raw_ofrep {
-    const char *origins;
+    const char *origins, *url;
 };
 struct raw_fleet {
     const char *stale_after;
@@ -135,6 +138,7 @@ static const struct setting settings[] = {
             720ull * HOUR_MS, "1h", false),
     SETTING("rollout.monitor", KIND_TEXT, rollout.monitor, rollout_monitor, 1, 1024, NULL, false),
     SETTING("ofrep.origins", KIND_TEXT, ofrep.origins, ofrep_origins, 1, 4096, NULL, false),
+    SETTING("ofrep.url", KIND_URL, ofrep.url, ofrep_url, 0, 0, NULL, false),
     SETTING("fleet.stale_after", KIND_DURATION, fleet.stale_after, fleet_stale_after_ms, 1000,
             24ull * HOUR_MS, "1m", false),
     SETTING("backup.dir", KIND_TEXT, backup.dir, backup_dir, 1, 1024, NULL, false),
@@ -148,6 +152,11 @@ static const struct setting settings[] = {
 #define WRITTEN(structure, key)                                                                              \
     {                                                                                                        \
         .name = #key, .type = FIELD_TEXT, .offset = offsetof(struct structure, key), .max = 4096             \
+    }
+#define LISTED(structure, key, most)                                                                         \
+    {                                                                                                        \
+        .name = #key, .type = FIELD_TEXTS, .offset = offsetof(struct structure, key),                        \
+        .count_offset = offsetof(struct structure, key##_count), .max = (most)                               \
     }
 #define SECTION(key)                                                                                         \
     {                                                                                                        \
@@ -163,7 +172,9 @@ static const struct field api_fields[] = {WRITTEN(raw_api, listen),
                                           WRITTEN(raw_api, connections_per_address),
                                           WRITTEN(raw_api, body_bytes),
                                           WRITTEN(raw_api, header_timeout),
-                                          WRITTEN(raw_api, write_timeout)};
+                                          WRITTEN(raw_api, write_timeout),
+                                          LISTED(raw_api, names, CONFIG_NAMES_MAX),
+                                          LISTED(raw_api, proxies, CONFIG_PROXIES_MAX)};
 SECTION_SCHEMA(api);
 static const struct field wire_fields[] = {WRITTEN(raw_wire, listen), WRITTEN(raw_wire, advertise)};
 SECTION_SCHEMA(wire);
@@ -175,7 +186,7 @@ SECTION_SCHEMA(audit);
 static const struct field rollout_fields[] = {WRITTEN(raw_rollout, stuck_after),
                                               WRITTEN(raw_rollout, monitor)};
 SECTION_SCHEMA(rollout);
-static const struct field ofrep_fields[] = {WRITTEN(raw_ofrep, origins)};
+static const struct field ofrep_fields[] = {WRITTEN(raw_ofrep, origins), WRITTEN(raw_ofrep, url)};
 SECTION_SCHEMA(ofrep);
 static const struct field fleet_fields[] = {WRITTEN(raw_fleet, stale_after)};
 SECTION_SCHEMA(fleet);
@@ -207,11 +218,7 @@ static const struct field raw_fields[] = {
     SECTION(ofrep),
     SECTION(fleet),
     SECTION(backup),
-    {.name = "join",
-     .type = FIELD_TEXTS,
-     .offset = offsetof(struct raw, join),
-     .count_offset = offsetof(struct raw, join_count),
-     .max = CONFIG_JOIN_MAX},
+    LISTED(raw, join, CONFIG_JOIN_MAX),
 };
 static const struct schema raw_schema = SCHEMA("configuration", struct raw, raw_fields);
 
@@ -434,6 +441,13 @@ static void derive_tls_dir(struct config *out)
     out->tls_dir = (char *)bytes_take(&path, NULL);
 }
 
+/** Paths are appended to it. @param url  may be NULL */
+static void drop_last_slashes(char *url)
+{
+    for (size_t length = url ? strlen(url) : 0; length > 8 && url[length - 1] == '/';)
+        url[--length] = 0;
+}
+
 static void derive_addresses(struct source *source, struct config *out)
 {
     if (!out->api_advertise_url && address_is_any(out->api_listen)) {
@@ -445,9 +459,7 @@ static void derive_addresses(struct source *source, struct config *out)
         bytes_printf(&url, "%s://%s", config_is_secure(out) ? "https" : "http", out->api_listen);
         out->api_advertise_url = (char *)bytes_take(&url, NULL);
     }
-    for (size_t length = out->api_advertise_url ? strlen(out->api_advertise_url) : 0;
-         length > 8 && out->api_advertise_url[length - 1] == '/';)
-        out->api_advertise_url[--length] = 0;
+    drop_last_slashes(out->api_advertise_url);
     if (!out->wire_advertise && address_is_any(out->wire_listen))
         refuse(source, "wire.listen", "wire.listen: other nodes can't reach %s; set wire.advertise",
                out->wire_listen);
@@ -465,10 +477,35 @@ static void join_apply(struct source *source, const struct raw *raw, struct conf
             refuse(source, "join", "join[%zu]: \"%.80s\" is not %s", i, raw->join[i], kind_wants(KIND_URL));
             continue;
         }
-        char *url = out->join[out->join_count++] = text_copy(raw->join[i]);
-        for (size_t length = strlen(url); length > 8 && url[length - 1] == '/';)
-            url[--length] = 0;
+        out->join[out->join_count] = text_copy(raw->join[i]);
+        drop_last_slashes(out->join[out->join_count++]);
     }
+}
+
+/** What a node has to know of proxies in front of it. */
+static void proxies_apply(struct source *source, const struct raw_api *raw, struct config *out)
+{
+    struct network network;
+    for (size_t i = 0; i < raw->names_count; i++) {
+        out->api_names[i] = text_copy(raw->names[i]);
+        if (!host_valid(raw->names[i]))
+            refuse(
+                source, "api.names",
+                "api.names[%zu]: \"%.80s\" is not a host without scheme and port, like autonomy.example.net, "
+                "10.0.0.5 or \"[fd00::5]\"",
+                i, raw->names[i]);
+    }
+    for (size_t i = 0; i < raw->proxies_count; i++) {
+        out->api_proxies[i] = text_copy(raw->proxies[i]);
+        if (!network_parse(raw->proxies[i], &network))
+            refuse(source, "api.proxies",
+                   "api.proxies[%zu]: \"%.80s\" is not an address or a range, like 10.0.0.5 or 10.0.0.0/24",
+                   i, raw->proxies[i]);
+    }
+    if (out->ofrep_url && strpbrk(out->ofrep_url, "?#\r\n"))
+        refuse(source, "ofrep.url",
+               "ofrep.url: it must end with its path, like https://shop.example.com/flags");
+    drop_last_slashes(out->ofrep_url);
 }
 
 static void convert(struct source *source, const struct raw *raw, struct config *out)
@@ -484,6 +521,7 @@ static void convert(struct source *source, const struct raw *raw, struct config 
                    kind_wants(settings[i].kind));
     }
     join_apply(source, raw, out);
+    proxies_apply(source, &raw->api, out);
     if (source->faults.length > 0)
         return; /* what else must hold is asked of whole settings */
     check_dialled(source, out);
@@ -587,6 +625,10 @@ void config_done(struct config *self)
             free(*(char **)((char *)self + settings[i].out));
     for (uint32_t i = 0; i < self->join_count; i++)
         free(self->join[i]);
+    for (char **name = self->api_names; *name; name++)
+        free(*name);
+    for (char **proxy = self->api_proxies; *proxy; proxy++)
+        free(*proxy);
     memset(self, 0, sizeof *self);
 }
 
@@ -642,6 +684,14 @@ static json_t *setting_json(const struct config *self, const struct setting *set
     }
 }
 
+static void add_list(json_t *section, const char *name, char *const *texts)
+{
+    json_t *list = json_array();
+    for (; *texts; texts++)
+        CHECK(json_array_append_new(list, json_string(*texts)) == 0, "%s", name);
+    CHECK(json_object_set_new(section, name, list) == 0, "%s", name);
+}
+
 struct json_t *config_to_json(const struct config *self)
 {
     json_t *json = json_object();
@@ -661,6 +711,8 @@ struct json_t *config_to_json(const struct config *self)
         }
         CHECK(json_object_set_new(inner, dot + 1, value) == 0, "%s", settings[i].path);
     }
+    add_list(json_object_get(json, "api"), "names", self->api_names);
+    add_list(json_object_get(json, "api"), "proxies", self->api_proxies);
     json_t *join = json_array();
     for (uint32_t i = 0; i < self->join_count; i++)
         CHECK(json_array_append_new(join, text_json(self->join[i])) == 0, "join");

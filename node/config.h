@@ -14,13 +14,17 @@
 
 struct json_t;
 
-#define CONFIG_JOIN_MAX  NODES_MAX
-#define CONFIG_BYTES_MAX (64u * 1024u) /* of the file: a configuration is a page, not a book */
+#define CONFIG_JOIN_MAX    NODES_MAX
+#define CONFIG_NAMES_MAX   8u /* the node's own names take the other half of its certificate */
+#define CONFIG_PROXIES_MAX 32u
+#define CONFIG_BYTES_MAX   (64u * 1024u) /* of the file: a configuration is a page, not a book */
 
 struct config {
     char *name;
     char *data_dir;
     char *api_listen, *api_advertise_url;
+    char *api_names[CONFIG_NAMES_MAX + 1];     /* of load balancers; NULL after the last */
+    char *api_proxies[CONFIG_PROXIES_MAX + 1]; /* addresses and ranges; likewise */
     uint32_t api_threads, api_connections, api_connections_per_address, api_body_bytes;
     uint64_t api_header_timeout_ms, api_write_timeout_ms;
     char *wire_listen, *wire_advertise;
@@ -43,6 +47,7 @@ struct config {
     uint64_t rollout_stuck_after_ms;
     char *rollout_monitor; /* settings of health monitors, "production error_rate_bps=10%"; NULL: none */
     char *ofrep_origins;   /* of web pages that may evaluate flags; NULL: none */
+    char *ofrep_url;       /* the base URL that programs have for flags; NULL: wherever they ask */
     uint64_t fleet_stale_after_ms; /* nobody has heard a host for so long */
     char *backup_dir;              /* NULL: data_dir/backups */
     uint64_t backup_every_ms;      /* 0: only when asked for */

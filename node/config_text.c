@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/address.h"
 #include "base/bytes.h"
 #include "node/config.h"
 
@@ -60,6 +61,17 @@ bool address_is_any(const char *address)
     char host[ADDRESS_BYTES_MAX];
     uint64_t port = 0;
     return address_split(address, host, &port) && (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0);
+}
+
+bool host_valid(const char *text)
+{
+    static const char of_names[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
+    char host[ADDRESS_BYTES_MAX];
+    struct in6_addr v6;
+    address_host(text, host);
+    if (text[0] == '[')
+        return strlen(text) == strlen(host) + 2 && inet_pton(AF_INET6, host, &v6) == 1;
+    return host[0] != '\0' && host[0] != '.' && text[strspn(text, of_names)] == '\0';
 }
 
 bool url_valid(const char *url)

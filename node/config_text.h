@@ -10,5 +10,7 @@ bool parse_bool(const char *text, uint64_t *out);
 /** Splits "host:port" or "[v6]:port"; `host` takes ADDRESS_BYTES_MAX. */
 bool address_split(const char *address, char *host, uint64_t *port);
 bool address_is_any(const char *address);
+/** "autonomy.example.net", "10.0.0.5", "[fd00::5]" */
+bool host_valid(const char *text);
 bool url_valid(const char *url);
 bool level_valid(const char *text); /* of the log */

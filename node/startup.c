@@ -580,6 +580,9 @@ static enum error_code http_start(struct node *self, struct error *error)
         .own_listen_address = config->tls_listen,
         .advertise_url = config->api_advertise_url,
         .origins = config->ofrep_origins,
+        .ofrep_url = config->ofrep_url,
+        .names = (const char *const *)config->api_names,
+        .proxies = (const char *const *)config->api_proxies,
         .threads = config->api_threads,
         .connections_max = config->api_connections,
         .connections_per_address_max = config->api_connections_per_address != 0

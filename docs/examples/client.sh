@@ -29,8 +29,8 @@ next_node() {
     sleep 0.2
 }
 
-# ask METHOD PATH [BODY] [TIMEOUT_S]: leaves the answer of whichever node gives one in $answer. No answer, 503 and 507 (nothing
-# happened) and 504 (it may have happened) go on to the next node. All attempts at a change carry the same Idempotency-Key: it happens
+# ask METHOD PATH [BODY] [TIMEOUT_S]: leaves the answer of whichever node gives one in $answer. No answer, 429, 503 and 507 (nothing
+# happened) and 502 and 504 (it may have happened) go on to the next node. All attempts at a change carry the same Idempotency-Key: it happens
 # once, and whoever asks again gets the first answer.
 ask() {
     local method=$1 path=$2 body=${3:-} timeout_s=${4:-10} status key again='' end=$((SECONDS + patience_s)) options=()
@@ -45,7 +45,7 @@ ask() {
             -H "@$who" "${options[@]}") || status=000
         case $status in
         2??) return 0 ;;
-        000 | 503 | 504 | 507) ;;
+        000 | 429 | 502 | 503 | 504 | 507) ;;
         *) jq -r '"\(.code): \(.detail)"' "$answer" >&2 || cat "$answer" >&2; exit 1 ;;
         esac
         if [ "$SECONDS" -gt "$end" ]; then

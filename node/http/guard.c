@@ -1,26 +1,32 @@
 #include "node/http/guard.h"
 
+#include <errno.h>
 #include <linux/sockios.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/http/thread.h"
 
 #define GUARD_TICK_MS 200u /* how late a cut may come */
+#define ENDED_MAX     1024 /* looked at in one tick; the others have their turn in the next */
 
 struct guarded {
     struct guarded *previous, *next;
+    const void *group;
     int socket;
     int unsent; /* bytes of its answer in the kernel's queue, when the guard looked last */
     _Atomic uint64_t deadline_ms;
-    _Atomic uint32_t patience_ms; /* 0: the deadline stands */
-    atomic_bool rests;
+    _Atomic uint32_t patience_ms;    /* 0: the deadline stands */
+    _Atomic uint64_t rests_since_ms; /* 0: it doesn't rest */
+    bool displaced;                  /* under the guard's lock */
 };
 
 struct guard {
@@ -29,7 +35,8 @@ struct guard {
     pthread_t thread;
     struct guarded *list;
     bool stopping;
-    _Atomic uint64_t cut_total;
+    int ends; /* an epoll set of all sockets: whose client has shut down its side */
+    _Atomic uint64_t cut_total, displaced_total;
 };
 
 /* The client takes what it is sent: the kernel's queue moves, or it is empty, and then the server is late. */
@@ -63,9 +70,21 @@ static void cut_late(struct guard *self, uint64_t now_ms)
         if (deadline_ms == 0 || now_ms < deadline_ms)
             continue;
         atomic_store_explicit(&each->deadline_ms, 0, memory_order_relaxed);
-        if (!atomic_load(&each->rests))
+        if (atomic_load(&each->rests_since_ms) == 0)
             atomic_fetch_add_explicit(&self->cut_total, 1, memory_order_relaxed);
         shutdown(each->socket, SHUT_RDWR);
+    }
+}
+
+/* The client sends nothing more, so SHUT_RD changes nothing, except that it wakes the thread of the connection. */
+static void point_out_ends(struct guard *self)
+{
+    struct epoll_event events[ENDED_MAX];
+    const int count = epoll_wait(self->ends, events, ENDED_MAX, 0);
+    for (int i = 0; i < count; i++) {
+        const struct guarded *ended = events[i].data.ptr;
+        if (atomic_load(&ended->deadline_ms) != 0 && atomic_load(&ended->patience_ms) == 0)
+            shutdown(ended->socket, SHUT_RD);
     }
 }
 
@@ -76,6 +95,7 @@ static void *watch(void *context)
     while (!self->stopping) {
         const uint64_t now_ms = clock_monotonic_ms();
         cut_late(self, now_ms);
+        point_out_ends(self);
         (void)clock_wait(&self->stop, &self->lock, now_ms + GUARD_TICK_MS);
     }
     pthread_mutex_unlock(&self->lock);
@@ -87,6 +107,8 @@ struct guard *guard_new(void)
     struct guard *self = memory_zero(1, sizeof(*self));
     pthread_mutex_init(&self->lock, NULL);
     pthread_cond_init(&self->stop, NULL);
+    self->ends = epoll_create1(EPOLL_CLOEXEC);
+    CHECK(self->ends >= 0, "epoll_create1: %d", errno);
     self->thread = thread_start("http-guard", watch, self);
     return self;
 }
@@ -101,17 +123,21 @@ void guard_free(struct guard *self)
     pthread_cond_signal(&self->stop);
     pthread_mutex_unlock(&self->lock);
     pthread_join(self->thread, NULL);
+    close(self->ends);
     pthread_cond_destroy(&self->stop);
     pthread_mutex_destroy(&self->lock);
     free(self);
 }
 
-struct guarded *guard_enter(struct guard *self, int socket, uint64_t deadline_ms)
+struct guarded *guard_enter(struct guard *self, int socket, const void *group, uint64_t deadline_ms)
 {
     struct guarded *connection = memory_zero(1, sizeof(*connection));
+    struct epoll_event end = {.events = EPOLLRDHUP, .data.ptr = connection};
     connection->socket = socket;
+    connection->group = group;
     atomic_init(&connection->deadline_ms, deadline_ms);
     pthread_mutex_lock(&self->lock);
+    (void)epoll_ctl(self->ends, EPOLL_CTL_ADD, socket, &end); /* if that fails, it ends at its deadline */
     connection->next = self->list;
     if (self->list != NULL)
         self->list->previous = connection;
@@ -123,6 +149,7 @@ struct guarded *guard_enter(struct guard *self, int socket, uint64_t deadline_ms
 void guard_leave(struct guard *self, struct guarded *connection)
 {
     pthread_mutex_lock(&self->lock);
+    (void)epoll_ctl(self->ends, EPOLL_CTL_DEL, connection->socket, NULL);
     if (connection->previous != NULL)
         connection->previous->next = connection->next;
     else
@@ -135,7 +162,7 @@ void guard_leave(struct guard *self, struct guarded *connection)
 
 void guard_deadline(struct guarded *connection, uint64_t deadline_ms)
 {
-    atomic_store(&connection->rests, false);
+    atomic_store(&connection->rests_since_ms, 0);
     atomic_store_explicit(&connection->patience_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&connection->deadline_ms, deadline_ms, memory_order_relaxed);
 }
@@ -146,10 +173,46 @@ void guard_taking(struct guarded *connection, uint64_t now_ms, uint32_t patience
     atomic_store_explicit(&connection->patience_ms, patience_ms, memory_order_relaxed);
 }
 
-void guard_rest(struct guarded *connection, uint64_t deadline_ms)
+void guard_rest(struct guarded *connection, uint64_t now_ms, uint32_t patience_ms)
 {
-    guard_deadline(connection, deadline_ms);
-    atomic_store(&connection->rests, true);
+    guard_deadline(connection, now_ms + patience_ms);
+    atomic_store(&connection->rests_since_ms, now_ms);
+}
+
+/** @return NULL: none has rested for long enough, or one is leaving already */
+static struct guarded *find_longest_resting(struct guard *self, const void *group)
+{
+    struct guarded *longest = NULL;
+    uint64_t earliest_ms = clock_monotonic_ms() - GUARD_REST_MS;
+    for (struct guarded *each = self->list; each != NULL; each = each->next) {
+        const uint64_t since_ms = atomic_load(&each->rests_since_ms);
+        if (each->group != group || since_ms == 0)
+            continue;
+        if (each->displaced)
+            return NULL;
+        if (since_ms <= earliest_ms) {
+            longest = each;
+            earliest_ms = since_ms;
+        }
+    }
+    return longest;
+}
+
+void guard_make_room(struct guard *self, const void *group)
+{
+    pthread_mutex_lock(&self->lock);
+    struct guarded *longest = find_longest_resting(self, group);
+    if (longest != NULL) {
+        longest->displaced = true;
+        atomic_fetch_add(&self->displaced_total, 1);
+        shutdown(longest->socket, SHUT_RD); /* a request that has just arrived is still answered */
+    }
+    pthread_mutex_unlock(&self->lock);
+}
+
+uint64_t guard_displaced_total(const struct guard *self)
+{
+    return atomic_load(&self->displaced_total);
 }
 
 uint64_t guard_cut_total(const struct guard *self)

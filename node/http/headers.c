@@ -143,78 +143,33 @@ static void check_origin(struct request *request, const char *path)
         strcmp(request->method, "HEAD") == 0)
         return;
     if (!origin_is_own(origin, host, server_names(request->server)))
-        problem_answer(request, 403, "denied",
-                       "a change from a page of another site is refused (header Origin); open the page of "
-                       "this node by its address, or by the name in api.advertise_url");
+        problem_answer(
+            request, 403, "denied",
+            "a change from a page of another site is refused (header Origin); open the page of "
+            "this node by its address, or by a name in api.advertise_url or api.names. A proxy must "
+            "pass the header Host on unchanged");
 }
 
 /* --- where it ends --- */
 
-struct header_tally {
-    const char *name;
-    uint32_t count;
-};
-
-static enum MHD_Result tally(void *context, enum MHD_ValueKind kind, const char *name, const char *value)
+static enum MHD_Result add_header(void *head, enum MHD_ValueKind kind, const char *name, const char *value)
 {
-    struct header_tally *counted = context;
     (void)kind;
-    (void)value;
-    counted->count += strcasecmp(name, counted->name) == 0;
+    http_head_add(head, name, value);
     return MHD_YES;
 }
 
-static uint32_t header_count(const struct request *request, const char *name)
-{
-    struct header_tally counted = {.name = name};
-    MHD_get_connection_values(request->connection, MHD_HEADER_KIND, tally, &counted);
-    return counted.count;
-}
-
-/* libmicrohttpd takes a blank before the colon into the name, and hangs the second line of a folded header to
- * it: "Transfer-Encodingchunked". It then sees no length, and the body would be the next request. */
-static bool is_mangled(const char *name)
-{
-    static const char *const framing[] = {"Content-Length", "Transfer-Encoding"};
-    for (size_t i = 0; i < sizeof(framing) / sizeof(framing[0]); i++) {
-        const size_t length = strlen(framing[i]);
-        if (strncasecmp(name, framing[i], length) == 0 && name[length] != '\0')
-            return true;
-    }
-    return strpbrk(name, " \t") != NULL;
-}
-
-static enum MHD_Result find_mangled(void *context, enum MHD_ValueKind kind, const char *name,
-                                    const char *value)
-{
-    bool *found = context;
-    (void)kind;
-    (void)value;
-    *found = *found || is_mangled(name);
-    return MHD_YES;
-}
-
-/* Where two readers could disagree about where a request ends or whom it is for, somebody in between could be
- * made to let pass what it would refuse: such a request is answered, and its connection closed, unread.
- * @return false: refused */
+/* @return false: refused */
 static bool check_framing(struct request *request, const char *version)
 {
-    const uint32_t hosts = header_count(request, "Host"), lengths = header_count(request, "Content-Length");
-    const char *coding =
-        MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, "Transfer-Encoding");
-    bool mangled = false;
-    MHD_get_connection_values(request->connection, MHD_HEADER_KIND, find_mangled, &mangled);
-    if (mangled)
-        problem_answer(request, 400, "malformed",
-                       "a header has a space before its colon, or continues on a second line");
-    else if (hosts > 1 || (hosts == 0 && strcmp(version, MHD_HTTP_VERSION_1_0) != 0))
-        problem_answer(request, 400, "malformed", "a request has one Host header, not %u", hosts);
-    else if (lengths > 1 || (lengths == 1 && coding != NULL))
-        problem_answer(request, 400, "malformed", "the request gives the length of its body twice");
-    else if (coding != NULL && strcasecmp(coding, "chunked") != 0)
-        problem_answer(request, 501, "unknown_coding", "the only supported Transfer-Encoding is chunked");
-    request->body_dropped = request->answer.ready;
-    return !request->answer.ready;
+    struct http_head head = {0};
+    MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, &head);
+    const struct http_fault *fault = http_head_fault(&head, version);
+    if (fault != NULL)
+        problem_answer(request, fault->status, fault->code, "%s", fault->detail);
+    request->expects = head.expects;
+    request->body_dropped = fault != NULL;
+    return fault == NULL;
 }
 
 bool headers_read(struct request *request, const char *path, const char *version)

@@ -15,7 +15,7 @@
 #include "node/http/thread.h"
 
 #define TURN_MAX          64u   /* connections of one socket, before another one has its turn */
-#define SHORTAGE_PAUSE_MS 100   /* until the process may have descriptors again */
+#define SHORTAGE_PAUSE_MS 100   /* until there may be descriptors, or room, again */
 #define SHORTAGE_LOG_MS   60000 /* between two lines about that */
 
 struct listener {
@@ -26,6 +26,7 @@ struct listener {
     int wake; /* an eventfd: a connection left, or the end */
     pthread_t thread;
     listener_take_fn *take;
+    listener_crowded_fn *crowded;
     void *context;
     uint64_t logged_ms; /* when a shortage was last told; the thread's */
 };
@@ -51,9 +52,13 @@ static void log_shortage(struct listener *self, int reason)
              atomic_load(&self->connections), strerror(reason));
 }
 
-/* Takes who waits at one socket. @return false: the process is short of descriptors or memory */
+/* Takes who waits at one socket. @return false: there is no room, or the process is short of descriptors or memory */
 static bool take_waiting(struct listener *self, int socket)
 {
+    if (is_full(self)) {
+        self->crowded(self->context);
+        return false;
+    }
     for (uint32_t i = 0; i < TURN_MAX && !is_full(self) && !atomic_load(&self->stopping); i++) {
         struct sockaddr_storage address;
         socklen_t bytes = sizeof(address);
@@ -79,7 +84,7 @@ static void *work(void *context)
         polled[1 + i] = (struct pollfd){.fd = self->sockets.fds[i], .events = POLLIN};
     bool is_short = false;
     while (!atomic_load(&self->stopping)) {
-        const nfds_t count = is_short || is_full(self) ? 1 : 1 + self->sockets.count;
+        const nfds_t count = is_short ? 1 : 1 + self->sockets.count;
         const int ready = poll(polled, count, is_short ? SHORTAGE_PAUSE_MS : -1);
         uint64_t woken;
         if (ready > 0 && polled[0].revents != 0)
@@ -93,12 +98,13 @@ static void *work(void *context)
 }
 
 struct listener *listener_new(const struct listen_sockets *sockets, uint32_t connections_max,
-                              listener_take_fn *take, void *context)
+                              listener_take_fn *take, listener_crowded_fn *crowded, void *context)
 {
     struct listener *self = memory_zero(1, sizeof(*self));
     self->sockets = *sockets;
     self->connections_max = connections_max;
     self->take = take;
+    self->crowded = crowded;
     self->context = context;
     self->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     CHECK(self->wake >= 0, "eventfd: %d", errno);

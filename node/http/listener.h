@@ -5,7 +5,8 @@
  * thread that is at its limit of connections does the same when the socket was replaced. Here one thread has
  * the sockets, so they can be closed at any time, and there may be several.
  *
- * Past the bound of connections clients wait in the kernel's line, and the next one is taken when one leaves.
+ * Past the bound of connections clients wait in the kernel's line. The listener asks for room then, and takes the
+ * next one when one leaves.
  *
  * Threads: listener_joined(), listener_left() and listener_stop() any but the listener's own; the rest the
  * server's owner. */
@@ -23,9 +24,12 @@ struct listener;
 /** On the listener's thread. @param fd  taken over. @return false: it was refused, and is closed */
 typedef bool listener_take_fn(void *context, int fd, const struct sockaddr *address, socklen_t address_bytes);
 
+/** On the listener's thread: a client waits, and all connections are taken. Called again while that lasts. */
+typedef void listener_crowded_fn(void *context);
+
 /** @param sockets  taken over */
 struct listener *listener_new(const struct listen_sockets *sockets, uint32_t connections_max,
-                              listener_take_fn *take, void *context);
+                              listener_take_fn *take, listener_crowded_fn *crowded, void *context);
 /** From now on connections are taken; before, they wait. */
 void listener_start(struct listener *self);
 /** There is one more, which came another way. Any thread. */

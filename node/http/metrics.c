@@ -356,6 +356,11 @@ static const struct metric table[] = {
           FIELD(READ_U64, http.in_flight)),
     COUNTER("http_connections_cut_total", "", "", "Connections cut because their client was slow.",
             FIELD(READ_U64, http.cut)),
+    COUNTER("http_connections_refused_total", "", "", "Connections past api.connections_per_address.",
+            FIELD(READ_U64, http.refused)),
+    COUNTER("http_connections_displaced_total", "", "",
+            "Idle connections closed to make room for a new one at api.connections.",
+            FIELD(READ_U64, http.displaced)),
 
     COUNTER("changes_total", "", "outcome",
             "Changes asked of this node, also those that other nodes sent on, by how they ended.",

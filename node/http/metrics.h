@@ -58,7 +58,7 @@ struct metrics_http {
     } routes[METRICS_ROUTES_MAX]; /* the last one is for requests without a route */
     uint32_t route_count;
     struct histogram duration_us[KIND_COUNT];
-    uint64_t in_flight, cut;
+    uint64_t in_flight, cut, refused, displaced;
 };
 
 /** Everything that the text is made of. */

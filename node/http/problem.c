@@ -33,6 +33,7 @@ static const struct problem_code own_codes[] = {
     {"unsupported_media_type", 415},
     {"range_not_satisfiable", 416},
     {"records_pruned", 410},
+    {"busy", 429},    /* one address, not the node */
     {"too_big", 500}, /* an answer, not the request */
     {"unknown_coding", 501},
     {"member_change_refused", 409},
@@ -166,7 +167,8 @@ void problem_members(struct request *request, uint32_t status, const char *code,
     if (status == 504 && detail != NULL && strstr(detail, "Idempotency-Key") == NULL &&
         strcmp(code, error_name(ERROR_UNKNOWN)) == 0)
         detail = arena_printf(&request->arena, "%s (Idempotency-Key: %s)", detail, request->request_id);
-    if (status == 503 && is_event_source(request)) {
+    const bool is_for_now = status == 503 || status == 429;
+    if (is_for_now && is_event_source(request)) {
         answer_later(request, detail);
         json_decref(members);
         return;
@@ -184,7 +186,7 @@ void problem_members(struct request *request, uint32_t status, const char *code,
         json_object_update_missing(json, members);
     json_decref(members);
 
-    if (status == 503)
+    if (is_for_now)
         answer_header(request, "Retry-After", "1");
     answer_json(request, status, json);
     request->answer.content_type = PROBLEM_CONTENT_TYPE "; charset=utf-8";

@@ -314,9 +314,18 @@ static void render(struct request *self, struct bytes *text)
     CHECK(json_text(answer->json, JSON_COMPACT, text), "a problem can't be written");
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): libmicrohttpd says what it takes */
+static ssize_t give_nothing(void *context, uint64_t position, char *out, size_t room)
+{
+    (void)context, (void)position, (void)out, (void)room;
+    return MHD_CONTENT_READER_END_OF_STREAM;
+}
+
 static struct MHD_Response *make_response(struct request *self)
 {
     struct answer *answer = &self->answer;
+    if (answer->status == 304) /* a length would have to be that of the 200 */
+        return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1, give_nothing, NULL, NULL);
     if (answer->made != NULL) {
         struct MHD_Response *response = answer->made;
         answer->made = NULL;
@@ -382,6 +391,9 @@ enum MHD_Result answer_send(struct request *self)
     if (response == NULL)
         return MHD_NO;
     add_headers(self, response);
+    /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. */
+    if (self->answer.status == 304 || (self->answer.endless && strcmp(self->method, "HEAD") == 0))
+        MHD_set_response_options(response, MHD_RF_HTTP_1_0_COMPATIBLE_STRICT, MHD_RO_END);
     enum MHD_Result result = MHD_queue_response(self->connection, self->answer.status, response);
     MHD_destroy_response(response);
     return result;

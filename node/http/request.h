@@ -32,7 +32,7 @@
 #define QUERY_MAX          24u                   /* arguments of a URL */
 #define REQUEST_ARENA_MAX  (4u * 1024u * 1024u)  /* path, query, headers, one refusal's sentence */
 #define DECODED_ARENA_MAX  (16u * 1024u * 1024u) /* a body of 1 MiB as structs */
-#define ANSWER_HEADERS_MAX 8u
+#define ANSWER_HEADERS_MAX 10u
 
 struct http_server;
 struct stream_hub;
@@ -83,6 +83,7 @@ struct request {
     struct bytes body;
     uint64_t received_bytes;  /* of the body, also what was thrown away */
     bool body_dropped;        /* past the limit: read and thrown away, so that the client reads our answer */
+    bool expects;             /* the client sends its body only after our 100 Continue */
     bool forwarded;           /* by another node: never forward again */
     enum audit_source source; /* what the audit trail says it came through */
     char request_id[REQUEST_ID_BYTES_MAX + 1];
@@ -106,7 +107,8 @@ struct request {
     bool whole;     /* everything of it has come */
     bool waiting; /* it asked during this call of handle(), and is another thread's until it is called again.
                    * Only HTTP's thread touches this flag */
-    request_then_fn *then; /* runs when the service has answered */
+    request_then_fn *then;      /* runs when the service has answered */
+    request_then_fn *delivered; /* runs when all of the answer has been sent; may be NULL */
     struct service_call call;
     struct bytes command;   /* of its change */
     struct outcome outcome; /* its answer, a copy */
@@ -185,5 +187,7 @@ struct evaluator *server_evaluator(struct http_server *self);
 struct local_switches *server_local_switches(const struct http_server *self); /* NULL: none are kept */
 /** Of web pages that may evaluate flags; NULL: none. */
 const char *server_origins(const struct http_server *self);
+/** The base URL that programs have for flags; NULL: wherever they ask. */
+const char *server_ofrep_url(const struct http_server *self);
 /** Under which it is known, as URLs or as host:port; NULL after the last. */
 const char *const *server_names(const struct http_server *self);

@@ -1,6 +1,5 @@
 #include "node/http/router.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,36 +10,6 @@
 #include "node/http/problem.h"
 
 /* --- paths --- */
-
-static int hex_digit(char digit)
-{
-    if (digit >= '0' && digit <= '9')
-        return digit - '0';
-    int lower = tolower((unsigned char)digit);
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
-const char *text_unescape(const char *text, size_t length, struct arena *arena)
-{
-    char *out = arena_text(arena, text, length);
-    size_t used = 0;
-    for (size_t i = 0; i < length; i++) {
-        int byte = (unsigned char)text[i];
-        if (byte == '%') {
-            int high = i + 2 < length ? hex_digit(text[i + 1]) : -1;
-            int low = high >= 0 ? hex_digit(text[i + 2]) : -1;
-            if (low < 0)
-                return NULL;
-            byte = high * 16 + low;
-            i += 2;
-        }
-        if (byte == 0)
-            return NULL;
-        out[used++] = (char)byte;
-    }
-    out[used] = '\0';
-    return utf8_valid(out, used) ? out : NULL;
-}
 
 enum error_code path_split(const char *path, struct arena *arena, const char **parts, uint32_t *part_count,
                            struct error *error)

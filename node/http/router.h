@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/http_head.h"
 #include "node/http/request.h"
 
 enum route_kind {
@@ -88,8 +89,6 @@ bool route_takes(const struct route *route, const char *argument);
  * @return ERROR_INVALID, or ERROR_NOT_FOUND for one with more parts than any route has */
 enum error_code path_split(const char *path, struct arena *arena, const char **parts, uint32_t *part_count,
                            struct error *error) MUST_USE;
-/** Decodes percent escapes. @return NULL for a damaged escape, a NUL or invalid UTF-8 */
-const char *text_unescape(const char *text, size_t length, struct arena *arena);
 
 /** Serves a request whose body is there: answers it, or makes it wait. */
 void route_serve(struct request *request);

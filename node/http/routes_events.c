@@ -1,9 +1,11 @@
 /* GET /v1/events: what a stream's request asks for; the stream itself is stream.c's. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "node/http/body.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
+#include "node/http/status.h"
 #include "node/http/stream.h"
 
 /* Where to go on: a browser that connects again says so in the header, whatever its URL said the first time.
@@ -40,14 +42,60 @@ static enum error_code read_filter(struct request *request, struct stream_filter
     return stream_categories(categories, &out->categories, error);
 }
 
+struct events_question {
+    struct stream_filter filter;
+    uint64_t after;
+    bool confirmed; /* this node is up to date */
+};
+
+static void open_events(struct request *request, struct events_question *question);
+
+static void on_confirmed(struct request *request)
+{
+    struct events_question question = *(const struct events_question *)request->parsed;
+    question.confirmed = true;
+    if (request->outcome.error == ERROR_OK)
+        open_events(request, &question);
+    else
+        problem_answer(request, 503, "unavailable",
+                       "this node doesn't have record %" PRIu64 ", and can't tell whether it is behind: %s",
+                       question.after, request->outcome.message);
+}
+
+/* A restore begins another history under the same numbers. Its reader is known by the cluster that it names; one that
+ * names none, by an id that the cluster hasn't reached. */
+static void open_events(struct request *request, struct events_question *question)
+{
+    struct error error = {0};
+    uint64_t last = 0;
+    const char *theirs = request_header(request, EVENTS_CLUSTER),
+               *ours = status_take(request)->consensus.cluster_id;
+    struct stream_hub *hub = server_streams(request->server);
+    if (stream_hub_newest(hub, &last, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    question->filter.strayed = question->after != UINT64_MAX &&
+                               (theirs != NULL ? strcmp(theirs, ours) != 0 : question->after > last);
+    if (question->filter.strayed && theirs == NULL && !question->confirmed) {
+        request->parsed = question;
+        request_confirm(request, on_confirmed);
+    } else if (stream_open(hub, request, &question->filter, question->after, &error) == ERROR_OK) {
+        answer_header(request, EVENTS_CLUSTER, ours);
+    } else {
+        problem_error(request, &error);
+    }
+}
+
 void events_stream(struct request *request)
 {
     struct error error = {0};
-    struct stream_filter filter = {0};
-    uint64_t after = 0;
+    struct events_question *question = arena_new(&request->arena, sizeof *question);
+    *question = (struct events_question){0};
     (void)request_query(request, "ticket"); /* access_check() has read it */
-    if (read_after(request, &after, &error) != ERROR_OK ||
-        read_filter(request, &filter, &error) != ERROR_OK ||
-        stream_open(server_streams(request->server), request, &filter, after, &error) != ERROR_OK)
+    if (read_after(request, &question->after, &error) == ERROR_OK &&
+        read_filter(request, &question->filter, &error) == ERROR_OK)
+        open_events(request, question);
+    else
         problem_error(request, &error);
 }

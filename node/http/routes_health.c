@@ -61,7 +61,10 @@ void health_read_ready(struct request *request)
         answer_ready(request, error.message);
     } else {
         service_view_close(request->service, view);
-        answer_ready(request, "");
+        /* Until then it evaluates no flags: a load balancer has to know. */
+        answer_ready(request, service_caught_up(request->service)
+                                  ? ""
+                                  : "this node has started and is still catching up");
     }
 }
 

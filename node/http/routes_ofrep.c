@@ -17,8 +17,9 @@
 #include "node/http/stream.h"
 
 #define CONTENT_TYPE "application/json; charset=utf-8"
-#define TICKET_S     60u /* from the answer with the stream's URL to the stream */
-#define QUIET_S      120 /* a client without news for so long closes its stream */
+#define TICKET_S     60u   /* from the answer with the stream's URL to the stream */
+#define BEHIND_MS    1000u /* for a change that another node has told the client of */
+#define QUIET_S      120   /* a client without news for so long closes its stream */
 
 static const struct field context_fields[] = {
     {.name = "context",
@@ -58,6 +59,15 @@ static const struct field news_fields[] = {
 };
 const struct schema ofrep_news_shape = SHAPE("flag news", news_fields);
 
+static void refuse(struct request *request, const char *key, const char *why)
+{
+    struct bytes text;
+    bytes_init(&text, 0);
+    ofrep_refuse(key, "GENERAL", why, &text);
+    answer_raw(request, 500, CONTENT_TYPE, &text);
+    bytes_done(&text);
+}
+
 /* @return false: answered */
 static bool take_flags(struct request *request, const char *key, struct flag_snapshot **out)
 {
@@ -70,13 +80,8 @@ static bool take_flags(struct request *request, const char *key, struct flag_sna
         (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
         service_view_close(request->service, view);
     }
-    if (error.code != ERROR_OK) {
-        struct bytes text;
-        bytes_init(&text, 0);
-        ofrep_refuse(key, "GENERAL", error.message, &text);
-        answer_raw(request, 500, CONTENT_TYPE, &text);
-        bytes_done(&text);
-    }
+    if (error.code != ERROR_OK)
+        refuse(request, key, error.message);
     return error.code == ERROR_OK;
 }
 
@@ -144,15 +149,17 @@ static void append_escaped(struct bytes *out, const char *text)
 
 static void append_streams(struct request *request, struct bytes *out)
 {
-    bytes_append_text(out,
-                      "\"eventStreams\":[{\"type\":\"sse\",\"endpoint\":{\"requestUri\":\"" OFREP_EVENTS);
+    const char *base =
+        server_ofrep_url(request->server); /* clients add a requestUri to their URL without its path */
+    bytes_printf(out, "\"eventStreams\":[{\"type\":\"sse\",%s%s" OFREP_EVENTS,
+                 base != NULL ? "\"url\":\"" : "\"endpoint\":{\"requestUri\":\"", base != NULL ? base : "");
     if (server_authority(request->server) != NULL) {
         char ticket[AUTHORITY_PERMIT_BYTES];
         access_ticket(request, TICKET_S, ticket);
         bytes_append_text(out, "?ticket=");
         append_escaped(out, ticket);
     }
-    bytes_printf(out, "\"},\"inactivityDelaySec\":%d}]", QUIET_S);
+    bytes_printf(out, "\"%s,\"inactivityDelaySec\":%d}]", base != NULL ? "" : "}", QUIET_S);
 }
 
 static void answer_all(struct request *request, struct bytes *out)
@@ -170,16 +177,61 @@ static void answer_all(struct request *request, struct bytes *out)
     answer_raw(request, 200, CONTENT_TYPE, out);
 }
 
-void ofrep_evaluate_all(struct request *request)
+static struct stream_receipt receipt_of(struct request *request)
+{
+    return stream_receipt_read(request_query(request, "flagConfigEtag"));
+}
+
+static void note_fetched(struct request *request)
+{
+    const struct stream_receipt receipt = receipt_of(request);
+    stream_hub_fetched(server_streams(request->server), &receipt);
+}
+
+static void evaluate_all(struct request *request)
 {
     struct bytes out;
     bytes_init(&out, 0);
     const uint32_t status = ask(request, NULL, &out);
-    if (status == 200)
+    if (status == 200) {
+        request->delivered = note_fetched;
         answer_all(request, &out);
-    else if (status != 500)
+    } else if (status != 500) {
         answer_raw(request, status, CONTENT_TYPE, &out);
+    }
     bytes_done(&out);
+}
+
+/* An older state than that of the notice would look like "nothing has changed". */
+static void wait_for_change(struct request *request)
+{
+    struct error error = {0};
+    struct view *view = NULL;
+    if (service_view(request->service, &view, &error) != ERROR_OK) {
+        refuse(request, NULL, error.message);
+        return;
+    }
+    const uint64_t index = view_index(view), seq = view_audit_last(view);
+    service_view_close(request->service, view);
+    if (seq >= receipt_of(request).seq)
+        evaluate_all(request);
+    else if (request->outcome.error == ERROR_OK && service_now_ms(request->service) < request->poll_end_ms)
+        request_wait(request, index, request->poll_end_ms, wait_for_change);
+    else
+        refuse(request, NULL, "this node doesn't have the change that you were told of yet");
+}
+
+void ofrep_evaluate_all(struct request *request)
+{
+    const struct stream_receipt receipt = receipt_of(request);
+    if (receipt.stream == 0 || stream_hub_has(server_streams(request->server), &receipt)) {
+        evaluate_all(request);
+        return;
+    }
+    /* Another node waits for this request. On a new connection a load balancer may choose that one. */
+    answer_header(request, "Connection", "close");
+    request->poll_end_ms = service_now_ms(request->service) + BEHIND_MS;
+    wait_for_change(request);
 }
 
 /* --- what tells clients to ask again --- */
@@ -188,10 +240,6 @@ void ofrep_stream(struct request *request)
 {
     struct error error = {0};
     const struct stream_filter filter = {.categories = 1u << AUDIT_FLAGS, .refetch = true};
-    const char *seen = request_header(request, "Last-Event-ID");
-    uint64_t after = 0;
-    if (seen == NULL || !parse_u64(seen, INT64_MAX, &after))
-        after = 0; /* it may have missed anything */
-    if (stream_open(server_streams(request->server), request, &filter, after, &error) != ERROR_OK)
+    if (stream_open(server_streams(request->server), request, &filter, UINT64_MAX, &error) != ERROR_OK)
         problem_error(request, &error);
 }

@@ -15,7 +15,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -28,6 +27,7 @@
 #include "base/tls.h"
 #include "node/flags/evaluator.h"
 #include "node/http/access.h"
+#include "node/http/admission.h"
 #include "node/http/count.h"
 #include "node/http/guard.h"
 #include "node/http/headers.h"
@@ -39,6 +39,7 @@
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
 #include "node/http/stream.h"
+#include "node/http/target.h"
 
 #define THREADS_DEFAULT             2u
 #define CONNECTIONS_DEFAULT         4096u
@@ -48,8 +49,6 @@
 #define WRITE_TIMEOUT_DEFAULT_MS    5000u
 #define IDLE_TIMEOUT_DEFAULT_S      60u
 #define CONNECTION_MEMORY_BYTES     (32u * 1024u) /* request line, headers, what is read and written at once */
-#define BODY_DRAIN_FACTOR                                                                                    \
-    4u /* so many times its limit of a body is read and thrown away, then the client is cut */
 #define DESCRIPTORS_RESERVED                                                                                 \
     1024u /* of the process: two stores, the wire, the audit mirror, state transfers */
 
@@ -71,6 +70,7 @@ struct http_server {
     struct http_options options;
     struct door doors[DOOR_COUNT];
     struct guard *guard;
+    struct admission *admission;
     struct http_count *count;
     struct lane *lanes[LANE_COUNT];
     struct stream_hub *streams;
@@ -81,7 +81,8 @@ struct http_server {
     _Atomic uint32_t calls; /* of the service, under way */
     struct bytes openapi;   /* made once */
     char *origins;          /* of pages that may evaluate flags; NULL: none */
-    char *names[4];         /* addresses under which it is known; NULL after the last */
+    char *ofrep_url;        /* NULL: none */
+    char **names;           /* addresses under which it is known; NULL after the last */
 };
 
 /* --- what requests ask of their server --- */
@@ -121,6 +122,8 @@ void server_count(const struct http_server *self, struct metrics_http *out)
     http_count_read(self->count, out);
     out->in_flight = atomic_load(&self->busy);
     out->cut = guard_cut_total(self->guard);
+    out->displaced = guard_displaced_total(self->guard);
+    out->refused = admission_refused_total(self->admission);
 }
 
 struct span server_openapi(const struct http_server *self)
@@ -148,6 +151,11 @@ const char *server_origins(const struct http_server *self)
     return self->origins;
 }
 
+const char *server_ofrep_url(const struct http_server *self)
+{
+    return self->ofrep_url;
+}
+
 const char *const *server_names(const struct http_server *self)
 {
     return (const char *const *)self->names;
@@ -157,6 +165,7 @@ const char *const *server_names(const struct http_server *self)
 
 struct connection {
     struct guarded *guarded;
+    struct admission_ticket ticket;
     struct tls_socket *tls; /* NULL: plain HTTP */
 };
 
@@ -251,15 +260,22 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
             MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
         CHECK(info != NULL, "a connection without a socket");
         struct connection *fresh = memory_zero(1, sizeof *fresh);
-        fresh->guarded = guard_enter(self->guard, info->connect_fd,
+        const int fd = info->connect_fd;
+        fresh->guarded = guard_enter(self->guard, fd, door->listener,
                                      clock_monotonic_ms() + (uint64_t)self->options.header_timeout_s * 1000);
+        info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+        CHECK(info != NULL, "a connection without an address");
+        fresh->ticket = admission_enter(self->admission, info->client_addr);
+        if (fresh->ticket.verdict == ADMISSION_CLOSE)
+            shutdown(fd, SHUT_RDWR);
         if (door->tls != NULL)
-            fresh->tls = secure(door, connection, info->connect_fd);
+            fresh->tls = secure(door, connection, fd);
         *socket_context = fresh;
         return;
     }
     struct connection *ended = *socket_context;
     guard_leave(self->guard, ended->guarded);
+    admission_leave(self->admission, ended->ticket);
     tls_socket_free(ended->tls); /* the library has ended the session before */
     free(ended);
     *socket_context = NULL;
@@ -296,9 +312,11 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
         return;
     log_request(request, why);
     http_count_request(self->count, request, why == MHD_REQUEST_TERMINATED_COMPLETED_OK);
+    if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK && request->delivered != NULL)
+        request->delivered(request);
     request_free(request);
     *slot = NULL;
-    guard_rest(guarded_of(connection), clock_monotonic_ms() + (uint64_t)self->options.idle_timeout_s * 1000);
+    guard_rest(guarded_of(connection), clock_monotonic_ms(), self->options.idle_timeout_s * 1000);
     atomic_fetch_sub(&self->busy, 1);
 }
 
@@ -311,104 +329,26 @@ static size_t keep_escapes(void *context, struct MHD_Connection *connection, cha
     return strlen(text); /* text_unescape() decodes, and refuses what isn't text */
 }
 
-static enum MHD_Result keep_argument(void *context, enum MHD_ValueKind kind, const char *name,
-                                     size_t name_bytes, const char *value, size_t value_bytes)
-{
-    struct request *request = context;
-    (void)kind;
-    const char *key = text_unescape(name, name_bytes, &request->arena);
-    const char *text = value != NULL ? text_unescape(value, value_bytes, &request->arena) : "";
-    if (key == NULL || text == NULL) {
-        problem_answer(request, 400, "malformed", "the query has an invalid escape or isn't UTF-8");
-        return MHD_NO;
-    }
-    if (request_query(request, key) != NULL) {
-        problem_answer(request, 400, "malformed", "the query has the argument \"%s\" twice", key);
-        return MHD_NO;
-    }
-    if (request->query_count == QUERY_MAX) {
-        problem_answer(request, 400, "malformed", "the query has more than %u arguments", QUERY_MAX);
-        return MHD_NO;
-    }
-    request->query[request->query_count++] = (struct query_argument){.name = key, .value = text};
-    return MHD_YES;
-}
-
-/* A proxy may ask for "http://host/path": that is the path. */
-static const char *path_of(const char *url)
-{
-    if (strncasecmp(url, "http://", 7) != 0 && strncasecmp(url, "https://", 8) != 0)
-        return url;
-    const char *path = strchr(strstr(url, "://") + 3, '/');
-    return path != NULL ? path : "/";
-}
-
-/* What a path takes, for whoever asks. */
-static void answer_options(struct request *request)
-{
-    struct bytes nothing;
-    bytes_init(&nothing, 0);
-    answer_raw(request, 204, NULL, &nothing);
-    bytes_done(&nothing);
-}
-
-static void no_such_path(struct request *request, const char *url)
-{
-    const bool shown = strlen(url) <= 256 && utf8_valid(url, strlen(url));
-    problem_answer(request, 404, "route_not_found",
-                   "there is no path %s; GET /openapi.json lists all of them", shown ? url : "like that");
-}
-
-static void find_route(struct request *request, const char *url)
-{
-    struct error error = {0};
-    if (strcmp(request->method, "OPTIONS") == 0 && strcmp(url, "*") == 0) {
-        answer_options(request); /* whether somebody is here at all */
-        return;
-    }
-    if (strlen(url) > PATH_BYTES_MAX) {
-        problem_answer(request, 414, "uri_too_long", "the path has %zu bytes; %u are allowed", strlen(url),
-                       PATH_BYTES_MAX);
-        return;
-    }
-    enum error_code code = path_split(url, &request->arena, request->parts, &request->part_count, &error);
-    if (code == ERROR_INVALID) {
-        problem_answer(request, 400, "malformed", "%s", error.message);
-        return;
-    }
-    char allow[64] = "";
-    if (code == ERROR_OK)
-        request->route =
-            route_find(request->method, request->parts, request->part_count, allow, sizeof(allow));
-    if (request->route != NULL)
-        return;
-    if (allow[0] == '\0') {
-        no_such_path(request, url);
-        return;
-    }
-    answer_header(request, "Allow", arena_printf(&request->arena, "%s, OPTIONS", allow));
-    if (strcmp(request->method, "OPTIONS") == 0) {
-        answer_options(request);
-        return;
-    }
-    problem_answer(request, 405, "method_not_allowed", "this path supports %s, not %s", allow,
-                   utf8_valid(request->method, strlen(request->method)) ? request->method : "that method");
-}
-
-/* A body that says it is too long is refused before it is sent when the client waits for our word, or when
- * reading it just to be polite would take too long; else it is read and thrown away, so that the client reads
- * the answer. */
+/* A request that will be refused is answered before its body when the client waits for our word, or when the body
+ * is too long to be read just to be polite; else it is read and thrown away, so that the client reads the answer. */
 static bool refuse_unread(struct http_server *self, struct request *request)
 {
     uint64_t length = 0;
     const char *text = request_header(request, "Content-Length");
-    if (text == NULL || !parse_u64(text, UINT64_MAX, &length) || length <= self->options.body_bytes_max)
-        return false;
-    if (request_header(request, "Expect") == NULL &&
-        length <= (uint64_t)self->options.body_bytes_max * BODY_DRAIN_FACTOR)
-        return false;
-    request->body_dropped = true;
-    return true;
+    if (text != NULL)
+        (void)!parse_u64(text, UINT64_MAX, &length);
+    request->body_dropped = request->expects ? request->answer.ready || length > self->options.body_bytes_max
+                                             : length > http_drain_bytes(self->options.body_bytes_max);
+    return request->body_dropped;
+}
+
+static void refuse_surplus(struct http_server *self, struct request *request)
+{
+    answer_header(request, "Connection", "close");
+    problem_answer(request, 429, "busy",
+                   "your address has %u connections to this node, which is the limit "
+                   "(api.connections_per_address); reuse them, or list a proxy in api.proxies",
+                   self->options.connections_per_address_max);
 }
 
 static void refuse_body(struct http_server *self, struct request *request)
@@ -432,14 +372,16 @@ static enum MHD_Result begin_request(struct http_server *self, struct MHD_Connec
     request->stranger = is_secure;            /* until access_check() knows better */
     request->request_id[0] = REQUEST_ID_NODE; /* remembered for as long as a retry makes sense */
     random_id(request->request_id + 1);
-    if (!headers_read(request, path_of(url), version))
+    if (!headers_read(request, http_target_path(url), version))
         return answer_send(request);
+    if (!request->answer.ready && connection_of(connection)->ticket.verdict != ADMISSION_SERVE)
+        refuse_surplus(self, request);
     if (!request->answer.ready)
-        find_route(request, path_of(url));
+        target_find_route(request, http_target_path(url));
     if (is_secure && !request->answer.ready)
         access_check(request);
     if (!request->answer.ready)
-        MHD_get_connection_values_n(connection, MHD_GET_ARGUMENT_KIND, keep_argument, request);
+        target_read_query(request);
     if (refuse_unread(self, request)) {
         refuse_body(self, request);
         return answer_send(request);
@@ -456,7 +398,7 @@ static bool take_body(struct http_server *self, struct request *request, const c
     if (request->received_bytes > self->options.body_bytes_max) {
         request->body_dropped = true;
         bytes_clear(&request->body);
-        return request->received_bytes <= (uint64_t)self->options.body_bytes_max * BODY_DRAIN_FACTOR;
+        return request->received_bytes <= http_drain_bytes(self->options.body_bytes_max);
     }
     if (!request->answer.ready)
         bytes_append(&request->body, data, length);
@@ -539,12 +481,23 @@ static void fill_in(struct http_options *options)
         options->write_timeout_ms = WRITE_TIMEOUT_DEFAULT_MS;
 }
 
+/* Each listener may have connections_max. */
+static uint32_t count_listeners(const struct http_options *options)
+{
+    return options->own_tls != NULL ? 2 : 1;
+}
+
+static rlim_t descriptors_wanted(const struct http_options *options)
+{
+    return (rlim_t)options->connections_max * count_listeners(options) + DESCRIPTORS_RESERVED;
+}
+
 /* Clients must not take the descriptors that the stores need: the process gets enough of them, or fewer
  * clients are let in. */
 static void fit_descriptors(struct http_options *options)
 {
     struct rlimit limit;
-    rlim_t wanted = (rlim_t)options->connections_max + DESCRIPTORS_RESERVED;
+    rlim_t wanted = descriptors_wanted(options);
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
         return;
     limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
@@ -552,7 +505,8 @@ static void fit_descriptors(struct http_options *options)
         return;
     uint32_t fitting =
         (uint32_t)(limit.rlim_cur >= 2 * DESCRIPTORS_RESERVED ? limit.rlim_cur - DESCRIPTORS_RESERVED
-                                                              : limit.rlim_cur / 2);
+                                                              : limit.rlim_cur / 2) /
+        count_listeners(options);
     log_warn("http", "fewer connections than configured", "connections=%u configured=%u open_files=%llu",
              fitting, options->connections_max, (unsigned long long)limit.rlim_cur);
     options->connections_max = fitting;
@@ -564,7 +518,7 @@ static void fit_descriptors(struct http_options *options)
 static void widen_descriptors(const struct http_server *self, int any)
 {
     struct rlimit limit;
-    rlim_t wanted = (rlim_t)self->options.connections_max + DESCRIPTORS_RESERVED;
+    rlim_t wanted = descriptors_wanted(&self->options);
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted)
         wanted = limit.rlim_cur;
     int last = fcntl(any, F_DUPFD_CLOEXEC, (int)wanted - 1);
@@ -599,7 +553,6 @@ static void open_door(struct door *door)
     door->daemon = MHD_start_daemon(
         mode | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG, 0, NULL,
         NULL, handle, self, MHD_OPTION_EXTERNAL_LOGGER, log_line, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX,
-        MHD_OPTION_PER_IP_CONNECTION_LIMIT, options->connections_per_address_max,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
         on_completed, self, MHD_OPTION_NOTIFY_CONNECTION, on_connection, door, MHD_OPTION_URI_LOG_CALLBACK,
         on_request_line, self, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, self, MHD_OPTION_STRICT_FOR_CLIENT,
@@ -613,10 +566,39 @@ static bool take_connection(void *context, int fd, const struct sockaddr *addres
     return MHD_add_connection(door->daemon, fd, address, address_bytes) == MHD_YES;
 }
 
+static void make_room(void *context)
+{
+    const struct door *door = context;
+    guard_make_room(door->server->guard, door->listener);
+}
+
+/* The texts of the options are the caller's. */
+static void copy_texts(struct http_server *self, const struct http_options *options)
+{
+    char hostname[ADDRESS_BYTES_MAX] = "";
+    size_t count = 0;
+    (void)!gethostname(hostname, sizeof(hostname) - 1);
+    while (options->names != NULL && options->names[count] != NULL)
+        count++;
+    self->names = memory_zero(count + 4, sizeof *self->names);
+    for (size_t i = 0; i < count; i++)
+        self->names[i] = text_copy(options->names[i]);
+    self->names[count] = text_copy(options->listen_address);
+    self->names[count + 1] = text_copy(hostname);
+    self->names[count + 2] = options->advertise_url != NULL ? text_copy(options->advertise_url) : NULL;
+    self->origins = options->origins != NULL ? text_copy(options->origins) : NULL;
+    self->ofrep_url = options->ofrep_url != NULL ? text_copy(options->ofrep_url) : NULL;
+    self->options.origins = self->options.ofrep_url = NULL;
+    self->options.names = self->options.proxies = NULL;
+    self->options.listen_address = self->options.advertise_url = self->options.own_listen_address = NULL;
+}
+
 static void server_free(struct http_server *self)
 {
-    for (size_t i = 0; i < sizeof(self->names) / sizeof(self->names[0]); i++)
-        free(self->names[i]);
+    for (char **name = self->names; *name != NULL; name++)
+        free(*name);
+    free(self->names);
+    free(self->ofrep_url);
     free(self->origins);
     free(self);
 }
@@ -632,14 +614,14 @@ static void open_doors(struct http_server *self, const struct listen_sockets *ma
         doors[i].tls = tls[i];
     }
     doors[DOOR_MAIN].listener =
-        listener_new(main, self->options.connections_max, take_connection, &doors[DOOR_MAIN]);
+        listener_new(main, self->options.connections_max, take_connection, make_room, &doors[DOOR_MAIN]);
     doors[DOOR_PLAIN].listener = doors[DOOR_MAIN].listener;
     open_door(&doors[DOOR_MAIN]);
     if (self->options.tls != NULL) /* some members may turn out to speak no TLS */
         open_door(&doors[DOOR_PLAIN]);
     if (own != NULL) {
         doors[DOOR_OWN].listener =
-            listener_new(own, self->options.connections_max, take_connection, &doors[DOOR_OWN]);
+            listener_new(own, self->options.connections_max, take_connection, make_room, &doors[DOOR_OWN]);
         open_door(&doors[DOOR_OWN]);
         listener_start(doors[DOOR_OWN].listener);
     }
@@ -651,15 +633,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
 {
     struct http_server *self = memory_zero(1, sizeof(*self));
     self->options = *options;
-    char hostname[ADDRESS_BYTES_MAX] = "";
-    (void)!gethostname(hostname, sizeof(hostname) - 1);
-    self->names[0] = text_copy(options->listen_address);
-    self->names[1] = text_copy(hostname);
-    self->names[2] = options->advertise_url != NULL ? text_copy(options->advertise_url) : NULL;
-    self->origins = options->origins != NULL ? text_copy(options->origins) : NULL;
-    self->options.origins = NULL;
-    self->options.listen_address = self->options.advertise_url = self->options.own_listen_address =
-        NULL; /* the caller's */
+    copy_texts(self, options);
     fill_in(&self->options);
     fit_descriptors(&self->options);
     struct listen_sockets sockets, own = {.count = 0};
@@ -678,6 +652,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     bytes_init(&self->openapi, 0);
     openapi_write(service_version(), self->options.body_bytes_max, &self->openapi);
     self->guard = guard_new();
+    self->admission = admission_new(self->options.connections_per_address_max, options->proxies);
     self->count = http_count_new();
     self->evaluator = evaluator_new(options->local_switches);
     for (size_t i = 0; i < LANE_COUNT; i++)
@@ -730,6 +705,7 @@ void http_server_close(struct http_server *self)
     for (size_t i = 0; i < LANE_COUNT; i++)
         lane_free(self->lanes[i]);
     guard_free(self->guard);
+    admission_free(self->admission);
     http_count_free(self->count);
     evaluator_free(self->evaluator);
     bytes_done(&self->openapi);

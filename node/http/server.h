@@ -28,12 +28,15 @@ struct http_options {
     const char *listen_address;               /* "127.0.0.1:7101"; port 0: any, see http_server_port() */
     const char *advertise_url;                /* under which others know it; NULL: none */
     const char *origins;                      /* of web pages that may evaluate flags: see origin.h */
+    const char *ofrep_url;      /* base URL under which programs reach flags; NULL: where they ask */
+    const char *const *names;   /* of load balancers in front of it; NULL after the last, or NULL */
+    const char *const *proxies; /* addresses without a bound of their own; likewise */
     struct tls
         *own_tls; /* with a certificate of the operator's own, at own_listen_address; NULL: no such place */
     const char *own_listen_address;
     uint32_t threads;                     /* 0: 2 */
     uint32_t connections_max;             /* 4,096 */
-    uint32_t connections_per_address_max; /* 0: no bound; 1,024 by default */
+    uint32_t connections_per_address_max; /* 1,024 */
     uint32_t body_bytes_max;              /* 1 MiB */
     uint32_t header_timeout_s; /* a client that is slower with its headers is cut off: 10; three times as long
                                   for a body */

@@ -1,6 +1,8 @@
 #include "node/http/stream.h"
 
 #include <inttypes.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +12,8 @@
 #include "base/clock.h"
 #include "base/schema/schema.h"
 #include "node/http/stream_internal.h"
+
+#define STATE_UNREADABLE "this node's state can't be read now; continue at another node"
 
 /* --- frames --- */
 
@@ -147,18 +151,70 @@ static bool catch_up(struct stream *self)
     return code == ERROR_OK;
 }
 
-/* --- what comes next (under the hub's lock) --- */
+/* --- a reader that has followed the cluster before a restore --- */
 
-/* One frame for all that is new: whoever asks again gets everything. */
-static void say_refetch(struct stream *self)
+struct restore {
+    uint64_t seq, backup_index; /* of its record; the last log entry of its backup */
+    uint64_t shared_seq;        /* the last record that both histories have */
+};
+
+static bool take_restore(void *context, const struct audit_record *record)
 {
-    bytes_printf(&self->out,
-                 "id: %" PRIu64 "\nevent: message\ndata: {\"type\":\"refetchEvaluation\",\"etag\":\"%" PRIu64
-                 "\",\"lastModified\":%" PRIu64 "}\n\n",
-                 self->seq, self->seq, service_wall_ms(self->hub->service) / 1000);
+    struct restore *restore = context;
+    const char *index = audit_field(record, "backup_index");
+    if (index != NULL && parse_u64(index, UINT64_MAX, &restore->backup_index))
+        restore->seq = record->seq;
+    return false;
 }
 
-static bool ring_has(const struct stream *self)
+/* Newest first, from the restore's record: a few of the new cluster come before it. */
+static bool step_back(void *context, const struct audit_record *record)
+{
+    struct restore *restore = context;
+    const bool is_new = record->index > restore->backup_index;
+    restore->shared_seq = is_new ? record->seq - 1 : record->seq;
+    return is_new;
+}
+
+/* @return false: the state can't be read */
+static bool find_restore(struct service *service, struct restore *out)
+{
+    const struct audit_filter restores = {.event_type = "ha.backup.restored"};
+    struct error error = {0};
+    struct view *view = NULL;
+    if (service_view(service, &view, &error) != ERROR_OK)
+        return false;
+    enum error_code code = view_audit(view, &restores, false, 0, take_restore, out, &error);
+    if (code == ERROR_OK && out->seq != 0)
+        code = view_audit(view, NULL, false, out->seq, step_back, out, &error);
+    service_view_close(service, view);
+    return code == ERROR_OK;
+}
+
+/* The reader may come back before the restore is on record, so this is asked again at each new record. */
+static void follow_restore(struct stream *self)
+{
+    struct stream_hub *hub = self->hub;
+    struct restore restore = {0};
+    pthread_mutex_lock(&hub->lock);
+    self->strayed_seq = hub->ring_last;
+    pthread_mutex_unlock(&hub->lock);
+    const bool was_read = find_restore(hub->service, &restore);
+    pthread_mutex_lock(&hub->lock);
+    if (!was_read) {
+        self->end_reason = STATE_UNREADABLE;
+    } else if (restore.seq != 0) {
+        self->strayed = false;
+        self->seq = self->seq < restore.shared_seq ? self->seq : restore.shared_seq;
+        bytes_printf(&self->out, "id: %" PRIu64 "\nevent: restored\ndata: {\"backup_seq\":%" PRIu64 "}\n\n",
+                     self->seq, restore.shared_seq);
+    }
+    pthread_mutex_unlock(&hub->lock);
+}
+
+/* --- what comes next (under the hub's lock) --- */
+
+bool stream_has_records(const struct stream *self)
 {
     struct stream_hub *hub = self->hub;
     for (uint64_t seq = self->seq + 1; seq <= hub->ring_last; seq++) {
@@ -173,11 +229,12 @@ static void copy_ring(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
     if (self->filter.refetch) {
-        const bool news = ring_has(self) || self->local_version != hub->local_version;
+        const uint64_t now_ms = clock_monotonic_ms();
+        self->notices.news += stream_has_records(self) || self->local_version != hub->local_version;
         self->local_version = hub->local_version;
         self->seq = hub->ring_last > self->seq ? hub->ring_last : self->seq;
-        if (news)
-            say_refetch(self);
+        if (notices_are_due(self, now_ms))
+            notices_say(self, now_ms);
         return;
     }
     while (self->seq < hub->ring_last && self->out.length < STREAM_BLOCK_BYTES) {
@@ -241,6 +298,8 @@ static bool gather(struct stream *self)
     bytes_clear(&self->out);
     for (;;) {
         judge_again(self);
+        if (self->strayed)
+            follow_restore(self);
         pthread_mutex_lock(&hub->lock);
         enum next next = next_of(self);
         if (next == NEXT_PARK) {
@@ -255,7 +314,7 @@ static bool gather(struct stream *self)
         pthread_mutex_unlock(&hub->lock);
         if (next == NEXT_READ_STATE && !catch_up(self)) {
             pthread_mutex_lock(&hub->lock);
-            self->end_reason = "this node's state can't be read now; continue at another node";
+            self->end_reason = STATE_UNREADABLE;
             pthread_mutex_unlock(&hub->lock);
         }
         if (next == NEXT_PARK)
@@ -299,6 +358,8 @@ static void stream_free(void *context)
     if (self->next != NULL)
         self->next->previous = self->previous;
     hub->count--;
+    if (self->filter.refetch)
+        notices_end(self);
     pthread_mutex_unlock(&hub->lock);
     bytes_done(&self->out);
     free(self->event_types);
@@ -316,13 +377,14 @@ static bool enter(struct stream_hub *hub, struct stream *self)
             hub->list->previous = self;
         hub->list = self;
         hub->count++;
+        if (self->filter.refetch)
+            notices_begin(self);
     }
     pthread_mutex_unlock(&hub->lock);
     return room;
 }
 
-/* What is newest here: the hub must know of it before a stream waits for what comes after. */
-static enum error_code newest(struct stream_hub *hub, uint64_t *out, struct error *error)
+enum error_code stream_hub_newest(struct stream_hub *hub, uint64_t *out, struct error *error)
 {
     struct view *view = NULL;
     enum error_code code = service_view(hub->service, &view, error);
@@ -338,15 +400,19 @@ static void bound_socket(struct MHD_Connection *connection)
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     int bytes = STREAM_SOCKET_BYTES;
-    if (info != NULL)
-        setsockopt(info->connect_fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+    const unsigned patience_ms =
+        STREAM_TAKE_S * 1000; /* else a reader that has vanished counts for 15 minutes */
+    if (info == NULL)
+        return;
+    setsockopt(info->connect_fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+    setsockopt(info->connect_fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof(patience_ms));
 }
 
 enum error_code stream_open(struct stream_hub *hub, struct request *request,
                             const struct stream_filter *filter, uint64_t after, struct error *error)
 {
     uint64_t last = 0;
-    enum error_code code = newest(hub, &last, error);
+    enum error_code code = stream_hub_newest(hub, &last, error);
     if (code != ERROR_OK)
         return code;
     struct stream *self = memory_zero(1, sizeof(*self));
@@ -356,11 +422,10 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
     self->filter = *filter;
     self->event_types = filter->event_types != NULL ? text_copy(filter->event_types) : NULL;
     self->filter.event_types = self->event_types;
-    self->seq = after == UINT64_MAX || filter->refetch ? last : after;
+    self->seq = after == UINT64_MAX ? last : after;
+    self->strayed = filter->strayed;
     bytes_init(&self->out, 0);
     bytes_printf(&self->out, ": events\nretry: %d\nid: %" PRIu64 "\n\n", EVENTS_RETRY_MS, self->seq);
-    if (filter->refetch && after != last) /* clients don't look again by themselves */
-        say_refetch(self);
     self->beat_at_ms = clock_monotonic_ms() + hub->options.heartbeat_ms;
     stream_hub_learn(hub, last); /* first: what passed without streams isn't what this one lags behind */
     if (!enter(hub, self)) {
@@ -374,7 +439,8 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
     struct MHD_Response *response =
         MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, give, self, stream_free);
     CHECK(response != NULL, "a response needs only memory");
-    answer_header(request, "Connection", "close"); /* nothing follows a stream */
+    answer_header(request, "Connection", "close");     /* nothing follows a stream */
+    answer_header(request, "X-Accel-Buffering", "no"); /* nginx would wait until its buffer is full */
     answer_stream(request, response);
     return ERROR_OK;
 }

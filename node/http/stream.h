@@ -7,7 +7,7 @@
  *
  * Invariants:
  *   (1) a stream sends the records that its filter lets through, each once, in the order of `seq`, from the
- *       one after the id that it began with;
+ *       one after the id that it began with, or that `event: restored` names;
  *   (2) a stream holds at most STREAM_BLOCK_BYTES and one record; the ring STREAM_RING_RECORDS records
  *       and STREAM_RING_BYTES;
  *   (3) a stream whose reader doesn't take what is ready while behind_max records commit is told so
@@ -40,6 +40,7 @@
 #define STREAM_EVENT_TYPE_BYTES  1024u /* the whole list */
 
 #define OFREP_EVENTS        "/ofrep/v1/events"
+#define EVENTS_CLUSTER      "X-Autonomy-Cluster" /* whose history the ids of a stream belong to */
 #define EVENTS_CONTENT_TYPE "text/event-stream; charset=utf-8"
 #define EVENTS_RETRY_MS     1000 /* what a browser waits before it connects again */
 
@@ -48,6 +49,7 @@ struct stream_hub;
 struct stream_filter {
     uint32_t categories;     /* bit by enum audit_category; 0: all */
     const char *event_types; /* "a,b"; NULL: all */
+    bool strayed;            /* the id to begin after is of another history: see stream_open() */
     bool refetch;            /* don't send the records: only say that there are some, as OFREP has it */
 };
 
@@ -63,14 +65,31 @@ void stream_hub_stop(struct stream_hub *self);
 void stream_hub_free(struct stream_hub *self);
 /** Has the hub's thread look at all streams soon. */
 void stream_hub_walk(struct stream_hub *self);
-/** Clients that wait to be told of changed flags, and how many of them haven't taken the latest news. */
+/** Clients that wait to be told of changed flags, and how many of them haven't fetched the latest ones. Asking
+ * makes their reminders come sooner. */
 struct stream_reach {
     uint32_t clients, behind;
 };
 struct stream_reach stream_hub_reach(struct stream_hub *self);
 uint32_t stream_hub_count(struct stream_hub *self);
+/** The seq of the newest record in this node's state. */
+enum error_code stream_hub_newest(struct stream_hub *hub, uint64_t *out, struct error *error) MUST_USE;
+
+/** The notice that a client names when it asks for flags again. */
+struct stream_receipt {
+    uint64_t seq;          /* the newest record at the node that sent it */
+    uint64_t stream, news; /* 0: it names none */
+};
+/** @param etag  of the notice; NULL or anything else: all is 0 */
+struct stream_receipt stream_receipt_read(const char *etag);
+/** Whether its stream is one of this node. */
+bool stream_hub_has(struct stream_hub *self, const struct stream_receipt *receipt);
+/** The client has been sent the flags that it asked for. */
+void stream_hub_fetched(struct stream_hub *self, const struct stream_receipt *receipt);
 
 /** Makes the stream and answers the request with it.
+ *
+ * With `filter->strayed` it says `event: restored` once the trail has a restore, and continues where the backup ends.
  *
  * @param after  the records after this one are sent; UINT64_MAX: those that commit from now on
  * @return ERROR_BUSY at streams_max; ERROR_UNAVAILABLE without a state */

@@ -88,10 +88,12 @@ static bool read_news(struct stream_hub *self, uint64_t last, struct news *news)
 /* --- waking (under the lock) --- */
 
 /* True when the stream has something to do; else it has looked at all that the ring has. */
-static bool has_news(struct stream_hub *self, struct stream *stream)
+static bool has_news(struct stream_hub *self, struct stream *stream, uint64_t now_ms)
 {
-    if (stream->judged_seq < self->auth_seq ||
-        (stream->filter.refetch && stream->local_version != self->local_version))
+    if (stream->judged_seq < self->auth_seq || (stream->strayed && stream->strayed_seq < self->ring_last))
+        return true;
+    if (stream->filter.refetch &&
+        (stream->local_version != self->local_version || notices_are_due(stream, now_ms)))
         return true;
     if (stream->seq >= self->ring_last)
         return false;
@@ -128,7 +130,7 @@ static void walk_streams(struct stream_hub *self, uint64_t now_ms)
             continue;
         }
         each->beat = now_ms >= each->beat_at_ms;
-        if (has_news(self, each) || each->beat || each->end_reason != NULL)
+        if (has_news(self, each, now_ms) || each->beat || each->end_reason != NULL)
             wake_up(each);
     }
 }
@@ -300,17 +302,4 @@ uint32_t stream_hub_count(struct stream_hub *self)
     uint32_t count = self->count;
     pthread_mutex_unlock(&self->lock);
     return count;
-}
-
-struct stream_reach stream_hub_reach(struct stream_hub *self)
-{
-    struct stream_reach reach = {0};
-    pthread_mutex_lock(&self->lock);
-    for (struct stream *each = self->list; each != NULL; each = each->next)
-        if (each->filter.refetch) {
-            reach.clients++;
-            reach.behind += !each->parked || has_news(self, each) ? 1 : 0;
-        }
-    pthread_mutex_unlock(&self->lock);
-    return reach;
 }

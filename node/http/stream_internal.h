@@ -1,4 +1,5 @@
-/* What stream.c (one stream and its connection) and stream_hub.c (the ring and the thread that wakes) share.
+/* What stream.c (one stream and its connection), stream_hub.c (the ring and the thread that wakes) and
+ * stream_notice.c (who has fetched changed flags) share.
  *
  * Threads: HTTP's and the hub's; struct stream_hub says what its locks guard. */
 #pragma once
@@ -8,18 +9,31 @@
 #include "node/http/access.h"
 #include "node/http/stream.h"
 
+#define STREAM_BUCKETS 1024u
+
+/** Of a stream with `filter.refetch`. */
+struct notices {
+    uint64_t id;
+    struct stream *next; /* in the hub's by_id */
+    uint64_t news, told,
+        fetched; /* how often it has had news; which of them was sent last, and asked for last */
+    uint64_t told_ms, pause_ms; /* about when that was sent, and how long until it is sent again */
+};
+
 struct stream {
     struct stream *previous, *next; /* the hub's list */
     struct stream_hub *hub;
     struct MHD_Connection *connection;
     char *event_types; /* of the filter */
     struct stream_filter filter;
-    uint64_t seq;        /* looked at up to this record */
-    uint64_t asked_seq;  /* the newest record when the connection last came for more */
-    uint64_t beat_at_ms; /* a comment is due */
-    uint64_t
-        local_version;   /* of the kill switches that hold here alone, when it was last told to ask again */
-    uint64_t judged_seq; /* the hub's auth_seq when it was last asked whether its reader may still read */
+    uint64_t seq;           /* looked at up to this record */
+    uint64_t asked_seq;     /* the newest record when the connection last came for more */
+    uint64_t beat_at_ms;    /* a comment is due */
+    uint64_t local_version; /* of the kill switches that hold here alone, when it last looked */
+    uint64_t judged_seq;    /* the hub's auth_seq when it was last asked whether its reader may still read */
+    struct notices notices;
+    bool strayed;         /* its reader's id isn't one of this cluster, and no restore explains that yet */
+    uint64_t strayed_seq; /* the newest record when one was last looked for */
     struct access_claim claim;
     bool parked; /* its connection is suspended */
     bool beat, overflow;
@@ -49,8 +63,9 @@ struct stream_hub {
 
     pthread_mutex_t lock; /* all below, and the flags of streams */
     struct stream *list;
-    _Atomic uint32_t count; /* written under the lock, also read without */
-    const char *end_reason; /* NULL: streams are served */
+    struct stream *by_id[STREAM_BUCKETS]; /* those with notices */
+    _Atomic uint32_t count;               /* written under the lock, also read without */
+    const char *end_reason;               /* NULL: streams are served */
     struct ring_entry ring[STREAM_RING_RECORDS];
     uint64_t local_version;         /* of local_switches.h */
     uint64_t auth_seq;              /* the newest record of who may do what */
@@ -62,6 +77,15 @@ static inline struct ring_entry *ring_at(struct stream_hub *self, uint64_t seq)
 {
     return &self->ring[seq % STREAM_RING_RECORDS];
 }
+
+/* Under the lock: */
+/** Whether the ring has, or had, a record for it that it hasn't looked at. */
+bool stream_has_records(const struct stream *self);
+void notices_begin(struct stream *self);
+void notices_end(struct stream *self);
+bool notices_are_due(struct stream *self, uint64_t now_ms);
+/** One frame for all that is new: a client that asks again gets everything. */
+void notices_say(struct stream *self, uint64_t now_ms);
 
 /** A record of at least this seq is in the state (the lock is not held). */
 void stream_hub_learn(struct stream_hub *self, uint64_t seq);

@@ -3,7 +3,7 @@
 //   ["server", URL, TOKEN]              asks the node at each evaluation
 //   ["web", URL, TOKEN, CONTEXT]        evaluates all flags once, and again when the node says that they have changed
 //   ["get", KIND, TYPE, KEY, DEFAULT, CONTEXT]   the details of one flag, by the client of that kind
-//   ["wait", KEY, VALUE]                until the web client has that value for a boolean flag
+//   ["wait", KEY, VALUE]                until the web client has that value for a boolean flag, for a minute at most
 import { createInterface } from "node:readline";
 import { EventSource } from "eventsource";
 import { OpenFeature as Server } from "@openfeature/server-sdk";
@@ -30,7 +30,9 @@ const commands = {
     return await clients[kind][evaluate[type]](key, fallback, kind === "server" ? context : undefined);
   },
   async wait(key, value) {
+    const end = Date.now() + 60_000;
     while (clients.web.getBooleanValue(key, !value) !== value) {
+      if (Date.now() > end) throw new Error(`${key} isn't ${value}`);
       await new Promise((done) => setTimeout(done, 5));
     }
   },

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/event_frames.h"
+#include "base/limits.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
@@ -28,9 +29,10 @@ struct follow {
     void (*print)(struct follow *self, const json_t *record);
     const char *path;
     uint64_t printed, limit;
-    uint64_t last_id;              /* EVENT_NONE: none yet */
-    struct bytes arrived, problem; /* frames that aren't whole; a refusal */
-    bool done, reached;            /* the limit; a node that answered with a stream, since the last pause */
+    uint64_t last_id;                  /* EVENT_NONE: none yet */
+    char cluster_id[CLUSTER_ID_BYTES]; /* whose id that is; "": unknown */
+    struct bytes arrived, problem;     /* frames that aren't whole; a refusal */
+    bool done, reached; /* the limit; a node that answered with a stream, since the last pause */
 };
 
 /* --- frames --- */
@@ -45,7 +47,13 @@ static bool take_record(void *context, const struct event_frame *frame)
     if (json_is_integer(first_seq)) /* `pruned` */
         fprintf(self->cli->err, "records before %lld were pruned before they were seen here\n",
                 (long long)json_integer_value(first_seq));
-    /* `end`, `overflow` and `pruned` speak of the stream, and have no seq. */
+    const json_t *backup_seq = json_object_get(record, "backup_seq");
+    if (json_is_integer(backup_seq)) /* `restored` */
+        fprintf(self->cli->err,
+                "the cluster was restored from a backup that ends with record %lld; later numbers are used "
+                "again\n",
+                (long long)json_integer_value(backup_seq));
+    /* `end`, `overflow`, `pruned` and `restored` speak of the stream, and have no seq. */
     if (json_is_integer(json_object_get(record, "seq"))) {
         struct arena kept = self->cli->arena; /* what one record needs doesn't stay for hours */
         arena_init(&self->cli->arena, CLI_MEMORY_MAX);
@@ -101,7 +109,10 @@ static struct curl_slist *headers_of(struct cli *cli, const char *url)
 static long follow_node(struct follow *self, const char *url, char *why)
 {
     struct curl_slist *headers = headers_of(self->cli, url);
+    struct curl_header *cluster = NULL;
     char whole[4096];
+    if (self->cluster_id[0])
+        http_call_header(&headers, "X-Autonomy-Cluster: %s", self->cluster_id);
     int length = snprintf(whole, sizeof whole, "%s%s", url, self->path);
     if (self->last_id != EVENT_NONE)
         snprintf(whole + length, sizeof whole - (size_t)length, "%clast_event_id=%llu",
@@ -120,6 +131,8 @@ static long follow_node(struct follow *self, const char *url, char *why)
     (void)curl_easy_perform(self->curl);
     curl_slist_free_all(headers);
     curl_easy_getinfo(self->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (curl_easy_header(self->curl, "X-Autonomy-Cluster", 0, CURLH_HEADER, -1, &cluster) == CURLHE_OK)
+        snprintf(self->cluster_id, sizeof self->cluster_id, "%s", cluster->value);
     return status;
 }
 
@@ -151,7 +164,7 @@ static enum cli_exit follow_all(struct follow *self, struct cluster_client *clie
                 continue;
             url = client->urls[i].url;
             long status = follow_node(self, url, why);
-            if (!self->done && status >= 400 && status < 500)
+            if (!self->done && status >= 400 && status < 500 && status != 429)
                 return refused(self, url, status);
         }
         if (self->done)

@@ -299,7 +299,7 @@ static void pipelined_requests_keep_their_order(void **state)
 }
 
 /* Goal: one address can't take all connections.
- * Method: bound of 4; the fifth is closed without a word, and a place that becomes free is given away again.
+ * Method: bound of 4; the fifth is refused, and a place that becomes free is given away again.
  */
 static void connections_per_address_are_bounded(void **state)
 {
@@ -312,9 +312,8 @@ static void connections_per_address_are_bounded(void **state)
         assert_status(&answer, 200);
         http_answer_done(&answer);
     }
-    int more = http_connect(self->port);
-    assert_true(http_closed(more, PATIENCE_MS));
-    close(more);
+    struct http_answer more = fixture_get(self, "/v1/health");
+    assert_problem(&more, 429, "busy");
     for (int i = 0; i < 4; i++)
         close(fds[i]);
     int status = 0;
@@ -327,11 +326,12 @@ static void connections_per_address_are_bounded(void **state)
     assert_int_equal(status, 200);
 }
 
+/* Each begins a second request: one that rests would have to make room. */
 static void ask_on_each(struct http_server *server, int *fds, int count)
 {
     for (int i = 0; i < count; i++) {
         fds[i] = http_connect(http_server_port(server));
-        assert_true(http_send_text(fds[i], "GET /v1/health HTTP/1.1\r\nHost: x\r\n\r\n"));
+        assert_true(http_send_text(fds[i], "GET /v1/health HTTP/1.1\r\nHost: x\r\n\r\nGET / HTTP/1.1\r\n"));
     }
 }
 
@@ -360,8 +360,11 @@ static void connections_are_bounded(void **state)
     struct http_fixture *self = *state;
     struct http_server *server = NULL;
     struct error error = {0};
-    struct http_options options = {
-        .service = self->service, .listen_address = "127.0.0.1:0", .threads = 1, .connections_max = 4};
+    struct http_options options = {.service = self->service,
+                                   .listen_address = "127.0.0.1:0",
+                                   .threads = 1,
+                                   .connections_max = 4,
+                                   .header_timeout_s = 300};
     int fds[6];
     assert_int_equal(http_server_open(&options, &server, &error), ERROR_OK);
     ask_on_each(server, fds, 6);
@@ -385,7 +388,8 @@ static void descriptors_are_left_for_the_stores(void **state)
     struct http_fixture *self = *state;
     struct http_server *server = NULL;
     struct error error = {0};
-    struct http_options options = {.service = self->service, .listen_address = "127.0.0.1:0", .threads = 1};
+    struct http_options options = {
+        .service = self->service, .listen_address = "127.0.0.1:0", .threads = 1, .header_timeout_s = 300};
     struct rlimit few = {160, 160};
     int fds[100];
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &few), 0);

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/http_head.h"
 #include "base/json_text.h"
 #include "base/listen.h"
 #include "base/path.h"
@@ -23,6 +24,7 @@
 
 #define CONNECTION_MEMORY       (32u * 1024u)
 #define CONNECTION_MEMORY_WAITS (256u * 1024u)
+#define TARGET_ARENA_BYTES      (16u * CONNECTION_MEMORY_WAITS) /* for whatever fits into a request line */
 #define FULL_PAUSE_MS           100u /* while this process may open no more files */
 
 struct serve {
@@ -38,6 +40,11 @@ struct serve {
     bool closing;
 };
 
+static const struct serve_route no_route = {0};
+static const struct http_fault bad_escape = {400, "malformed",
+                                             "the URL has an invalid escape or isn't UTF-8"},
+                               too_long = {413, "too_big", "the body is too long"};
+
 /* --- which route --- */
 
 static bool fits(const struct serve_route *route, const struct serve_request *request)
@@ -51,10 +58,8 @@ static bool fits(const struct serve_route *route, const struct serve_request *re
 /** Where there is none, the request is refused at its end. */
 static void find_route(const struct serve *self, struct serve_request *request)
 {
-    static const struct serve_route nothing = {0};
     const struct serve_route *first = self->options.tables[0].routes;
     CHECK(first, "a server has routes");
-    request->route = &nothing;
     for (const struct serve_table *table = self->options.tables; table->routes; table++)
         for (const struct serve_route *route = table->routes; route->path; route++)
             if (fits(route, request)) {
@@ -82,43 +87,141 @@ const char *serve_text(const struct serve_request *request, const char *name)
     return text ? text : "";
 }
 
-static enum MHD_Result add_argument(void *arguments, enum MHD_ValueKind kind, const char *name,
+static bool is_refused(const struct serve_request *request)
+{
+    return request->fault || request->error.code != ERROR_OK;
+}
+
+static size_t keep_escapes(void *context, struct MHD_Connection *connection, char *text)
+{
+    (void)context, (void)connection;
+    return strlen(text); /* libmicrohttpd would decode %00, and what follows it would be lost */
+}
+
+static enum MHD_Result add_argument(void *context, enum MHD_ValueKind kind, const char *name,
                                     const char *value)
 {
+    struct serve_request *request = context;
+    const char *key = text_unescape(name, strlen(name), &request->arena);
+    const char *text = value ? text_unescape(value, strlen(value), &request->arena) : "";
     (void)kind;
-    (void)json_object_set_new(arguments, name,
-                              json_string(value ? value : "")); /* what isn't text is left out */
+    if (!key || !text)
+        request->fault = &bad_escape;
+    else if (key[0])
+        (void)json_object_set_new(request->query, key, json_string(text));
+    return request->fault ? MHD_NO : MHD_YES;
+}
+
+static enum MHD_Result add_header(void *head, enum MHD_ValueKind kind, const char *name, const char *value)
+{
+    (void)kind;
+    http_head_add(head, name, value);
     return MHD_YES;
+}
+
+static void read_target(struct serve_request *request, const char *target)
+{
+    const char *path = http_target_path(target);
+    request->path = text_unescape(path, strlen(path), &request->arena);
+    request->query = json_object();
+    if (request->path)
+        (void)MHD_get_connection_values(request->connection, MHD_GET_ARGUMENT_KIND, add_argument, request);
+    else
+        request->fault = &bad_escape;
+}
+
+/** @return false: it is answered now, without its body */
+static bool begin_request(const struct serve *self, struct serve_request *request, const char *target,
+                          const char *version)
+{
+    struct http_head head = {0};
+    uint64_t length = 0;
+    (void)MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, &head);
+    request->fault = http_head_fault(&head, version);
+    if (request->fault)
+        return false;
+    read_target(request, target);
+    if (!request->fault)
+        find_route(self, request);
+    request->status = request->route->status;
+    if (request->route->begin && !request->route->begin(request))
+        return false;
+    if (!request->route->add && parse_u64(serve_header(request, "Content-Length"), UINT64_MAX, &length) &&
+        length > self->options.body_bytes_max && !is_refused(request))
+        request->fault = &too_long;
+    return !head.expects || !is_refused(request);
+}
+
+/** @return false: the connection is cut */
+static bool take_body(const struct serve *self, struct serve_request *request, struct span part)
+{
+    const bool is_unwanted = is_refused(request) || strcmp(request->method, MHD_HTTP_METHOD_GET) == 0;
+    request->received_bytes += part.bytes;
+    if (request->fault)
+        return request->received_bytes <= http_drain_bytes(self->options.body_bytes_max);
+    if (is_unwanted)
+        return true; /* what a GET is about is in its URL */
+    if (request->route->add)
+        return request->route->add(request, part);
+    bytes_append(&request->body, part.data, part.bytes);
+    if (request->body.overflow)
+        request->fault = &too_long;
+    return true;
 }
 
 static void answer_request(struct serve_request *request)
 {
     json_t *arguments = NULL;
-    if (!request->route->raw && !request->route->add && request->error.code == ERROR_OK) {
-        if (request->body.length > 0) {
+    if (!request->route->raw && !request->route->add && !is_refused(request)) {
+        if (request->body.length > 0)
             (void)!json_parse(bytes_span(&request->body), &arguments, &request->error);
-        } else {
-            arguments = json_object();
-            (void)MHD_get_connection_values(request->connection, MHD_GET_ARGUMENT_KIND, add_argument,
-                                            arguments);
-        }
+        else
+            arguments = json_incref(request->query);
     }
     request->arguments = arguments;
-    if (request->error.code == ERROR_OK && request->route->answer(request) == ERROR_OK)
+    if (!is_refused(request) && request->route->answer(request) == ERROR_OK)
         request->error.code = ERROR_OK; /* what a function has tried and got over */
     request->arguments = NULL;
     json_decref(arguments);
 }
 
-static enum MHD_Result send_answer(struct serve_request *request)
+/* NOLINTNEXTLINE(readability-non-const-parameter): libmicrohttpd says what it takes */
+static ssize_t give_nothing(void *context, uint64_t position, char *out, size_t room)
+{
+    (void)context, (void)position, (void)out, (void)room;
+    return MHD_CONTENT_READER_END_OF_STREAM;
+}
+
+static struct MHD_Response *make_response(struct serve_request *request)
 {
     size_t length;
-    if (request->error.code != ERROR_OK) {
-        request->status = refusal_status(REFUSAL_AGENT, request->error.code);
-        request->json =
-            refusal_problem(request->status, error_name(request->error.code), request->error.message);
-        request->type = PROBLEM_CONTENT_TYPE;
+    if (request->status != 304) {
+        uint8_t *text = bytes_take(&request->text, &length);
+        return MHD_create_response_from_buffer(length, text, MHD_RESPMEM_MUST_FREE);
     }
+    /* Only this way does libmicrohttpd send neither a wrong length nor a last chunk. */
+    struct MHD_Response *response =
+        MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1, give_nothing, NULL, NULL);
+    if (response)
+        (void)MHD_set_response_options(response, MHD_RF_HTTP_1_0_COMPATIBLE_STRICT, MHD_RO_END);
+    return response;
+}
+
+static void write_problem(struct serve_request *request, const struct http_fault *fault)
+{
+    request->status = fault->status;
+    request->json = refusal_problem(fault->status, fault->code, fault->detail);
+    request->type = PROBLEM_CONTENT_TYPE;
+}
+
+static enum MHD_Result send_answer(struct serve_request *request)
+{
+    const enum error_code code = request->error.code;
+    if (request->fault)
+        write_problem(request, request->fault);
+    else if (code != ERROR_OK)
+        write_problem(request, &(struct http_fault){refusal_status(REFUSAL_AGENT, code), error_name(code),
+                                                    request->error.message});
     if (request->json) {
         bytes_clear(&request->text);
         const bool written = json_text(request->json, JSON_INDENT(2), &request->text);
@@ -126,8 +229,7 @@ static enum MHD_Result send_answer(struct serve_request *request)
         bytes_append_text(&request->text, "\n");
         request->type = request->type ? request->type : "application/json";
     }
-    uint8_t *text = bytes_take(&request->text, &length);
-    struct MHD_Response *response = MHD_create_response_from_buffer(length, text, MHD_RESPMEM_MUST_FREE);
+    struct MHD_Response *response = make_response(request);
     CHECK(response, "out of memory");
     if (request->type)
         (void)MHD_add_response_header(response, "Content-Type", request->type);
@@ -138,20 +240,18 @@ static enum MHD_Result send_answer(struct serve_request *request)
     return result;
 }
 
-static enum MHD_Result take_request(void *context, struct MHD_Connection *connection, const char *path,
+static enum MHD_Result take_request(void *context, struct MHD_Connection *connection, const char *target,
                                     const char *method, const char *version, const char *data, size_t *length,
                                     void **slot)
 {
     const struct serve *self = context;
     struct serve_request *request = *slot;
-    (void)version;
     if (!request) {
         *slot = request = memory_zero(1, sizeof *request);
-        *request = (struct serve_request){.method = method, .path = path, .connection = connection};
-        find_route(self, request);
-        request->status = request->route->status;
+        *request = (struct serve_request){.route = &no_route, .method = method, .connection = connection};
+        arena_init(&request->arena, TARGET_ARENA_BYTES);
         bytes_init(&request->body, self->options.body_bytes_max);
-        return !request->route->begin || request->route->begin(request) ? MHD_YES : send_answer(request);
+        return begin_request(self, request, target, version) ? MHD_YES : send_answer(request);
     }
     if (*length == 0) {
         answer_request(request);
@@ -159,12 +259,7 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *connec
     }
     const struct span part = span_of(data, *length);
     *length = 0;
-    if (request->error.code != ERROR_OK || strcmp(request->method, MHD_HTTP_METHOD_GET) == 0)
-        return MHD_YES; /* what a GET is about stands in its URL */
-    if (request->route->add)
-        return request->route->add(request, part) ? MHD_YES : MHD_NO;
-    bytes_append(&request->body, part.data, part.bytes);
-    return request->body.overflow ? MHD_NO : MHD_YES;
+    return take_body(self, request, part) ? MHD_YES : MHD_NO;
 }
 
 static void end_request(void *context, struct MHD_Connection *connection, void **slot,
@@ -177,6 +272,8 @@ static void end_request(void *context, struct MHD_Connection *connection, void *
     if (request->route->end)
         request->route->end(request);
     json_decref(request->json);
+    json_decref(request->query);
+    arena_done(&request->arena);
     bytes_done(&request->text);
     bytes_done(&request->body);
     free(request);
@@ -282,8 +379,9 @@ static struct MHD_Daemon *start_daemon(struct serve *self, int socket)
         {MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)(uintptr_t)options->pem},
         {MHD_OPTION_END, 0, NULL},
     };
-    /* Not select(): it knows no descriptor past 1023, and an agent may have more files open. */
-    const unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_ITC | MHD_USE_AUTO |
+    /* Not select(): it knows no descriptor past 1023, and an agent may have more files open. Not epoll: libmicrohttpd
+     * then misses a client's end that comes together with its data. */
+    const unsigned flags = MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_ITC | MHD_USE_POLL |
                            (options->socket ? MHD_USE_NO_LISTEN_SOCKET : 0u) |
                            (options->waits ? MHD_USE_THREAD_PER_CONNECTION : 0u) |
                            (options->pem ? MHD_USE_TLS : 0u);
@@ -294,7 +392,8 @@ static struct MHD_Daemon *start_daemon(struct serve *self, int socket)
         options->connections_of_address_max, MHD_OPTION_CONNECTION_TIMEOUT, options->silence_s,
         MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         (size_t)(options->waits ? CONNECTION_MEMORY_WAITS : CONNECTION_MEMORY), MHD_OPTION_NOTIFY_COMPLETED,
-        end_request, NULL, MHD_OPTION_ARRAY, keys, MHD_OPTION_END);
+        end_request, NULL, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL, MHD_OPTION_ARRAY, keys,
+        MHD_OPTION_END);
     CHECK(daemon, "libmicrohttpd doesn't start");
     return daemon;
 }

@@ -10,19 +10,22 @@
  * A function that fails fills `request->error`, and the client gets application/problem+json with type, title, status,
  * detail and code.
  *
- * A client that is silent for too long loses its connection, and so does one whose body is too long. Past the bound of
- * connections clients wait until one leaves; at an address whose connections have threads they are cut.
+ * Requests are checked as a node checks them (base/http_head.h), and a body that is too long gets 413. A client that is
+ * silent for too long loses its connection. Past the bound of connections clients wait until one leaves; at an address
+ * whose connections have threads they are cut.
  *
  * Threads: those of the server; many requests at once.
  * Layering: libmicrohttpd stays behind this header. */
 #pragma once
 
+#include "base/arena.h"
 #include "base/bytes.h"
 #include "base/error.h"
 
 #define SERVE_TAG_BYTES  40u
 #define SERVE_TABLES_MAX 3u
 
+struct http_fault;
 struct json_t;
 struct MHD_Connection;
 
@@ -43,7 +46,12 @@ struct serve_request {
     const char *type;          /* Content-Type; NULL: none */
     char tag[SERVE_TAG_BYTES]; /* ETag, with quotes; "": none */
 
-    struct MHD_Connection *connection; /* for serve.c */
+    /* For serve.c: */
+    struct MHD_Connection *connection;
+    struct arena arena; /* path and query, decoded */
+    struct json_t *query;
+    const struct http_fault *fault; /* why it is refused, where no route was asked */
+    uint64_t received_bytes;
 };
 
 struct serve_route {

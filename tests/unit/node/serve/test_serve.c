@@ -45,6 +45,8 @@ static enum error_code echo(struct serve_request *request)
     bytes_printf(&request->text, "%s=%.*s", request->rest, (int)request->body.length,
                  (const char *)request->body.data);
     snprintf(request->tag, sizeof request->tag, "\"1\"");
+    if (strcmp(serve_header(request, "If-None-Match"), request->tag) == 0)
+        request->status = 304;
     return ERROR_OK;
 }
 
@@ -195,12 +197,11 @@ static void uploads_end_as_the_route_says(void **state)
     assert_string_equal(ask(self, "PUT /upload", "X-Fate: cut\r\n", 200, "xyz"), "");
 }
 
-/* Goal: too long a body and silence each cost a connection; one client too many waits until another has gone. */
+/* Goal: silence costs a connection; one client too many waits until another has gone. */
 static void clients_past_a_bound_are_cut_or_wait(void **state)
 {
     struct fixture *self = *state;
     int silent[CONNECTIONS_MAX];
-    assert_string_equal(ask(self, "PUT /echo/", "", 101, (char[102]){[0 ... 100] = 'x'}), "");
     for (size_t i = 0; i < CONNECTIONS_MAX; i++)
         silent[i] = connect_client(self);
     assert_true(has(ask(self, "GET /greeting?name=ann", "", 0, NULL), "200", "ann"));
@@ -208,6 +209,47 @@ static void clients_past_a_bound_are_cut_or_wait(void **state)
         read_answer(self, silent[i]);
         assert_string_equal(self->answer, "");
     }
+}
+
+/* Goal: what a node refuses is refused here, too, and reaches no route. */
+static void ambiguous_requests_are_refused(void **state)
+{
+    static const char *const rows[][2] = {
+        {"PUT /upload", "Content-Length: 1\r\n"},
+        {"PUT /upload", "Transfer-Encoding: chunked\r\n"},
+        {"PUT /upload", "Host: y\r\n"},
+        {"PUT /upload", "Content-Length : 1\r\n"},
+        {"PUT /upload%00x", ""},
+        {"PUT /upload?a=b%00c", ""},
+        {"PUT /echo/%ff", ""},
+        {"PUT /echo/%4", ""},
+    };
+    struct fixture *self = *state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        if (!has(ask(self, rows[i][0], rows[i][1], 2, "xy"), "400", ""))
+            fail_msg("row %zu: %s", i, self->answer);
+    assert_int_equal(self->begun, 0);
+    assert_true(
+        has(ask(self, "GET http://any.example/gr%65eting?&name=a%2Bb+c&", "", 0, NULL), "200", "a+b c"));
+}
+
+/* Goal: a client hears that its body is too long, or of no use, and before it sends it if it waits for our word. */
+static void unwanted_bodies_are_refused_in_words(void **state)
+{
+    struct fixture *self = *state;
+    assert_true(has(ask(self, "PUT /echo/", "", 100, (char[101]){[0 ... 99] = 'x'}), "200", "=xxx"));
+    assert_true(has(ask(self, "PUT /echo/", "", 101, (char[102]){[0 ... 100] = 'x'}), "413", "too_big"));
+    assert_true(has(ask(self, "PUT /echo/", "Expect: 100-continue\r\n", 101, NULL), "413", "too_big"));
+    assert_true(has(ask(self, "PUT /nothing", "Expect: 100-continue\r\n", 2, NULL), "404", "not_found"));
+}
+
+/* Goal: 304 has neither a length nor a last chunk. */
+static void not_modified_ends_with_its_headers(void **state)
+{
+    const char *answer = ask(*state, "GET /echo/", "If-None-Match: \"1\"\r\n", 0, NULL);
+    assert_true(has(answer, "304", "ETag"));
+    assert_null(strstr(answer, "Content-Length"));
+    assert_string_equal(strstr(answer, "\r\n\r\n"), "\r\n\r\n");
 }
 
 /* Goal: people can ask an agent that has many files open. Method: more than select() knows. */
@@ -252,6 +294,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(refusals_are_problems, set_up, tear_down),
         cmocka_unit_test_setup_teardown(uploads_end_as_the_route_says, set_up, tear_down),
         cmocka_unit_test_setup_teardown(clients_past_a_bound_are_cut_or_wait, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(ambiguous_requests_are_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(unwanted_bodies_are_refused_in_words, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(not_modified_ends_with_its_headers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(many_open_files_keep_nobody_out, set_up, tear_down),
         cmocka_unit_test_setup_teardown(socket_is_for_its_owner, set_up, tear_down),
     };

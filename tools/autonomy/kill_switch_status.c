@@ -2,26 +2,66 @@
  * one that is cut off or dead doesn't hide the others. */
 #include <jansson.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/limits.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
 
 #define ASK_MS            1000u /* one node */
+#define BALANCER_ROUNDS   4u    /* so many times as many tries as there are members */
 #define PAUSE_MS          100u
 #define MISSING_PAUSE_MS  1000u /* the whole fleet is read each time */
 #define MISSING_NAMED_MAX 10u
 
+/* The URL that was named, unless it is a member's own. */
+static const char *balancer_url(struct cli *cli, const json_t *members)
+{
+    const char *named = cli_client(cli)->urls[0].url;
+    json_t *member;
+    size_t i;
+    json_array_foreach(members, i, member)
+    {
+        const char *url = json_string_value(json_object_get(member, "url"));
+        if (url != NULL && strcmp(url, named) == 0)
+            return NULL;
+    }
+    return named;
+}
+
+/* A load balancer may be the only way to the members: it is asked until this one answers. @return NULL: it didn't */
+static json_t *ask_balancer(struct cli *cli, const json_t *members, const json_t *member, const char *path)
+{
+    const char *url = balancer_url(cli, members);
+    json_t *row = NULL;
+    bool answers = url != NULL;
+    for (size_t i = 0; answers && row == NULL && i < BALANCER_ROUNDS * json_array_size(members); i++) {
+        struct cluster_answer answer;
+        cluster_client_done(cli_client(cli)); /* a connection that is kept may always lead to the same node */
+        cluster_client_send_to(cli_client(cli), url, "GET", path, NULL, ASK_MS, &answer);
+        answers = answer.status != 0;
+        if (answer.exit == CLI_DONE &&
+            json_equal(json_object_get(answer.json, "node"), json_object_get(member, "name")))
+            row = json_incref(answer.json);
+        cluster_answer_done(&answer);
+    }
+    return row;
+}
+
 /* What the member says, or a row that says why nobody knows. */
-static json_t *ask(struct cli *cli, const json_t *member, const char *path)
+static json_t *ask(struct cli *cli, const json_t *members, const json_t *member, const char *path)
 {
     struct cluster_answer answer;
     const char *url = json_string_value(json_object_get(member, "url"));
     cluster_client_send_to(cli_client(cli), url != NULL ? url : "", "GET", path, NULL, ASK_MS, &answer);
-    json_t *row =
-        answer.exit == CLI_DONE ? json_incref(answer.json) : json_pack("{s:s}", "problem", answer.message);
+    json_t *row = answer.exit == CLI_DONE ? json_incref(answer.json)
+                  : answer.status == 0    ? ask_balancer(cli, members, member, path)
+                                          : NULL;
+    if (row == NULL)
+        row = json_pack("{s:s}", "problem", answer.message);
     json_object_set(row, "node", json_object_get(member, "name"));
     cluster_answer_done(&answer);
     return row;
@@ -75,7 +115,7 @@ static json_t *hosts_heard(struct cli *cli, const json_t *members, const char *p
     size_t i, j;
     json_array_foreach(members, i, member)
     {
-        json_t *row = ask(cli, member, arena_printf(&cli->arena, "%s?names=true", path));
+        json_t *row = ask(cli, members, member, arena_printf(&cli->arena, "%s?names=true", path));
         json_array_foreach(json_object_get(row, "heard"), j, name)
             json_object_set_new(heard, json_string_value(name), json_true());
         json_decref(row);
@@ -108,12 +148,15 @@ static void look_for_hosts(struct cli *cli, const json_t *members, const char *p
 static struct answers ask_all(struct cli *cli, const json_t *members, const char *path)
 {
     struct answers answers = {.rows = json_array(), .missing = json_array()};
-    json_t *member;
-    size_t i;
-    json_array_foreach(members, i, member)
-    {
-        json_array_append_new(answers.rows, ask(cli, member, path));
-    }
+    const size_t count = json_array_size(members);
+    uint16_t
+        first; /* in a fixed order, a round robin would send each web client's next request to the same node */
+    random_bytes(&first, sizeof first);
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(answers.rows, json_null());
+    for (size_t i = first; i < first + count; i++)
+        json_array_set_new(answers.rows, i % count,
+                           ask(cli, members, json_array_get(members, i % count), path));
     if (nodes_have_it(answers.rows))
         look_for_hosts(cli, members, path, &answers);
     return answers;

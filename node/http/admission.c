@@ -34,10 +34,12 @@ struct admission *admission_new(uint32_t connections_max, const char *const *pro
 {
     struct admission *self = memory_zero(1, sizeof *self);
     self->connections_max = connections_max;
-    while (proxies != NULL && proxies[self->proxy_count] != NULL)
-        self->proxy_count++;
-    self->proxies = memory_zero(self->proxy_count + 1, sizeof *self->proxies);
-    for (uint32_t i = 0; i < self->proxy_count; i++)
+    uint32_t count = 0;
+    while (proxies != NULL && proxies[count] != NULL)
+        count++;
+    self->proxy_count = count;
+    self->proxies = memory_zero(count + 1, sizeof *self->proxies);
+    for (uint32_t i = 0; i < count; i++)
         CHECK(network_parse(proxies[i], &self->proxies[i]), "the configuration has checked %s", proxies[i]);
     pthread_mutex_init(&self->lock, NULL);
     return self;

@@ -93,7 +93,7 @@ void stream_hub_fetched(struct stream_hub *self, const struct stream_receipt *re
  *
  * @param after  the records after this one are sent; UINT64_MAX: those that commit from now on
  * @return ERROR_BUSY at streams_max; ERROR_UNAVAILABLE without a state */
-enum error_code stream_open(struct stream_hub *self, struct request *request,
+enum error_code stream_open(struct stream_hub *hub, struct request *request,
                             const struct stream_filter *filter, uint64_t after, struct error *error) MUST_USE;
 
 /** An event's frame: `id:`, `event:` and `data:` lines and the empty one. */

@@ -147,7 +147,7 @@ def test_official_clients_evaluate_and_hear_of_changes() -> None:
 
 
 def test_every_node_tells_of_every_change() -> None:
-    """A stream on each node gets an event for each change, one at once when it comes back with an old id, or with the newest one: it may not have fetched."""
+    """A stream on each node gets an event for each change, and one at once when it comes back, with whatever id."""
     with Cluster(3) as cluster, contextlib.ExitStack() as stack:
         streams = [stack.enter_context(news(node)) for node in cluster.nodes]
         for stream in streams:
@@ -269,7 +269,7 @@ def test_local_kill_switch_holds_without_a_quorum_and_is_on_record_afterwards() 
             wait_for("news of the switch", lambda: len(events) >= 2)
             told = cli(env, "kill-switch", "status", "DISABLE_NEW", "--wait", "1s", "--output", "json", check=False)
             rows = {row["node"]: row for row in json.loads(told.stdout)["nodes"]}
-            assert told.returncode == 1 and (rows["n3"]["active"], rows["n3"]["clients"], rows["n3"]["behind"]) == (True, 1, 1), rows  # it hasn't fetched
+            assert told.returncode == 1 and (rows["n3"]["active"], rows["n3"]["clients"], rows["n3"]["behind"]) == (True, 1, 1), rows
             assert "problem" in rows["n1"], "a dead node counts as one that has it"
         node.kill()
         node.start()

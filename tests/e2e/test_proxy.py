@@ -70,7 +70,8 @@ class Site:
         """@return the status; 0: no answer"""
         connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE_S, context=ssl.create_default_context(cafile=self.both))
         try:
-            connection.request(method, path, body and json.dumps(body), self.cluster.nodes[0].headers(**headers, **{"Content-Type": "application/json"}))
+            proven = self.cluster.nodes[0].headers(**headers)
+            connection.request(method, path, body and json.dumps(body), {**proven, "Content-Type": "application/json"})
             return connection.getresponse().status
         except (OSError, http.client.HTTPException):
             return 0

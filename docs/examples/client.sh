@@ -30,8 +30,8 @@ next_node() {
 }
 
 # ask METHOD PATH [BODY] [TIMEOUT_S]: leaves the answer of whichever node gives one in $answer. No answer, 429, 503 and 507 (nothing
-# happened) and 502 and 504 (it may have happened) go on to the next node. All attempts at a change carry the same Idempotency-Key: it happens
-# once, and whoever asks again gets the first answer.
+# happened) and 502 and 504 (it may have happened) go on to the next node. All attempts at a change carry the same Idempotency-Key:
+# it happens once, and whoever asks again gets the first answer.
 ask() {
     local method=$1 path=$2 body=${3:-} timeout_s=${4:-10} status key again='' end=$((SECONDS + patience_s)) options=()
     if [ "$method" != GET ]; then

@@ -202,6 +202,7 @@ static const struct status_row statuses[] = {
     {415, "A body of another media type."},
     {416, "The file ends before that."},
     {422, "A field or argument is unknown, missing or out of range; detail has its path and range."},
+    {429, "Your address has too many connections to this node: nothing happened."},
     {500, "This node's disk; ask another node."},
     {501, "The body comes in a transfer coding other than chunked."},
     {503, "No leader, no quorum, or a queue is full: nothing happened. Repeat."},
@@ -241,9 +242,10 @@ static void add_problems(struct document *self)
     json_decref(schema_describe(&problem_shape, DESCRIBE_SHOWN, NULL, self->schemas));
     for (size_t i = 0; i < STATUS_COUNT; i++) {
         json_t *about = common_headers();
-        if (statuses[i].status == 503)
+        if (statuses[i].status == 503 || statuses[i].status == 429)
             set(about, "Retry-After", reference("headers", "Retry-After"));
-        if (statuses[i].status == 401) { /* a stranger isn't told how far the cluster is */
+        if (statuses[i].status == 401 ||
+            statuses[i].status == 429) { /* a stranger isn't told how far the cluster is */
             json_object_del(about, "X-Autonomy-Index");
             json_object_del(about, "X-Autonomy-Term");
         }

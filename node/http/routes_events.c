@@ -80,6 +80,10 @@ static void open_events(struct request *request, struct events_question *questio
     if (question->filter.strayed && theirs == NULL && !question->confirmed) {
         request->parsed = question;
         request_confirm(request, on_confirmed);
+    } else if (question->filter.strayed && theirs != NULL && !stream_hub_knows_restore(hub)) {
+        problem_answer(request, 503, "unavailable",
+                       "your id is one of another cluster, and no restore is on record here yet; retry, or "
+                       "begin without an id");
     } else if (stream_open(hub, request, &question->filter, question->after, &error) == ERROR_OK) {
         answer_header(request, EVENTS_CLUSTER, ours);
     } else {

@@ -191,6 +191,12 @@ static bool find_restore(struct service *service, struct restore *out)
     return code == ERROR_OK;
 }
 
+bool stream_hub_knows_restore(struct stream_hub *hub)
+{
+    struct restore restore = {0};
+    return find_restore(hub->service, &restore) && restore.seq != 0;
+}
+
 /* The reader may come back before the restore is on record, so this is asked again at each new record. */
 static void follow_restore(struct stream *self)
 {

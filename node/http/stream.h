@@ -72,6 +72,8 @@ struct stream_reach {
 };
 struct stream_reach stream_hub_reach(struct stream_hub *self);
 uint32_t stream_hub_count(struct stream_hub *self);
+/** Whether this node's trail has the record of a restore. */
+bool stream_hub_knows_restore(struct stream_hub *hub);
 /** The seq of the newest record in this node's state. */
 enum error_code stream_hub_newest(struct stream_hub *hub, uint64_t *out, struct error *error) MUST_USE;
 

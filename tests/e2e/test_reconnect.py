@@ -39,6 +39,8 @@ def test_follower_of_events_hears_of_a_restore() -> None:
     """One follower comes back at once. The other is paused until the new history is longer than the old one."""
     with Cluster(1) as cluster, contextlib.ExitStack() as stack:
         env = cli_env(cluster)
+        stranger = cluster.nodes[0].ask("GET", "/v1/events?last_event_id=1", None, {"X-Autonomy-Cluster": "another"})
+        assert stranger.status == 503 and "another cluster" in stranger.json()["detail"], stranger
         backup = json.loads(cli(env, "ha", "backup", "create", "--reason", "test", "--output", "json").stdout)["backup_id"]
         outputs, followers = [cluster.folder / name for name in ("prompt", "paused")], []
         for path in outputs:
@@ -57,11 +59,11 @@ def test_follower_of_events_hears_of_a_restore() -> None:
             pass
         followers[1].send_signal(signal.SIGCONT)
         for path in outputs:
-            wait_for("the new history", lambda p=path: f"  {newest}  flags.set" in p.read_text())
+            wait_for("the new history", lambda p=path: f"  {newest}  flags.set" in (t := p.read_text()) and "  ha.backup.restored" in t)
             notice, *lines = path.read_text().split("restored from a backup that ends with record ")[1].splitlines()
             shared = int(notice.split(";")[0])
             assert [int(line.split()[1]) for line in lines][:newest - shared] == list(range(shared + 1, newest + 1)), lines
-            assert "ha.leader.elected" in "".join(lines) and "ha.backup.restored" in "".join(lines), lines
+            assert "ha.leader.elected" in lines[0], "the new cluster's first record, which comes before that of the restore"
         plain = cli(env, "events", "--since", str(newest + 100), "--event-type", "ha.backup.restored", "--limit", "1")
         assert "restored from a backup" in plain.stderr and "ha.backup.restored" in plain.stdout, "known by its id alone"
 

@@ -105,7 +105,15 @@ static struct curl_slist *headers_of(struct cli *cli, const char *url)
     return list;
 }
 
-/* @return the HTTP status, 0 when nobody answered; `why` then says what libcurl said */
+static void tell_detail(const struct follow *self, char why[CURL_ERROR_SIZE])
+{
+    json_t *problem = json_loadb((const char *)self->problem.data, self->problem.length, 0, NULL);
+    const char *detail = json_string_value(json_object_get(problem, "detail"));
+    snprintf(why, CURL_ERROR_SIZE, "%s", detail ? detail : "");
+    json_decref(problem);
+}
+
+/* @return the HTTP status, 0 when nobody answered; `why` then says what libcurl said, or a node that can't now */
 static long follow_node(struct follow *self, const char *url, char *why)
 {
     struct curl_slist *headers = headers_of(self->cli, url);
@@ -131,6 +139,8 @@ static long follow_node(struct follow *self, const char *url, char *why)
     (void)curl_easy_perform(self->curl);
     curl_slist_free_all(headers);
     curl_easy_getinfo(self->curl, CURLINFO_RESPONSE_CODE, &status);
+    if (status == 503)
+        tell_detail(self, why);
     if (curl_easy_header(self->curl, "X-Autonomy-Cluster", 0, CURLH_HEADER, -1, &cluster) == CURLHE_OK)
         snprintf(self->cluster_id, sizeof self->cluster_id, "%s", cluster->value);
     return status;

@@ -10,6 +10,7 @@
 #include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
+#include "node/http/status.h"
 #include "node/http/stream.h"
 
 #define SWITCH_ARENA_BYTES (1024u * 1024u)
@@ -42,9 +43,10 @@ static const struct field done_fields[] = {
 const struct schema local_activation_shape = SHAPE("activated here", done_fields);
 static const struct field reach_fields[] = {
     SHAPE_TEXT("name"),
+    SHAPE_TEXT("node", .help = "that answers"),
     SHAPE_YES_NO("active", .help = "for whoever asks this node"),
     SHAPE_COUNT("clients", .help = "that keep a connection to this node, to hear of changed flags"),
-    SHAPE_COUNT("behind", .help = "of them: haven't taken the latest news yet"),
+    SHAPE_COUNT("behind", .help = "of them: haven't fetched the latest flags yet"),
     SHAPE_COUNT("hosts", .help = "whose agents ask this node"),
     SHAPE_COUNT("hosts_behind", .help = "of them: lack the latest flags"),
     SHAPE_TEXTS("lagging", .help = "up to ten of those"),
@@ -195,6 +197,7 @@ static void on_hosts(struct request *request)
     }
     const struct stream_reach reach = stream_hub_reach(server_streams(request->server));
     json_object_update(answer, hosts);
+    json_object_set_new(answer, "node", json_string(status_take(request)->name));
     json_object_set_new(answer, "clients", json_integer(reach.clients));
     json_object_set_new(answer, "behind", json_integer(reach.behind));
     answer_json(request, 200, json_incref(answer));

@@ -161,7 +161,7 @@ def test_each_proxy_serves_through_a_restart_of_each_node() -> None:
             programs.do("wait", "shown", True)
         wait_for("four streams", lambda: sum(reach(node)[0] for node in cluster.nodes) == 4)
         cli(people[1], "kill-switch", "activate", "DISABLE_NEW", "--reason", "test")
-        cli(people[2], "kill-switch", "status", "DISABLE_NEW", "--wait", "120s", timeout_s=180)
+        cli(people[0], "kill-switch", "status", "DISABLE_NEW", "--wait", "120s", timeout_s=180)
         for programs, env in zip(pages, people):
             programs.do("wait", "shown", False)
             assert "shown" in cli(env, "events", "--since", "0", "--event-type", "flags.set", "--limit", "12").stdout

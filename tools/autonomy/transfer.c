@@ -136,9 +136,10 @@ static enum attempt read_answer(struct transfer *self)
     }
     read_problem(out);
     out->exit = out->status == 401 || out->status == 403 ? CLI_DENIED : CLI_FAILED;
-    if (out->status == 503 || out->status == 507) /* 507: its disk is full, another node's may not be */
+    /* 429 and 507: this node has too many of our connections, or a full disk; another one may not. */
+    if (out->status == 503 || out->status == 507 || out->status == 429 || (out->status == 502 && !change))
         return ATTEMPT_NOTHING;
-    if (out->status == 504 || (out->status == 502 && change))
+    if (out->status == 504 || out->status == 502)
         return ATTEMPT_UNKNOWN;
     return ATTEMPT_ANSWERED;
 }

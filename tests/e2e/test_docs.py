@@ -14,15 +14,15 @@ import subprocess
 from harness import BIN, ROOT, SECURE, Cluster, cli_env, curl_with_token, main
 
 GENERATED = {"docs/reference/cli.md"}
-# On hosts of their own: test_package.py; test_edge_package.py and test_edge_control.py.
-MACHINES = {"docs/install.md", "docs/security.md", "docs/edge.md"}
+# On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
+MACHINES = {"docs/install.md", "docs/security.md"}
 # These start, test or stop a whole cluster of their own; tests/e2e/test_tools.py and test_bench.py run them, and the gate is tools/test.
 ELSEWHERE = re.compile(r"^\s*(tools/(up|down|test|soak|bench|chaos|sim|fuzz|drill|failing-calls)\b|\. run/env)")
 COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/examples/\S+) ")
 
 
 # With encryption a node is invited instead (test_security.py), and a host needs a token of its own (test_hosts.py).
-PLAIN = {"docs/artifacts.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
+PLAIN = {"docs/edge.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
 
 
 def documents():

@@ -51,6 +51,9 @@
  *   'A' kind(1) value \0 seq(8)          - (audit indexes: category, event name, actor, resource)
  *   'o' index(8)                         open action (requested, no outcome yet)
  *   'd' index(8)                         digest at every 1,024th index
+ *   'S' time(8) plan_id                  - (published plans by their start)
+ *   'z' plan_id                          - (plans whose share the leader has to count)
+ *   'i' index(8)                         - (entries that were skipped)
  *   'q' term(8)                          how the epoch of that term lost its quorum (reports)
  *
  * Writing happens between store_begin() and store_commit(): reads see what was written before in the same

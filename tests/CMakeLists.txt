@@ -88,7 +88,7 @@ endforeach()
 # The same with encryption and proven identities: every run has what goes over the network most, and `tools/test --secure` all but these.
 set(secure_always test_failover test_request_id test_membership)
 set(secure_never
-  test_security test_openapi test_failing_calls # they make such clusters themselves
+  test_security test_proxy test_openapi test_failing_calls # they make such clusters themselves
   test_bench test_chaos test_drill test_install test_tools # their tools start nodes, or measure them, as they do by default
   test_clean_machine test_package # install.md's cluster is a secure one anyway
   test_chaos_page test_sim test_speed) # no node of theirs has a network
@@ -118,7 +118,8 @@ set_tests_properties(e2e/test_upgrade e2e/secure_test_upgrade PROPERTIES TIMEOUT
 # What uses threads runs under TSan too (preset tsan): tools/test builds this target and runs the label.
 add_custom_target(tsan_tests)
 foreach(test base/test_worker base/test_resolver fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
-    node/http/test_connections node/http/test_waiting node/http/test_stream node/client/test_outside node/test_node)
+    node/http/test_connections node/http/test_waiting node/http/test_stream node/http/test_notices node/http/test_other_clients
+    node/client/test_outside node/test_node)
   string(REPLACE "/" "_" name ${test})
   if(TARGET unit_${name})
     add_dependencies(tsan_tests unit_${name})

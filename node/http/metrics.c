@@ -330,8 +330,8 @@ static void write_match(struct metric_writer *writer, const struct metrics *metr
 
 /* --- the table --- */
 
-#define FIELD(how, field)  .read = (how), .offset = offsetof(struct metrics, field), .source = #field
-#define BY(function, from) .read = READ_WRITE, .write = (function), .source = (from)
+#define FIELD(how, field) .read = (how), .offset = offsetof(struct metrics, field)
+#define BY(function)      .read = READ_WRITE, .write = (function)
 #define COUNTER(metric_name, metric_unit, metric_labels, text, ...)                                          \
     {                                                                                                        \
         .name = "autonomy_" metric_name, .type = METRIC_COUNTER, .unit = (metric_unit),                      \
@@ -350,17 +350,16 @@ static void write_match(struct metric_writer *writer, const struct metrics *metr
 
 static const struct metric table[] = {
     GAUGE("build_info", "", "version commit level schema", "What this node was built from; always 1.",
-          BY(write_build, "service_version()")),
+          BY(write_build)),
     GAUGE("start_time_seconds", "seconds", "", "When this node started, since 1970.",
           FIELD(READ_MS, node.started_wall_ms)),
 
     COUNTER("http_requests_total", "", "method route code",
-            "Requests that ended, by route template and status; aborted: the client did not stay.",
-            BY(write_requests, "http.routes")),
+            "Requests that ended, by route template and status; aborted: the client disconnected.",
+            BY(write_requests)),
     HISTOGRAM("http_request_duration_seconds", "seconds", "kind",
-              "From a request's headers to the end of its answer, by kind of route.",
-              BY(write_durations, "http.duration_us")),
-    GAUGE("http_requests_in_flight", "", "", "Requests begun and not yet answered whole.",
+              "From a request's headers to the end of its answer, by kind of route.", BY(write_durations)),
+    GAUGE("http_requests_in_flight", "", "", "Requests that have begun and aren't fully answered.",
           FIELD(READ_U64, http.in_flight)),
     COUNTER("http_connections_cut_total", "", "", "Connections cut because their client was slow.",
             FIELD(READ_U64, http.cut)),
@@ -370,9 +369,8 @@ static const struct metric table[] = {
             "Idle connections closed to make room for a new one at api.connections.",
             FIELD(READ_U64, http.displaced)),
 
-    COUNTER("changes_total", "", "outcome",
-            "Changes asked of this node, also those that other nodes sent on, by how they ended.",
-            BY(write_changes, "node.counts.changes")),
+    COUNTER("changes_total", "", "outcome", "Changes sent or forwarded to this node, by outcome.",
+            BY(write_changes)),
     GAUGE("changes_waiting", "", "", "Changes that wait for a leader, the log, another node or the mirror.",
           FIELD(READ_U32, node.counts.changes_waiting)),
     GAUGE("mailbox_items", "", "", "Work that HTTP threads have left for the loop thread.",
@@ -392,8 +390,8 @@ static const struct metric table[] = {
     HISTOGRAM("apply_duration_seconds", "seconds", "",
               "One group of committed commands applied to the state.",
               FIELD(READ_TIMES, node.counts.apply_us)),
-    HISTOGRAM("loop_turn_duration_seconds", "seconds", "", "One turn of the loop thread, waiting left out.",
-              FIELD(READ_TIMES, node.counts.turn_us)),
+    HISTOGRAM("loop_turn_duration_seconds", "seconds", "",
+              "One turn of the loop thread, without its waiting.", FIELD(READ_TIMES, node.counts.turn_us)),
     GAUGE("loop_turn_duration_max_seconds", "seconds", "",
           "The longest turn of the loop since this start joined its cluster.",
           FIELD(READ_US, node.counts.turn_us_max)),
@@ -403,31 +401,27 @@ static const struct metric table[] = {
           "node itself makes others wait.",
           FIELD(READ_US, node.counts.turn_own_us_max)),
 
-    COUNTER("wire_sent_frames_total", "", "peer", "Frames sent to this member.",
-            BY(write_sent_frames, "node.counts.traffic")),
-    COUNTER("wire_sent_bytes_total", "bytes", "peer", "Bytes sent to this member.",
-            BY(write_sent_bytes, "node.counts.traffic")),
+    COUNTER("wire_sent_frames_total", "", "peer", "Frames sent to this member.", BY(write_sent_frames)),
+    COUNTER("wire_sent_bytes_total", "bytes", "peer", "Bytes sent to this member.", BY(write_sent_bytes)),
     COUNTER("wire_received_frames_total", "", "peer", "Frames received from this member.",
-            BY(write_received_frames, "node.counts.traffic")),
+            BY(write_received_frames)),
     COUNTER("wire_received_bytes_total", "bytes", "peer", "Bytes received from this member.",
-            BY(write_received_bytes, "node.counts.traffic")),
+            BY(write_received_bytes)),
     COUNTER("wire_dropped_frames_total", "", "peer",
             "Frames for this member that did not leave: its queue was full or its connection down.",
-            BY(write_dropped_frames, "node.counts.traffic")),
+            BY(write_dropped_frames)),
     COUNTER("wire_connects_total", "", "peer", "Connections that this node opened to this member.",
-            BY(write_connects, "node.counts.traffic")),
+            BY(write_connects)),
     GAUGE("wire_queued_bytes", "bytes", "peer", "Bytes that wait to be sent to this member.",
-          BY(write_queued_bytes, "node.counts.traffic")),
-    GAUGE("peer_connected", "", "peer", "1 while this member is in contact.",
-          BY(write_connected, "node.consensus.members")),
-    GAUGE("peer_heard_age_seconds", "seconds", "peer", "Since this member was last heard; absent: never.",
-          BY(write_heard, "node.consensus.members")),
+          BY(write_queued_bytes)),
+    GAUGE("peer_connected", "", "peer", "1 while this member is in contact.", BY(write_connected)),
+    GAUGE("peer_heard_age_seconds", "seconds", "peer",
+          "Time since this member was last heard; absent: never.", BY(write_heard)),
     GAUGE("peer_match_index", "", "peer", "On the leader: what this member is known to have in its log.",
-          BY(write_match, "node.consensus.members")),
+          BY(write_match)),
 
-    GAUGE("leader", "", "", "1 on the node that leads.", BY(write_leading, "node.consensus.role")),
-    GAUGE("leader_known", "", "", "1 while this node knows who leads.",
-          BY(write_leader_known, "node.consensus.leader_id")),
+    GAUGE("leader", "", "", "1 on the node that leads.", BY(write_leading)),
+    GAUGE("leader_known", "", "", "1 while this node knows who leads.", BY(write_leader_known)),
     GAUGE("leader_ready", "", "", "1 on the leader once it has taken office.",
           FIELD(READ_BOOL, node.consensus.ready)),
     GAUGE("write_ready", "", "", "1 on the node that takes writes now.", FIELD(READ_BOOL, node.write_ready)),
@@ -437,20 +431,20 @@ static const struct metric table[] = {
     COUNTER("elections_total", "", "", "Elections in which this node stood.",
             FIELD(READ_U64, node.consensus.elections)),
     GAUGE("term", "", "", "The current term.", FIELD(READ_U64, node.consensus.term)),
-    GAUGE("generation", "", "", "Of the cluster: 1, and one more each time a quorum was forced.",
+    GAUGE("generation", "", "", "The cluster's generation: 1, plus one for each forced quorum.",
           FIELD(READ_U64, node.consensus.generation)),
-    GAUGE("plans", "", "phase", "Rollout plans on record.", BY(write_plans, "node.tally")),
-    GAUGE("plan_stages", "", "phase", "Their stages.", BY(write_stages, "node.tally")),
+    GAUGE("plans", "", "phase", "Rollout plans on record.", BY(write_plans)),
+    GAUGE("plan_stages", "", "phase", "Stages of the plans on record.", BY(write_stages)),
     GAUGE("plans_stuck", "", "", "Plans that haven't moved for rollout.stuck_after.",
           FIELD(READ_U64, node.tally[TALLY_PLANS_STUCK])),
     GAUGE("plans_watched", "", "", "Plans whose open stage a health monitor watches.",
           FIELD(READ_U64, node.tally[TALLY_PLANS_WATCHED])),
     GAUGE("monitors", "", "state", "Plans by how the last watch of their health monitor ended.",
-          BY(write_monitors, "node.tally")),
+          BY(write_monitors)),
     GAUGE("rollbacks", "", "state",
           "Plans that were rolled back, by how far their hosts are; no_target: there is no version to go "
           "back to.",
-          BY(write_rollbacks, "node.tally")),
+          BY(write_rollbacks)),
     GAUGE("kill_switches_active", "", "", "Kill switches that are on.",
           FIELD(READ_U64, node.active_switches)),
     GAUGE("hosts", "", "state",
@@ -458,33 +452,31 @@ static const struct metric table[] = {
           "ending; silent: nobody "
           "hears "
           "the agent.",
-          BY(write_hosts, "node.tally")),
+          BY(write_hosts)),
 
-    GAUGE("alert_targets_failing", "", "",
-          "Alert targets that don't take what is sent to them. 0 on followers.",
+    GAUGE("alert_targets_failing", "", "", "Alert targets that don't accept their alerts. 0 on followers.",
           FIELD(READ_U32, node.alert_targets_failing)),
     COUNTER("alertmanager_truncated_alerts_total", "", "",
             "Alerts that Alertmanager left out of what it told this node.",
             FIELD(READ_U64, node.counts.alerts_truncated)),
-    GAUGE("break_glass", "", "", "Roles that somebody took for a while, and nobody else has looked at yet.",
+    GAUGE("break_glass", "", "", "Uses of break-glass that nobody has acknowledged yet.",
           FIELD(READ_U64, node.break_glass)),
     GAUGE("tokens_ending", "", "of",
           "Tokens and certificates that end within 14 days, of hosts and of others; counted up to 1,000.",
-          BY(write_tokens_ending, "tokens_ending")),
-    GAUGE("fenced", "", "", "1 while this node takes part in nothing, since the cluster goes on without it.",
-          BY(write_fenced, "node.fenced")),
+          BY(write_tokens_ending)),
+    GAUGE("fenced", "", "", "1 while this node is fenced off, because the cluster continues without it.",
+          BY(write_fenced)),
     GAUGE("quorum", "", "", "1 while this node is in contact with a majority of voters.",
           FIELD(READ_BOOL, node.consensus.quorum)),
     GAUGE("quorum_health", "", "state", "1 for the state that holds: healthy, degraded or lost.",
-          BY(write_quorum_health, "node.quorum_health")),
+          BY(write_quorum_health)),
     COUNTER("quorum_losses_total", "", "", "Times that contact with a majority was lost.",
             FIELD(READ_U64, node.detected_loss_count)),
     GAUGE("split_brain_findings", "", "",
           "Evidence of a split brain that this node found when it last looked, which it does every "
           "split_brain_search_ms.",
           FIELD(READ_U32, node.counts.split_brain_findings)),
-    GAUGE("members", "", "role", "Members of the cluster, as this node knows it.",
-          BY(write_members, "node.consensus.members")),
+    GAUGE("members", "", "role", "Members of the cluster, as this node knows it.", BY(write_members)),
     GAUGE("sync_replicas", "", "", "Voters beside the leader that are in contact and close behind.",
           FIELD(READ_U32, node.sync_replica_count)),
     GAUGE("write_lag_seconds", "seconds", "",
@@ -523,7 +515,8 @@ static const struct metric table[] = {
     GAUGE("backup_newest_time_seconds", "seconds", "",
           "When the newest backup on record was made, since 1970; 0: there is none.",
           FIELD(READ_MS, node.backup_newest_ms)),
-    GAUGE("backup_schedule_seconds", "seconds", "", "How often one is to be made; 0: only when asked for.",
+    GAUGE("backup_schedule_seconds", "seconds", "",
+          "The interval between scheduled backups; 0: only on request.",
           FIELD(READ_MS, node.backup_every_ms)),
     GAUGE("audit_seq", "", "", "Records in the audit trail.", FIELD(READ_U64, node.audit_seq)),
     GAUGE("audit_mirror_seq", "", "", "Records in this node's audit folder.",
@@ -531,10 +524,9 @@ static const struct metric table[] = {
     GAUGE("audit_mirror_failed", "", "", "1 while this node's audit folder can't be written.",
           FIELD(READ_BOOL, node.mirror_failed)),
 
-    GAUGE("store_bytes", "bytes", "", "What the state takes on the disk.",
-          FIELD(READ_U64, usage.store_bytes)),
-    GAUGE("log_bytes", "bytes", "", "What the log takes on the disk.", FIELD(READ_U64, usage.log_bytes)),
-    GAUGE("audit_mirror_bytes", "bytes", "", "What the audit folder takes on the disk.",
+    GAUGE("store_bytes", "bytes", "", "Disk space used by the state.", FIELD(READ_U64, usage.store_bytes)),
+    GAUGE("log_bytes", "bytes", "", "Disk space used by the log.", FIELD(READ_U64, usage.log_bytes)),
+    GAUGE("audit_mirror_bytes", "bytes", "", "Disk space used by the audit folder.",
           FIELD(READ_U64, usage.mirror_bytes)),
     GAUGE("resident_memory_bytes", "bytes", "", "Resident memory of the process.",
           FIELD(READ_U64, usage.resident_bytes)),
@@ -607,10 +599,9 @@ void metrics_write(const struct metrics *metrics, struct bytes *out)
 
 void metrics_reference(struct bytes *out)
 {
-    bytes_append_text(out, "| name | type | unit | labels | what it says | source |\n"
-                           "| --- | --- | --- | --- | --- | --- |\n");
+    bytes_append_text(out, "| name | type | unit | labels | what it says |\n"
+                           "| --- | --- | --- | --- | --- |\n");
     for (size_t i = 0; i < sizeof(table) / sizeof(table[0]); i++)
-        bytes_printf(out, "| `%s` | %s | %s | %s | %s | `%s` |\n", table[i].name,
-                     metric_type_name(table[i].type), table[i].unit, table[i].labels, table[i].help,
-                     table[i].source);
+        bytes_printf(out, "| `%s` | %s | %s | %s | %s |\n", table[i].name, metric_type_name(table[i].type),
+                     table[i].unit, table[i].labels, table[i].help);
 }

@@ -25,7 +25,6 @@ struct metric {
     const char *unit;   /* "seconds", "bytes", "" for a plain number */
     const char *labels; /* their names with blanks between, "" without */
     const char *help;
-    const char *source; /* the field or the function that it comes from */
     void (*write)(struct metric_writer *writer, const struct metrics *metrics);
     size_t offset; /* in struct metrics, for those with one number; see `read` in metrics.c */
     int read;

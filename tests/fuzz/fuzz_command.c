@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/kv/kv.h"
+#include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/fsm.h"
@@ -110,7 +111,7 @@ static void check_views(void)
     json_decref(json);
     CHECK(view_roles(view, &page, &json, &error) == ERROR_OK, "%s", error.message);
     json_decref(json);
-    CHECK(view_whoami(view, "fuzz", &json, &error) == ERROR_OK, "%s", error.message);
+    CHECK(view_whoami(view, "fuzz", "", &json, &error) == ERROR_OK, "%s", error.message);
     json_decref(json);
     CHECK(view_members(view, &json, &error) == ERROR_OK, "%s", error.message);
     json_decref(json);

@@ -136,7 +136,7 @@ static void print_permission(const char *permission, struct bytes *out)
     uint32_t count, printed = 0;
     const struct route *routes = route_all(&count);
     bytes_printf(out, "| %s%s%s |", *permission ? "`" : "",
-                 *permission ? permission : "none: whoever has proven who he is", *permission ? "`" : "");
+                 *permission ? permission : "none: any authenticated client", *permission ? "`" : "");
     for (uint32_t role = 0; role < ROLE_COUNT; role++)
         bytes_append_text(out, roles_have(1ull << role, permission) ? " yes |" : " |");
     for (uint32_t i = 0; i < count; i++)

@@ -2,7 +2,7 @@
  *
  *   'L' principal \0 digest       by owner
  *   'E' room(1) end(8) digest     by end: the first to give way
- *   'F' notice(8) digest          those of whose end the trail hasn't told yet
+ *   'F' notice(8) digest          by when its end is announced; with NOTICE_TOLD once it was
  *   'v' id digest                 by the credential that issued it
  *
  * The record of the counts says that the indexes are there. It is asked, and not the level: a restore brings today's
@@ -18,6 +18,7 @@
 #define ENDING_COUNTED  1000u
 #define NOTICES_A_TICK  256u
 #define NOTICES_NAMED   5u
+#define NOTICE_TOLD     (1ull << 63)
 
 static const struct {
     uint32_t all_max,
@@ -131,6 +132,8 @@ static void set_record(struct apply *apply, const uint8_t *digest, const struct 
     set_index(apply, end_key(room_of(self), self->expires_ms), digest, there);
     if (notice_ms(self) != 0)
         set_index(apply, store_key_u64('F', notice_ms(self)), digest, there);
+    if (!there)
+        set_index(apply, store_key_u64('F', NOTICE_TOLD | notice_ms(self)), digest, false);
     if (self->added_with != NULL)
         set_index(apply, store_key1('v', span_text(self->added_with)), digest, there);
 }
@@ -352,13 +355,30 @@ uint64_t credentials_ending(struct reader reader, enum credential_room room)
     return count;
 }
 
+static void mark_told(struct apply *apply, const struct credential_found *found, bool told)
+{
+    const uint64_t at_ms = notice_ms(&found->credential);
+    set_index(apply, store_key_u64('F', at_ms), found->digest, !told);
+    set_index(apply, store_key_u64('F', NOTICE_TOLD | at_ms), found->digest, told);
+}
+
+/** Visits those that were announced by a clock that has been set back since. They are announced again when it is time. */
+static void scan_told_early(struct reader reader, bool (*visit)(void *, struct span, struct span),
+                            void *context)
+{
+    const struct store_meta *meta = reader_meta(reader);
+    const struct store_key first = store_key_u64('F', NOTICE_TOLD | (store_wall_ms(meta, meta->time_ms) + 1)),
+                           limit = store_key_u64('F', UINT64_MAX);
+    reader_scan_range(reader, &first, &limit, visit, context);
+}
+
 static void tell_ending(struct apply *apply, const struct credential_found *all)
 {
     const char *names = "";
     char id[CREDENTIAL_ID_BYTES], end[TIME_TEXT_BYTES];
     uint64_t count = 0;
     for (const struct credential_found *found = all; found; found = found->next) {
-        set_index(apply, store_key_u64('F', notice_ms(&found->credential)), found->digest, false);
+        mark_told(apply, found, true);
         if (++count > NOTICES_NAMED)
             continue;
         credential_id(found->digest, id);
@@ -402,6 +422,10 @@ void credential_tick(struct apply *apply)
     if (awaits_indexes(search.reader))
         credentials_prepare(apply);
     search.count_max = NOTICES_A_TICK;
+    struct search early = search;
+    scan_told_early(search.reader, search_visit, &early);
+    for (const struct credential_found *found = early.found; found; found = found->next)
+        mark_told(apply, found, false);
     reader_scan_range(search.reader, &first, &limit, search_visit, &search);
     if (search.found != NULL)
         tell_ending(apply, search.found);
@@ -417,11 +441,13 @@ static bool first_notice_visit(void *context, struct span key, struct span value
 uint64_t credential_next_deadline_ms(struct view *view)
 {
     const struct reader reader = view_reader(view);
-    const struct store_key all = store_key1('F', span_of(NULL, 0));
+    const struct store_key first = store_key_u64('F', 0), limit = store_key_u64('F', NOTICE_TOLD);
     uint64_t wall_ms = 0;
-    if (awaits_indexes(reader))
+    if (reader_meta(reader)->level < LEVEL_IDENTITY)
+        return 0;
+    scan_told_early(reader, first_notice_visit, &wall_ms);
+    if (wall_ms != 0 || awaits_indexes(reader))
         return FSM_DEADLINE_SWEEP;
-    if (reader_meta(reader)->level >= LEVEL_IDENTITY)
-        reader_scan(reader, &all, false, first_notice_visit, &wall_ms);
+    reader_scan_range(reader, &first, &limit, first_notice_visit, &wall_ms);
     return store_time_ms(reader_meta(reader), wall_ms);
 }

@@ -32,6 +32,7 @@ struct agent {
     char names[AGENT_UNITS_MAX][NAME_BYTES_MAX + 1];
     uint32_t unit_count;
     struct contact contact;
+    struct renewal_report renewal;
 };
 
 static void wake(const struct agent *self)
@@ -101,6 +102,20 @@ void agent_contact(struct agent *self, struct contact *out)
 {
     pthread_mutex_lock(&self->lock);
     *out = self->contact;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void agent_note_renewal(struct agent *self, const struct renewal_report *report)
+{
+    pthread_mutex_lock(&self->lock);
+    self->renewal = *report;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void agent_renewal(struct agent *self, struct renewal_report *out)
+{
+    pthread_mutex_lock(&self->lock);
+    *out = self->renewal;
     pthread_mutex_unlock(&self->lock);
 }
 

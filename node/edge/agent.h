@@ -67,6 +67,14 @@ struct contact {
 void agent_note_contact(struct agent *self, const struct contact *contact);
 void agent_contact(struct agent *self, struct contact *out);
 
+/** The renewal of the host's token. */
+struct renewal_report {
+    uint64_t ends_ms;                  /* the token's end, since 1970; 0: no node has said that it is near */
+    char failure[ERROR_MESSAGE_BYTES]; /* why the last attempt failed; "": none has */
+};
+void agent_note_renewal(struct agent *self, const struct renewal_report *report);
+void agent_renewal(struct agent *self, struct renewal_report *out);
+
 /** Calls `visit` for each artifact, in the order in which they came. It must call nothing here. @return whether all of them were looked at */
 bool agent_each(struct agent *self, void (*visit)(void *context, const struct unit_report *report),
                 void *context);

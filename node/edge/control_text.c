@@ -109,6 +109,15 @@ static void add_artifact(void *context, const struct unit_report *report)
     (void)json_array_append_new(list->artifacts, json);
 }
 
+static json_t *renewal_json(struct agent *agent)
+{
+    struct renewal_report renewal;
+    agent_renewal(agent, &renewal);
+    if (!renewal.failure[0])
+        return json_null();
+    return json_pack("{s:s, s:o}", "why", renewal.failure, "good_until", time_json(renewal.ends_ms));
+}
+
 json_t *control_status(struct agent *agent)
 {
     const struct edge_settings *settings = agent_settings(agent);
@@ -124,6 +133,7 @@ json_t *control_status(struct agent *agent)
     put(json, "control_plane",
         json_pack("{s:o, s:b, s:o, s:o}", "url", text_or_null(contact.url), "answered", contact.answered,
                   "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note)));
+    put(json, "renewal_failure", renewal_json(agent));
     put(json, "artifacts", list.artifacts);
     put(json, "flags", edge_flags_status(agent_flags(agent)));
     return json;
@@ -366,6 +376,19 @@ static void check_contact(struct doctor *self, struct agent *agent)
               contact.note[0] ? ": " : "", contact.note);
 }
 
+static void check_token(struct doctor *self, struct agent *agent)
+{
+    struct renewal_report renewal;
+    char until[TIME_TEXT_BYTES], mend[512];
+    agent_renewal(agent, &renewal);
+    if (!renewal.failure[0])
+        return;
+    time_format(renewal.ends_ms, until);
+    mend_contact(agent_settings(agent), &(struct contact){.fault = CONTACT_TOKEN}, mend);
+    check(self, "token", false, mend, "it is good until %s, and the agent keeps trying to renew it: %s",
+          until, renewal.failure);
+}
+
 static void check_flags(struct doctor *self, struct agent *agent)
 {
     json_t *status = edge_flags_status(agent_flags(agent));
@@ -410,6 +433,7 @@ json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
     struct doctor self = {.checks = json_array(), .healthy = true};
     check_disk(&self, settings);
     check_contact(&self, agent);
+    check_token(&self, agent);
     check(&self, "signatures", true, "",
           settings->trusted_key_count > 0 ? "nothing unsigned runs"
                                           : "no trusted_keys: unsigned artifacts run, too");

@@ -8,7 +8,7 @@
 struct control_relay;
 struct json_t;
 
-/** {name, agent_version, control_plane, artifacts: [...]}: a new reference. */
+/** {name, agent_version, control_plane, renewal_failure, artifacts: [...]}: a new reference. */
 struct json_t *control_status(struct agent *agent);
 /** How the files of the version in use differ from what was unpacked, and the links to them from elsewhere:
  * {name, version, folder, data, unlocked_until, repairing, differences: [{path, kind, fault}]}.

@@ -119,12 +119,16 @@ static enum exit run_status(const struct edgectl *self)
         return exit;
     if (!edgectl_printed_as_json(self, status)) {
         const json_t *plane = json_object_get(status, "control_plane"),
+                     *failure = json_object_get(status, "renewal_failure"),
                      *all = json_object_get(status, "artifacts");
         const bool note = json_is_string(json_object_get(plane, "note"));
-        printf("host %s, edged %s; control plane: %s%s%s\n\n", edgectl_text(status, "name"),
+        printf("host %s, edged %s; control plane: %s%s%s\n", edgectl_text(status, "name"),
                edgectl_text(status, "agent_version"), edgectl_text(plane, "url"), note ? ": " : "",
                note ? edgectl_text(plane, "note") : "");
-        printf("%-20s %-16s %-10s %s\n", "ARTIFACT", "VERSION", "STATE", "ACTIVATED");
+        if (json_is_object(failure))
+            printf("its token is good until %s, and can't be renewed: %s\n",
+                   edgectl_text(failure, "good_until"), edgectl_text(failure, "why"));
+        printf("\n%-20s %-16s %-10s %s\n", "ARTIFACT", "VERSION", "STATE", "ACTIVATED");
         for (size_t i = 0; i < json_array_size(all); i++)
             print_artifact(json_array_get(all, i));
         if (json_array_size(all) == 0)

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/document.h"
 #include "base/file.h"
+#include "base/path.h"
 #include "base/signature.h"
 #include "node/edge/keeper_log.h"
 
@@ -211,7 +212,11 @@ void edge_settings_exposed(const struct edge_settings *self, void (*tell)(void *
                            void *context)
 {
     struct error warning = {0};
+    char renewed[PATH_TEXT_BYTES];
+    path_join(renewed, self->state_dir, EDGE_TOKEN_FILE);
     if (file_is_exposed(self->token_file, &warning))
+        tell(context, warning.message);
+    if (file_is_exposed(renewed, &warning))
         tell(context, warning.message);
     for (size_t i = 0; i < self->relay.peer_count; i++) {
         const struct relay_peer *peer = &self->relay.peers[i];

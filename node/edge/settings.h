@@ -39,6 +39,8 @@ struct edge_flag_settings {
 /** Where the agent's lines go. */
 enum edge_log { EDGE_LOG_STDERR, EDGE_LOG_FILE };
 
+#define EDGE_TOKEN_FILE "token" /* in `state_dir`: the tokens that the agent has renewed */
+
 struct edge_settings {
     const char *name;          /* of the host; the machine's own name when nobody gives one */
     struct field_pair *values; /* in the place of ${NAME} in artifacts */

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/access_token.h"
 #include "base/authority.h"
 #include "base/backoff.h"
 #include "base/check.h"
@@ -18,6 +17,7 @@
 #include "base/logger.h"
 #include "node/edge/flags.h"
 #include "node/edge/sync_text.h"
+#include "node/edge/token_renewal.h"
 #include "node/evaluation/flag_file.h"
 
 #define WAIT_S           30u
@@ -33,6 +33,15 @@
 #define ANSWER_BYTES_MAX (1024u * 1024u + 2 * FLAG_FILE_BYTES_MAX) /* a text in JSON has more quotes */
 #define MEMORY           (8u * 1024u * 1024u + FLAG_FILE_BYTES_MAX)
 
+/** Where only a pin is known. An authority that takes over has another one, and a bridge from the one before; so the
+ * authority that was shown last is kept, behind the pin by which the first was believed. */
+struct pinned {
+    CURL *curl;
+    const char *pin, *path;
+    /* The pin of the one that is kept; "": there is none. libcurl believes it and its successor. */
+    char kept[AUTHORITY_PIN_BYTES];
+};
+
 struct sync {
     struct agent *agent;
     const struct edge_settings *settings;
@@ -42,37 +51,17 @@ struct sync {
     struct seen seen;
     uint64_t seq, failures; /* in a row */
     size_t url;
-    struct contact contact;  /* the exchange under way */
-    bool in_touch;           /* the last request was answered: the next one may wait */
-    struct bytes token_file; /* its content */
-    struct access_token token;
+    struct contact contact; /* the exchange under way */
+    bool in_touch;          /* the last request was answered: the next one may wait */
+    struct host_token token;
+    struct token_renewal renewal;
+    struct pinned renewal_pinned;
     struct sync_answer answer;
     char said[ERROR_MESSAGE_BYTES];   /* what was last complained about: it is said once */
     char unread[ERROR_MESSAGE_BYTES]; /* the same of answers that were read in part */
 };
 
 /* --- whom to believe --- */
-
-/** The file may be written anew at any time. */
-static void read_token(struct sync *self)
-{
-    struct error error = {0};
-    bytes_forget(&self->token_file);
-    bytes_init(&self->token_file, 0);
-    self->token = (struct access_token){0};
-    if (self->settings->token_file &&
-        access_token_read(self->settings->token_file, &self->token_file, &self->token, &error) != ERROR_OK)
-        log_error("sync", "no token", "why=\"%s\"", error.message);
-}
-
-/** Where only a pin is known. An authority that takes over has another one, and a bridge from the one before; so the
- * authority that was shown last is kept, behind the pin by which the first was believed. */
-struct pinned {
-    CURL *curl;
-    const char *pin, *path;
-    /* The pin of the one that is kept; "": there is none. libcurl believes it and its successor. */
-    char kept[AUTHORITY_PIN_BYTES];
-};
 
 static void keep_authority(const struct pinned *pinned, struct span certificate)
 {
@@ -120,12 +109,23 @@ static int check_authority(void *context, char *remote, char *local, int remote_
     return good ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 
+static bool is_encrypted(const struct sync *self)
+{
+    return strncmp(self->settings->urls[self->url], "https://", 8) == 0;
+}
+
+/** A proof never goes where others can read it. */
+static bool shows_token(const struct sync *self)
+{
+    return host_token_text(&self->token) && is_encrypted(self);
+}
+
 static void set_trust(const struct sync *self, struct pinned *pinned, struct http_call *call)
 {
     call->ca_file = self->settings->ca_file;
-    if (call->ca_file || !self->token.pin || strncmp(self->settings->urls[self->url], "https://", 8) != 0)
+    if (call->ca_file || !self->token.configured.pin || !is_encrypted(self))
         return;
-    pinned->pin = self->token.pin;
+    pinned->pin = self->token.configured.pin;
     pinned->path = self->authority_path;
     recall_authority(pinned);
     call->trust = TRUST_KEY;
@@ -142,27 +142,55 @@ static void forget_wakes(const struct sync *self)
     (void)!read(agent_wake_fd(self->agent), &count, sizeof count);
 }
 
-enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED };
+enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED, OUTCOME_UNPROVEN /* 401 */ };
 
-/** Until it is answered, or its report isn't true any more. */
+static void renew_if_due(struct sync *self)
+{
+    if (!token_renewal_is_due(&self->renewal) || !self->in_touch || !shows_token(self))
+        return;
+    struct http_call call = {.url =
+                                 arena_printf(&self->arena, "%s/v1/renewal", self->settings->urls[self->url]),
+                             .agent = "edged/" AUTONOMY_VERSION,
+                             .proxy = true};
+    set_trust(self, &self->renewal_pinned, &call);
+    token_renewal_begin(&self->renewal, call);
+    self->renewal_pinned.curl = self->renewal.curl;
+}
+
+/** Lets libcurl work on the sync and on a renewal beside it. @return whether the sync is over */
+static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *result)
+{
+    int running, left;
+    bool over = false;
+    renew_if_due(self);
+    CHECK(curl_multi_perform(self->multi, &running) == CURLM_OK, "libcurl fails");
+    for (const CURLMsg *message; (message = curl_multi_info_read(self->multi, &left));)
+        if (message->easy_handle == curl) {
+            *result = message->data.result;
+            over = true;
+        } else {
+            token_renewal_finish(&self->renewal, message->data.result);
+        }
+    return over;
+}
+
+/** Until it is answered, its report isn't true any more, or its token is renewed. */
 static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CURLcode *result)
 {
     struct curl_waitfd wake = {.fd = agent_wake_fd(self->agent), .events = CURL_WAIT_POLLIN};
-    int running = 1, left;
+    const uint64_t token_changes = self->token.changes;
+    bool over;
     CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
-    for (;;) {
-        CHECK(curl_multi_perform(self->multi, &running) == CURLM_OK, "libcurl fails");
-        if (running == 0 || agent_is_stopping(self->agent) || agent_changes(self->agent) != changes)
-            break;
+    while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
+           !agent_is_stopping(self->agent) && agent_changes(self->agent) == changes) {
         (void)curl_multi_poll(self->multi, &wake, 1, TURN_MS, NULL);
         edge_flags_turn(agent_flags(self->agent));
         forget_wakes(self);
     }
-    const CURLMsg *message = running == 0 ? curl_multi_info_read(self->multi, &left) : NULL;
-    if (message)
-        *result = message->data.result;
     (void)curl_multi_remove_handle(self->multi, curl);
-    return !message ? OUTCOME_GIVEN_UP : *result == CURLE_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
+    if (!over || self->token.changes != token_changes)
+        return OUTCOME_GIVEN_UP;
+    return *result == CURLE_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
 }
 
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
@@ -199,9 +227,8 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     (void)sync_write(self->agent, &self->answer, &self->seen, self->incarnation, ++self->seq, &body);
     struct curl_slist *headers = NULL;
     http_call_header(&headers, "Content-Type: application/json");
-    if (self->token.text &&
-        strncmp(base, "https://", 8) == 0) /* a proof never goes where others can read it */
-        http_call_header(&headers, "Authorization: Bearer %s", self->token.text);
+    if (shows_token(self))
+        http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
     struct http_call call = {
         .url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us", base, self->settings->name,
                             wait_s(self)),
@@ -218,13 +245,15 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
     enum outcome outcome = perform(self, curl, changes, &result);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    if (outcome == OUTCOME_ANSWERED)
+        token_renewal_hear(&self->renewal, curl);
     if (outcome == OUTCOME_FAILED) {
         note_failure(&self->contact, result, error);
     } else if (outcome == OUTCOME_ANSWERED && status != 200) {
         (void)error_set(error, ERROR_UNAVAILABLE, "%s answered %ld: %.*s", self->contact.url, status,
                         (int)(answer->length < 300 ? answer->length : 300),
                         answer->data ? (const char *)answer->data : "");
-        outcome = OUTCOME_FAILED;
+        outcome = status == 401 ? OUTCOME_UNPROVEN : OUTCOME_FAILED;
         if (status == 422) /* it may be older than the node that answered last */
             self->answer.node_level = 0;
         self->contact.fault = status == 401 || status == 403 ? CONTACT_TOKEN
@@ -235,6 +264,33 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     curl_slist_free_all(headers);
     bytes_done(&body);
     return outcome;
+}
+
+/** A 401 counts only if all tokens of this host get one, and none was written into `token_file` meanwhile.
+ * @param error  of the token that was tried first */
+static enum outcome ask_with_each_token(struct sync *self, struct bytes *answer, struct error *error)
+{
+    host_token_reload(&self->token);
+    enum outcome outcome = ask(self, answer, error);
+    if (outcome != OUTCOME_UNPROVEN)
+        return outcome;
+    const uint64_t token_changes = self->token.changes;
+    const struct error first = *error;
+    self->in_touch = false;
+    host_token_reload(&self->token);
+    if (self->token.changes != token_changes)
+        return OUTCOME_GIVEN_UP;
+    for (uint32_t i = 0; i < self->token.renewed_count && outcome == OUTCOME_UNPROVEN; i++) {
+        host_token_rotate(&self->token);
+        bytes_done(answer);
+        bytes_init(answer, ANSWER_BYTES_MAX);
+        outcome = ask(self, answer, error);
+    }
+    if (outcome != OUTCOME_UNPROVEN)
+        return outcome;
+    host_token_rotate(&self->token); /* back to the first */
+    *error = first;
+    return OUTCOME_FAILED;
 }
 
 /* --- what comes of it --- */
@@ -353,9 +409,8 @@ static void turn(struct sync *self)
     struct error error = {0};
     struct bytes text;
     bytes_init(&text, ANSWER_BYTES_MAX);
-    read_token(self);
     const uint64_t changes = agent_changes(self->agent);
-    enum outcome outcome = ask(self, &text, &error);
+    enum outcome outcome = ask_with_each_token(self, &text, &error);
     if (outcome == OUTCOME_ANSWERED &&
         sync_read(bytes_span(&text), &self->arena, &self->answer, &error) != ERROR_OK)
         outcome = OUTCOME_FAILED;
@@ -413,6 +468,8 @@ void sync_run(struct agent *agent)
     recall_seen(self);
     self->multi = curl_multi_init();
     CHECK(self->multi, "libcurl doesn't start");
+    host_token_init(&self->token, self->settings);
+    self->renewal = (struct token_renewal){.agent = agent, .token = &self->token, .multi = self->multi};
     wait_for_first_look(self);
     while (!agent_is_stopping(agent)) {
         arena_clear(&self->arena);
@@ -421,8 +478,9 @@ void sync_run(struct agent *agent)
         else
             pause_for(self, 3600000, agent_changes(agent));
     }
+    token_renewal_done(&self->renewal);
     curl_multi_cleanup(self->multi);
-    bytes_forget(&self->token_file);
+    host_token_done(&self->token);
     arena_done(&self->arena);
     free(self);
 }

@@ -142,6 +142,14 @@ groups:
           summary: "Somebody of {{ $labels.job }} took the role of an operator for a while"
           action: "See who and why: autonomy ha status. Then: autonomy rbac acknowledge WHO."
 
+      - alert: AutonomyTokensEnding
+        expr: max by (job, of) (autonomy_tokens_ending) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} tokens of {{ $labels.of }} in {{ $labels.job }} end within 14 days"
+          action: "See whose: autonomy rbac token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
+
       - alert: AutonomyHostsSilent
         expr: max by (job) (autonomy_hosts{state="silent"}) > 0
         for: 15m

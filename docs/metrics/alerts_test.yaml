@@ -696,6 +696,35 @@ tests:
       - eval_time: 50m
         alertname: AutonomyBackupOverdue
         exp_alerts: []
+  # AutonomyTokensEnding: two of people, told once for all nodes
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_tokens_ending{job="autonomy", instance="n1", of="others"}'
+        values: '2x90'
+      - series: 'autonomy_tokens_ending{job="autonomy", instance="n2", of="others"}'
+        values: '2x90'
+      - series: 'autonomy_tokens_ending{job="autonomy", instance="n1", of="hosts"}'
+        values: '0x90'
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: AutonomyTokensEnding
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", of: "others"}
+            exp_annotations:
+              summary: "2 tokens of others in autonomy end within 14 days"
+              action: "See whose: autonomy rbac token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
+  # AutonomyTokensEnding: a host comes back and renews its token
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_tokens_ending{job="autonomy", instance="n1", of="hosts"}'
+        values: '1x40 0x50'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: AutonomyTokensEnding
+        exp_alerts: []
+      - eval_time: 70m
+        alertname: AutonomyTokensEnding
+        exp_alerts: []
   # AutonomyDescriptorsScarce: nine tenths are open
   - interval: 1m
     input_series:

@@ -33,7 +33,7 @@ ONE_NODE_LOST = {"AutonomyNodeDown", "AutonomyQuorumDegraded"}
 # Only in alerts_test.yaml and edge_alerts_test.yaml: slow disks, full ones, lost states, days of waiting, and what must never be.
 PLAYED = {"AutonomySplitBrain", "AutonomyLeadershipUnsteady", "AutonomyTwoLeadersInOneTerm", "AutonomyChangesUnknown", "AutonomyChangesSlow",
           "AutonomyLogSyncSlow", "AutonomyLoopStalls", "AutonomyFollowerBehind", "AutonomyStateLost", "AutonomyDiskFull", "AutonomyFenced",
-          "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce",
+          "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce", "AutonomyTokensEnding",
           "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended", "EdgedRelayDenied",
           "EdgedRelayInboxNearlyFull", "EdgedRelayDropsFiles"}
 

@@ -34,7 +34,7 @@
  *   'I' [sha256 sha256]                  a use of an invitation, by the new node's secret; alone: their series
  *   'L' principal \0 sha256              - (credentials by owner)
  *   'E' room(1) end(8) sha256            - (credentials by end)
- *   'F' notice(8) sha256                 - (credentials whose end is still to be announced)
+ *   'F' notice(8) sha256                 - (credentials by when their end is announced; bit 63: it was)
  *   'v' id sha256                        - (credentials by the one that issued them)
  *   'M' "credentials"                    how many there are in each room
  *   'M' "responders"                     - (an admin has named one)

@@ -25,7 +25,7 @@ static const struct permission {
     bool for_parts;           /* a role with limits has it, too */
     const char *deed, *takes; /* for refusals */
 } permissions[] = {
-    {PERMISSION_READ, READERS, true, "read this", "a viewer or operator"},
+    {PERMISSION_READ, READERS, true, "read the cluster's state", "a viewer or operator"},
     {PERMISSION_READ_FLAGS, READERS | ROLE_BIT(ROLE_CLIENT), true, "evaluate flags", "a client or viewer"},
     {PERMISSION_READ_METRICS, READERS | ROLE_BIT(ROLE_SCRAPER), true, "read metrics", "a scraper or viewer"},
     {PERMISSION_READ_AUDIT, OPERATOR | APPROVER | AUDITOR, true, "read the audit trail",

@@ -20,6 +20,7 @@
 #define LIFE_S   (30ull * 24 * 60 * 60)
 #define AGAIN_S  3600u /* after a renewal that failed */
 #define LOOK_S   30u   /* between two looks at the operator's own */
+#define SET_S    3600  /* a wall clock that has moved further against the monotonic one was set */
 #define NODE_KEY "node.key"
 
 struct identity {
@@ -33,6 +34,8 @@ struct identity {
     struct bytes own_pem;
     uint64_t own_at_s; /* when to look for a newer one */
     uint64_t renew_s;  /* monotonic: a clock that is set doesn't matter */
+    /* Wall less monotonic time: when a certificate was last due, and when one was last made. */
+    int64_t offset_due_s, offset_made_s;
 };
 
 static uint64_t seconds(clockid_t clock)
@@ -40,6 +43,11 @@ static uint64_t seconds(clockid_t clock)
     struct timespec now;
     clock_gettime(clock, &now);
     return (uint64_t)now.tv_sec;
+}
+
+static int64_t wall_offset_s(void)
+{
+    return (int64_t)seconds(CLOCK_REALTIME) - (int64_t)seconds(CLOCK_BOOTTIME);
 }
 
 /* --- under which names it is reached --- */
@@ -64,13 +72,15 @@ static void add_host(struct names *names, const char *address)
     names->count++;
 }
 
+/** After the wall clock was set, nobody knows whether it was wrong before or is now: the certificate is valid by both. */
 static enum error_code make_certificate(const struct identity *self, struct bytes *pem, struct error *error)
 {
     const struct config *config = self->config;
     struct names names = {.count = 0};
+    const int64_t set_s = self->offset_made_s - self->offset_due_s;
     struct node_owner owner = {.name = config->name,
-                               .now_s = seconds(CLOCK_REALTIME),
-                               .valid_s = LIFE_S,
+                               .now_s = seconds(CLOCK_REALTIME) - (uint64_t)(set_s > 0 ? set_s : 0),
+                               .valid_s = LIFE_S + (uint64_t)llabs(set_s),
                                .key = bytes_span(&self->key)};
     char hostname[ADDRESS_BYTES_MAX] = "";
     (void)!gethostname(hostname, sizeof hostname - 1);
@@ -260,6 +270,7 @@ enum error_code identity_open(const struct config *config, struct identity **out
     struct identity *self = memory_zero(1, sizeof *self);
     self->config = config;
     bytes_init(&pem, 0);
+    self->offset_due_s = self->offset_made_s = wall_offset_s();
     enum error_code code = read_files(self, true, error);
     if (code == ERROR_OK)
         code = make_certificate(self, &pem, error);
@@ -278,8 +289,12 @@ static void renew(struct identity *self)
 {
     struct bytes pem;
     struct error error = {0};
-    if (seconds(CLOCK_BOOTTIME) < self->renew_s)
+    const int64_t offset_s = wall_offset_s();
+    if (seconds(CLOCK_BOOTTIME) >= self->renew_s)
+        self->offset_due_s = offset_s;
+    else if (llabs(offset_s - self->offset_made_s) < SET_S)
         return;
+    self->offset_made_s = offset_s;
     bytes_init(&pem, 0);
     if (make_certificate(self, &pem, &error) == ERROR_OK &&
         tls_renew(self->tls, bytes_span(&pem), &error) == ERROR_OK) {

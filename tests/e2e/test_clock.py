@@ -44,6 +44,28 @@ def test_cluster_that_was_off_for_100_days_comes_back() -> None:
         cluster.wait_equal()
 
 
+def test_certificate_follows_a_clock_that_is_set() -> None:
+    """The node starts a year ahead and is corrected; then its clock leaps ahead again. Clients with either clock connect."""
+    with Cluster(1, secure=True) as cluster:
+        node, clock = cluster.nodes[0], cluster.folder / "clock"
+        faked = {name: value for name, value in at("+0").items() if name != "FAKETIME"}
+
+        def connects(when: str) -> bool:
+            run = cli({**cli_env(cluster), **at(when)}, "ha", "status", check=False)
+            return run.returncode != 3 and "certificate verification failed" not in run.stderr
+
+        node.stop()
+        clock.write_text("+365d\n")
+        node.start(environment={**faked, "FAKETIME_TIMESTAMP_FILE": str(clock), "FAKETIME_CACHE_DURATION": "1"})
+        wait_for("a client that is a year ahead, too", lambda: connects("+365d"))
+        assert not connects("+0")
+        clock.write_text("+0\n")
+        wait_for("a client with the right time", lambda: connects("+0"))
+        clock.write_text("+730d\n")
+        wait_for("a client that is two years ahead", lambda: connects("+730d"))
+        assert connects("+365d")
+
+
 def test_clock_set_to_tomorrow_ends_no_soak() -> None:
     if not FAKETIME.exists():
         raise Skip("libfaketime is not installed")

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, free_base_port, main
+from harness import BIN, ROOT, free_base_port, in_parallel, main
 
 PRESET = ["--release"] if "/release/" in str(BIN) else []
 
@@ -64,6 +64,29 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
         assert status(folder, "n1")["cluster_id"] == cluster_id, "data stays"
         tool("up", "--dir", str(folder), "--fresh", "--base-port", base, *PRESET)
         assert status(folder, "n1")["cluster_id"] != cluster_id, "fresh means from nothing"
+    finally:
+        tool("down", "--dir", str(folder), check=False)
+        shutil.rmtree(folder.parent, ignore_errors=True)
+
+
+def test_two_at_once_make_one_cluster_and_agents_are_remembered():
+    folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
+    first = ["--dir", str(folder), "--base-port", str(free_base_port(1)), "--nodes", "1", "--agents", "1", *PRESET]
+
+    def agent_is_up():
+        """Without waiting: tools/up has."""
+        subprocess.run([str(BIN / "edgectl"), "--socket", str(folder / "a1/ctl.sock"), "status"], check=True, capture_output=True)
+        with urllib.request.urlopen((folder / "n1/url").read_text() + "/v1/hosts/a1", timeout=10) as answer:
+            return json.load(answer)["silent_since"] is None
+
+    try:
+        said = []
+        in_parallel(2, lambda _: said.append(tool("up", *first).stderr))
+        assert any("waiting for another tools/up, which starts" in text for text in said), said
+        assert agent_is_up() and (folder / "a1/edged.yaml").read_text().count("state_dir") == 1
+        tool("down", "--dir", str(folder))
+        tool("up", "--dir", str(folder))
+        assert agent_is_up()
     finally:
         tool("down", "--dir", str(folder), check=False)
         shutil.rmtree(folder.parent, ignore_errors=True)

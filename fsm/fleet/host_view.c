@@ -203,10 +203,13 @@ static const char *state_name(const struct host_artifact *row)
                                  : "changing";
 }
 
-/* @return NULL: there is nothing to say */
-static const char *detail_of(const struct host_told *told, struct arena *arena)
+/* Why an offer failed says nothing about the one after it. @return NULL: there is nothing to say */
+static const char *detail_of(const struct host_artifact *row, struct arena *arena)
 {
-    const char *restarts = host_restarts_text(told, arena), *detail = told->detail;
+    const struct host_told *told = &row->told;
+    const bool is_old =
+        told->failed && row->version != NULL && !host_text_same(row->offer_id, told->offer_id);
+    const char *restarts = host_restarts_text(told, arena), *detail = is_old ? NULL : told->detail;
     if (restarts == NULL || !text_given(detail))
         return restarts == NULL ? detail : restarts;
     return arena_printf(arena, "%s; %s", restarts, detail);
@@ -216,7 +219,7 @@ static json_t *artifact_json(struct reader reader, const struct host_artifact *r
 {
     json_t *json = json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
                              row->told.version, "wanted_version", row->version, "state", state_name(row),
-                             "plan_id", row->plan_id, "detail", detail_of(&row->told, arena), "since",
+                             "plan_id", row->plan_id, "detail", detail_of(row, arena), "since",
                              json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
     if (host_waits(row) != NULL)
         json_object_set_new(json, "waits", json_string(host_waits(row)));

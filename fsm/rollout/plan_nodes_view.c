@@ -246,7 +246,7 @@ static enum error_code parse_state(const char *text, uint32_t *out, struct error
             *out = i;
     return *out != NODE_STATE_COUNT
                ? ERROR_OK
-               : error_set(error, ERROR_INVALID, "state: \"%.64s\" isn't a state of a node", text);
+               : error_set(error, ERROR_INVALID, "state: \"%.64s\" isn't a state of a host", text);
 }
 
 enum error_code view_plan_nodes(struct view *self, const char *plan_id, const char *state,
@@ -278,7 +278,7 @@ enum error_code view_plan_node(struct view *self, const char *plan_id, const cha
         plan_node_read(view_reader(self), &plan, node_id, &arena, &node))
         *out = plan_node_json(self, &plan, &node);
     else if (code == ERROR_OK && (code = view_result(self, error)) == ERROR_OK)
-        code = error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no node \"%.128s\"", plan_id, node_id);
+        code = error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no host \"%.128s\"", plan_id, node_id);
     arena_done(&arena);
     return code;
 }

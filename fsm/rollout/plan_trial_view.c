@@ -96,7 +96,7 @@ static const char *nodes_in_words(struct arena *arena, const struct plan_target 
 {
     const size_t named = target->node_count < NAMED_MAX ? target->node_count : NAMED_MAX;
     const char *text =
-        target->node_count == 1 ? "the node" : arena_printf(arena, "the %zu nodes", target->node_count);
+        target->node_count == 1 ? "the host" : arena_printf(arena, "the %zu hosts", target->node_count);
     for (size_t i = 0; i < named; i++)
         text = arena_printf(arena, "%s%s %s", text, i == 0 ? "" : ",", target->nodes[i]);
     return named == target->node_count
@@ -104,16 +104,21 @@ static const char *nodes_in_words(struct arena *arena, const struct plan_target 
                : arena_printf(arena, "%s and %zu more", text, target->node_count - named);
 }
 
+static const char *shorten_label(struct arena *arena, const char *text)
+{
+    const size_t length = utf8_fit(text, LABEL_SHOWN_MAX);
+    return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
+}
+
 static const char *labels_in_words(struct arena *arena, const struct plan_target *target)
 {
-    const char *text = "nodes with";
+    const char *text = "hosts with";
     for (size_t i = 0; i < target->label_count; i++) {
         const char *key = target->labels[i].key, *value = target->labels[i].value;
         if (!text_given(value))
             value = "\"\"";
-        text = arena_printf(arena, "%s%s %.*s=%.*s", text, i == 0 ? "" : " and",
-                            (int)utf8_fit(key, LABEL_SHOWN_MAX), key, (int)utf8_fit(value, LABEL_SHOWN_MAX),
-                            value);
+        text = arena_printf(arena, "%s%s %s=%s", text, i == 0 ? "" : " and", shorten_label(arena, key),
+                            shorten_label(arena, value));
     }
     return text;
 }
@@ -126,18 +131,18 @@ static const char *covers_nodes(struct trial *trial, size_t index)
     struct arena *arena = trial->arena;
     if (before != NULL) {
         add_warning(trial,
-                    arena_printf(arena, "stage %s would have no nodes: the earlier stage %s has all of them",
+                    arena_printf(arena, "stage %s would have no hosts: the earlier stage %s has all of them",
                                  stage->stage_id, before->stage_id));
-        return arena_printf(arena, "no nodes: the earlier stage %s has all of them", before->stage_id);
+        return arena_printf(arena, "no hosts: the earlier stage %s has all of them", before->stage_id);
     }
     if (takes_all(target))
-        return index == 0 ? "every node" : "every other node";
+        return index == 0 ? "every host" : "every other host";
     const char *text = target->node_count != 0    ? nodes_in_words(arena, target)
                        : target->label_count != 0 ? labels_in_words(arena, target)
                                                   : "the fleet";
     if (target->percent != 0)
         text = arena_printf(arena, "%" PRIu64 "%% of %s, by hash", target->percent, text);
-    return index == 0 ? text : arena_printf(arena, "%s, without the nodes of earlier stages", text);
+    return index == 0 ? text : arena_printf(arena, "%s, without the hosts of earlier stages", text);
 }
 
 static const char *gate_in_words(struct arena *arena, const struct plan_gate *gate)
@@ -166,7 +171,7 @@ static const char *gates_in_words(struct trial *trial, size_t index)
     const bool last = index + 1 == trial->plan->stage_count;
     const char *text = "promoted after";
     if (stage->gate_count == 0 && last && index > 0 && trial->plan->level >= 2)
-        return "no gates: done when all of its nodes have answered";
+        return "no gates: done when all of its hosts have answered";
     if (stage->gate_count == 0) {
         if (!last || index == 0)
             add_warning(trial, arena_printf(trial->arena,
@@ -263,7 +268,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(trial, i));
     if (!text_given(plan->artifact.previous_version))
-        add_warning(trial, "a rollback couldn't bring nodes back: artifact.previous_version is missing");
+        add_warning(trial, "a rollback couldn't bring hosts back: artifact.previous_version is missing");
     if (plan->start_ms != 0)
         time_format(plan->start_ms, start);
     json_t *json =

@@ -60,13 +60,13 @@ static const char *plan_message(const struct plan *plan, enum plan_event event, 
     const uint64_t exposed = nodes_to_revert(plan);
     if (event == EVENT_ROLLBACK && exposed > 0 && plan->artifact.previous_version == NULL)
         return arena_printf(
-            arena, "version %s would stay on %" PRIu64 " node%s: the plan names no artifact.previous_version",
+            arena, "version %s would stay on %" PRIu64 " host%s: the plan names no artifact.previous_version",
             plan->artifact.version, PLAN_NODES(exposed));
     if (event == EVENT_ROLLBACK && exposed > 0)
-        return arena_printf(arena, "version %s would be offered to %" PRIu64 " node%s",
+        return arena_printf(arena, "version %s would be offered to %" PRIu64 " host%s",
                             plan->artifact.previous_version, PLAN_NODES(exposed));
     if (event == EVENT_ROLLBACK)
-        return "no node has activated the artifact";
+        return "no host has activated the artifact";
     return NULL;
 }
 

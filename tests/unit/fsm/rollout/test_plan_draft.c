@@ -57,28 +57,28 @@ static void trial_tells_what_a_plan_would_do(void **state)
         "\"percent\":5},"
         "\"gates\":[{\"kind\":\"time_soak\",\"seconds\":600},{\"kind\":\"manual\"}],\"covers\":"
         "\"5% of the fleet, by hash\",\"waits_for\":\"promoted after 10m of soaking and an approval\"},"
-        "{\"stage_id\":\"all\",\"target\":{},\"gates\":[],\"covers\":\"every other node\",\"waits_for\":"
+        "{\"stage_id\":\"all\",\"target\":{},\"gates\":[],\"covers\":\"every other host\",\"waits_for\":"
         "\"no gates: promoted as soon as it "
         "opens\"}],\"start_at\":null,\"created_by\":\"ann\",\"reason\":null,"
         "\"warnings\":[]}");
     static const struct {
         const char *stages, *says;
     } cases[] = {
-        {"{\"target\": {\"nodes\": [\"a\", \"b\", \"c\", \"d\"]}}", "\"covers\":\"the 4 nodes a, b, c, d\""},
-        {"{\"target\": {\"nodes\": [\"a\"]}}", "\"covers\":\"the node a\""},
+        {"{\"target\": {\"nodes\": [\"a\", \"b\", \"c\", \"d\"]}}", "\"covers\":\"the 4 hosts a, b, c, d\""},
+        {"{\"target\": {\"nodes\": [\"a\"]}}", "\"covers\":\"the host a\""},
         {"{\"target\": {\"nodes\": "
          "[\"1\",\"2\",\"3\",\"4\",\"5\",\"6\",\"7\",\"8\",\"9\",\"10\",\"11\",\"12\"]}}",
-         "the 12 nodes 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 and 2 more"},
+         "the 12 hosts 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 and 2 more"},
         {"{\"target\": {\"labels\": {\"site\": \"lab\", \"edge\": \"\"}}}",
-         "nodes with edge=\\\"\\\" and site=lab"},
-        {"{\"target\": {\"percent\": 100}}", "\"covers\":\"every node\""},
+         "hosts with edge=\\\"\\\" and site=lab"},
+        {"{\"target\": {\"percent\": 100}}", "\"covers\":\"every host\""},
         {"{\"target\": {\"percent\": 5}}, {\"target\": {\"percent\": 50}}",
-         "50% of the fleet, by hash, without the nodes of earlier stages"},
+         "50% of the fleet, by hash, without the hosts of earlier stages"},
         {"{\"target\": {\"percent\": 5}}, {\"target\": {\"percent\": 5}}",
-         "no nodes: the earlier stage stage-1 has all of them"},
+         "no hosts: the earlier stage stage-1 has all of them"},
         {"{}, {\"target\": {\"nodes\": [\"a\"]}}",
          "\"warnings\":[\"stage stage-1 has no gates, so it is promoted as "
-         "soon as it opens\",\"stage stage-2 would have no nodes: "
+         "soon as it opens\",\"stage stage-2 would have no hosts: "
          "the earlier stage stage-1 has all of them\"]"},
         {"{\"gates\": [{\"kind\": \"health\"}, {\"kind\": \"success_ratio\", \"min_percent\": 95}]}",
          "promoted after good health and a success ratio of 95%"},
@@ -94,7 +94,7 @@ static void trial_tells_what_a_plan_would_do(void **state)
                        "\"start_at\": \"2030-01-01T00:00:00Z\", \"publish\": true}");
     assert_non_null(strstr(least, "\"plan_id\":null,\"phase\":\"published\""));
     assert_non_null(
-        strstr(least, "a rollback couldn't bring nodes back: artifact.previous_version is missing"));
+        strstr(least, "a rollback couldn't bring hosts back: artifact.previous_version is missing"));
 }
 
 /* Goal: a trial refuses what the command would refuse, in its words.

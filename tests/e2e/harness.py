@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -366,6 +367,28 @@ class Client:
         raise Unknown(key)
 
 
+HINTED = re.compile(r"(?:^ *|: |\()(autonomy (?:'[^']*'|\\.|[^'\\;)\n])*)", re.M)  # as tools/autonomy/hints.h has it
+PARSED = set()
+
+
+def hinted_commands(stderr):
+    """The commands after `next:`, as lists of arguments."""
+    hint = f"\n{stderr}".partition("\nnext: ")[2]
+    return [shlex.split(line)[1:] for line in HINTED.findall(hint)]
+
+
+def check_hints(env, stderr):
+    """Each command of a hint must be one that the program takes, but for words in capitals, which people replace."""
+    for words in hinted_commands(stderr):
+        shape = tuple(word for at, word in enumerate(words) if word.startswith("-") or not words[at - 1].startswith("-"))
+        if shape in PARSED or "COMMAND" in words:
+            continue
+        PARSED.add(shape)
+        run = subprocess.run([str(BIN / "autonomy"), "--parse", *words], env={**env, "ASAN_OPTIONS": "detect_leaks=0"}, capture_output=True,
+                             text=True, errors="replace", timeout=PATIENCE_S, check=False)
+        assert run.returncode == 0 or re.search(r', not "[A-Z_]+"\n', run.stderr), f"a hint that doesn't work:\n{stderr}\n{run.stderr}"
+
+
 def cli(cluster_env, *arguments, check=True, timeout_s=60, stdin=None):
     """Runs the autonomy command line; returns the completed process. What must succeed is given time."""
     env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "ASAN_OPTIONS": "detect_leaks=1", **cluster_env}
@@ -373,6 +396,7 @@ def cli(cluster_env, *arguments, check=True, timeout_s=60, stdin=None):
         env["AUTONOMY_TIMEOUT"] = "30s"
     run = subprocess.run([str(BIN / "autonomy"), *arguments], env=env, capture_output=True, text=True, timeout=timeout_s,
                          check=False, input=stdin)
+    check_hints(env, run.stderr)
     if run.returncode == 1 and "autonomy kill-switch approve" in run.stderr and env.get("LEAD_TOKEN"):
         return cli({**cluster_env, "AUTONOMY_TOKEN": env["LEAD_TOKEN"], "AUTONOMY_OPERATOR": LEAD}, "kill-switch", "approve", arguments[2])
     if check and run.returncode != 0:
@@ -397,7 +421,7 @@ def as_root(cluster):
 
 
 def as_nobody(env):
-    """The environment of somebody who doesn't say who he is."""
+    """The environment of somebody who doesn't say who they are."""
     return {name: value for name, value in env.items() if name not in ("AUTONOMY_OPERATOR", "AUTONOMY_TOKEN")}
 
 

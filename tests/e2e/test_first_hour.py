@@ -3,11 +3,13 @@
 import http.server
 import json
 import os
+import pathlib
 import re
 import subprocess
+import tempfile
 import threading
 
-from harness import BIN, Cluster, cli, cli_env, main, make_records, wait_for
+from harness import BIN, ROOT, SECURE, Cluster, cli, cli_env, free_base_port, main, make_records, wait_for
 from terminal import Terminal
 
 ROWS, COLUMNS = 24, 80
@@ -34,7 +36,7 @@ def on_terminal(env, *arguments, code=0, typed=None):
         return terminal.plain().replace("\r\n", "\n").splitlines()
 
 
-def test_three_commands_from_a_bad_version_to_nodes_on_the_way_back():
+def test_three_commands_from_a_bad_version_to_hosts_on_the_way_back():
     """Each one is found in what the one before has printed."""
     with Cluster(1) as cluster:
         env = cli_env(cluster)
@@ -53,9 +55,66 @@ def test_three_commands_from_a_bad_version_to_nodes_on_the_way_back():
         command = found.replace("REASON", "errors").replace("ID", "ann@example.com").split()
 
         done = on_terminal(env, *command, typed=[("Type checkout to go on: ", "checkout")])
-        assert "2.4.1 to 2.4.0 on 2 nodes" in "".join(done), done
+        assert "2.4.1 to 2.4.0 on 2 hosts" in "".join(done), done
         nodes = cluster.nodes[0].ask("GET", "/v1/rollouts/checkout-2.4.1").json()["nodes"]
         assert {n["node_id"]: n["state"] for n in nodes} == {"edge-1": "revert_offered", "edge-2": "revert_offered"}
+
+
+SERVICE = """#!/bin/sh
+exec python3 -m http.server --bind 127.0.0.1 "$1"
+"""
+PLAN = """artifact: {name: hello}
+stages:
+  - {stage_id: canary, target: {labels: {site: lab}}, healthy_seconds: 1s, gates: [{kind: success_ratio, min_percent: 100}]}
+  - {stage_id: rest, healthy_seconds: 1s}
+"""
+FIRST_HOUR = """tools/up --agents 2
+. run/env
+autonomy artifact build hello --name hello --version 1 --probe 'http://127.0.0.1:${PORT}/' -- '${PORT}'
+autonomy rollout plan create -f plan.yaml --plan-id hello-1 --artifact-version 1 --artifact-file hello-1.tar.gz --publish
+autonomy rollout plan describe hello-1 --watch
+autonomy artifact build hello --name hello --version 2 -- no-port
+autonomy rollout plan create -f plan.yaml --plan-id hello-2 --artifact-version 2 --artifact-file hello-2.tar.gz --publish
+autonomy fleet describe a1
+autonomy rollout undo hello --version 2 --reason "version 2 doesn't start" --yes
+autonomy fleet status
+autonomy audit query --since 1h
+tools/down
+"""
+
+
+def test_own_service_own_plan_and_a_bad_release():
+    """Twelve commands, and none is refused. The test adds only its ports, and the time that a person takes to look."""
+    lines = FIRST_HOUR.splitlines()
+    assert len(lines) <= 12
+    with tempfile.TemporaryDirectory(prefix="autonomy-first-hour-") as name:
+        folder = pathlib.Path(name)
+        (folder / "hello").write_text(SERVICE)
+        (folder / "plan.yaml").write_text(PLAN)
+
+        def type_in(line):
+            line = re.sub("^tools/", f"{ROOT}/tools/", line)
+            env = dict(os.environ, HOME=name, AUTONOMY_TIMEOUT="30s")
+            run = subprocess.run(["bash", "-c", f"test ! -e run/env || . run/env; {line}"], cwd=folder, env=env, text=True,
+                                 capture_output=True, timeout=600, check=False)
+            assert run.returncode == 0, run
+            return run.stdout
+
+        def hosts():
+            return [(a["version"], a["state"]) for h in json.loads(type_in("autonomy fleet list --output json")) for a in h["artifacts"]]
+
+        lines[0] += f" --nodes 1 --base-port {free_base_port(1)}" + " --secure" * SECURE + " --release" * ("/release/" in str(BIN))
+        try:
+            for line in lines[:7]:
+                type_in(line)
+            wait_for("the canary to give version 2 up", lambda: hosts() == [("1", "failed"), ("1", "current")])
+            assert "no-port" in type_in(lines[7]), "it shows the worker's last words"
+            type_in(lines[8])
+            wait_for("all hosts to be well", lambda: hosts() == [("1", "current")] * 2)
+            assert re.search(r"^hello +1 +2 +0 +0 +0$", type_in(lines[9]), re.M)
+            assert "version 2 doesn't start" in type_in(lines[10])
+        finally:
+            type_in(lines[11])
 
 
 def test_lists_fit_a_small_terminal_and_are_whole_in_a_pipe():

@@ -128,6 +128,8 @@ TYPED = [("autonomy rollout rec\t--str\tski\t", "rollout recover --strategy skip
          ("autonomy rollout plan describe --plan-id dem\t", "rollout plan describe --plan-id demo-1"),
          ("autonomy rollout halt --plan-id demo-1 --stage-id can\t", "rollout halt --plan-id demo-1 --stage-id canary"),
          ("autonomy flags set PROMPT_M\tverbose", "flags set PROMPT_MODE=verbose"),
+         ("autonomy flags get shop:ne\t", "flags get shop:new/pay button"),
+         ("autonomy flags get 'shop:new/pay b\t", "flags get shop:new/pay button"),
          ("autonomy kill-switch activate DISABLE_\t", "kill-switch activate DISABLE_NEW"),
          ("autonomy rollback execute --target rollout_st\t--strategy sk\t", "rollback execute --target rollout_stage --strategy skip_failed"),
          ("autonomy support-bundle generate --config-file conf\t", "support-bundle generate --config-file config-of-n1.yaml")]
@@ -162,6 +164,7 @@ def test_shells_complete_commands_options_values_and_live_names():
         env = cli_env(cluster)
         cli(env, "rollout", "plan", "create", "--plan-id", "demo-1", "--artifact", "checkout", "--artifact-version", "2.4.1", "--stage",
             "canary:5%:manual", "--publish")
+        cli(env, "flags", "define", "shop:new/pay button", "--type", "bool", "--default", "false", "--safe", "false")
         work = cluster.folder / "work"
         work.mkdir()
         (work / "config-of-n1.yaml").write_text("")

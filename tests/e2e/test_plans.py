@@ -98,7 +98,7 @@ def older_rollback_and_undo(fleet: Fleet) -> None:
     fleet.tell("o2", "x", "activated")
     fleet.run("rollout", "recover", "--plan-id", "o1", "--strategy", "rollback", "--reason", "bad")
     assert fleet.node("o2", "x") == "activated" and fleet.node("o1", "x") == "activated"
-    assert "o2 (active): shop goes from 10 to 9 on 1 node" in fleet.run("rollout", "undo", "shop", "--reason", "bad", "--dry-run").stdout
+    assert "o2 (active): shop goes from 10 to 9 on 1 host" in fleet.run("rollout", "undo", "shop", "--reason", "bad", "--dry-run").stdout
     fleet.run("rollout", "undo", "shop", "--reason", "bad")
     assert fleet.node("o2", "x") == "revert_offered"
     assert "has been rolled back since" in fleet.run("rollout", "undo", "shop", "--reason", "bad").stdout
@@ -109,7 +109,7 @@ def older_rollback_and_undo(fleet: Fleet) -> None:
 def dry_run_names_what_each_stage_would_hit(fleet: Fleet) -> None:
     said = fleet.run("rollout", "plan", "create", "--plan-id", "tried", "--artifact", "shop", "--artifact-version", "11", "--dry-run",
                      "--stage", "canary:nodes=x,new:success=95:min=2:deadline=10m", "--stage", "all:100%").stdout
-    assert "of the nodes known today: 1 (x)" in said and "nothing was changed" in said, said
+    assert "of the hosts known today: 1 (x)" in said and "nothing was changed" in said, said
     assert fleet.get("tried")["code"] == "plan_not_found"
 
 

@@ -86,7 +86,7 @@ def fits_every_size(env):
             assert not top.screen.coloured, "colour in spite of NO_COLOR"
             top.given_back()
     with Terminal(["top", "--interval", "1h"], env, rows=3, columns=9) as top:
-        top.wait_for("its beginning", lambda s: s.lines()[0] == "write-rea")
+        top.wait_for("its beginning", lambda s: s.lines()[0] == "write-re…")
         top.resize(40, 120)
         top.wait_for("its head, drawn anew", lambda s: "quorum healthy" in s.text())
     with Terminal(["top", "--interval", "200ms"], env) as top:

@@ -134,7 +134,8 @@ const struct flag *command_flag(const struct command *command, const char *name,
 {
     const struct flag *flag;
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++)
-        if ((name && strcmp(flag->name, name) == 0) || (letter_wanted && flag->letter == letter_wanted))
+        if ((name && (strcmp(flag->name, name) == 0 || (flag->also && strcmp(flag->also, name) == 0))) ||
+            (letter_wanted && flag->letter == letter_wanted))
             return flag;
     return NULL;
 }
@@ -181,7 +182,7 @@ uint64_t cli_duration_ms(const struct cli *cli, const char *name)
 {
     const char *value = cli_value(cli, name);
     uint64_t duration = 0;
-    return value && parse_duration_ms(value, &duration) ? duration : 0;
+    return value && typed_duration_ms(value, &duration) ? duration : 0;
 }
 
 static bool choice_has(const char *choices, const char *value)
@@ -219,12 +220,14 @@ static enum cli_exit check_value(struct cli *cli, const struct flag *flag, const
         return cli_fail(cli, CLI_USAGE, "--%s contains only spaces", flag->name);
     if (flag->type == FLAG_NUMBER && !parse_u64(value, UINT64_MAX, &number))
         return cli_fail(cli, CLI_USAGE, "--%s takes a number, not \"%s\"", flag->name, value);
-    if (flag->type == FLAG_DURATION && !parse_duration_ms(value, &number))
+    if (flag->type == FLAG_DURATION && !typed_duration_ms(value, &number))
         return cli_fail(cli, CLI_USAGE, "--%s takes a duration like 500ms, 30s, 5m or 1h, not \"%s\"",
                         flag->name, value);
     if (flag->type == FLAG_TIME && time_parse(value, &number) != 0)
-        return cli_fail(cli, CLI_USAGE, "--%s takes a time like 2026-01-02T03:04:05Z, not \"%s\"", flag->name,
-                        value);
+        return cli_fail(
+            cli, CLI_USAGE,
+            "--%s takes a time like 24h, yesterday, 2026-01-02, 14:30 or 2026-01-02T03:04:05Z, not \"%s\"",
+            flag->name, value);
     if (flag->type == FLAG_CHOICE && !choice_has(flag->choices, value))
         return cli_fail(cli, CLI_USAGE, "--%s takes one of %s, not \"%s\"", flag->name, flag->choices, value);
     return CLI_DONE;
@@ -240,10 +243,30 @@ static enum cli_exit give_empty(struct cli *cli, const struct flag *flag)
                     flag->value, flag->required ? "" : ", or leave it out");
 }
 
+const char *flag_time_text(struct arena *arena, const struct flag *flag, const char *text)
+{
+    uint64_t ms = 0;
+    if (flag->type != FLAG_TIME || time_parse(text, &ms) == 0 ||
+        !typed_time_ms(text, flag->side, clock_utc_ms(), &ms))
+        return text;
+    char *exact = arena_new(arena, TIME_TEXT_BYTES);
+    time_format(ms, exact);
+    return exact;
+}
+
+static const char *without_unit(struct arena *arena, const struct flag *flag, const char *text)
+{
+    const size_t digits = strspn(text, "0123456789");
+    return flag->unit && digits > 0 && strcmp(text + digits, flag->unit) == 0
+               ? arena_text(arena, text, digits)
+               : text;
+}
+
 static enum cli_exit give(struct cli *cli, const struct flag *flag, const char *value)
 {
     if (flag->type == FLAG_WORD || flag->type == FLAG_CHOICE || flag->type == FLAG_TIME)
         value = args_fold_word(&cli->arena, value);
+    value = flag_time_text(&cli->arena, flag, without_unit(&cli->arena, flag, value));
     if (!*value && flag->type != FLAG_SWITCH && !flag->blank && !flag->optional)
         return give_empty(cli, flag);
     enum cli_exit exit = *value ? check_value(cli, flag, value) : CLI_DONE;
@@ -288,6 +311,16 @@ static enum cli_exit unknown_flag(struct cli *cli, const char *text)
     return CLI_USAGE;
 }
 
+/* The value at arguments[at], after `lead`. A time stays there as it was read: in a line that is typed again, under the same request id, "2h" would be another one. */
+static enum cli_exit give_argument(struct cli *cli, const struct flag *flag, uint32_t at, size_t lead)
+{
+    const char *text = cli->arguments[at];
+    const enum cli_exit exit = give(cli, flag, text + lead);
+    if (exit == CLI_DONE && flag->type == FLAG_TIME && text[lead] != '\0')
+        cli->arguments[at] = arena_printf(&cli->arena, "%.*s%s", (int)lead, text, cli_typed(cli, flag->name));
+    return exit;
+}
+
 /* One flag at arguments[*at]; its value may be the next argument. */
 static enum cli_exit parse_flag(struct cli *cli, uint32_t *at)
 {
@@ -298,6 +331,8 @@ static enum cli_exit parse_flag(struct cli *cli, uint32_t *at)
         is_long ? arena_text(&cli->arena, text + 2, equals ? (size_t)(equals - text - 2) : strlen(text + 2))
                 : NULL;
     const struct flag *flag = command_flag(cli->command, name, is_long ? 0 : text[1]);
+    if (!flag && strcmp(text, "--yes") == 0) /* a script needn't know which commands ask */
+        return CLI_DONE;
     if (!flag || (!is_long && text[2] != '\0'))
         return unknown_flag(cli, text);
     if (flag->type == FLAG_SWITCH) {
@@ -306,15 +341,15 @@ static enum cli_exit parse_flag(struct cli *cli, uint32_t *at)
         return give(cli, flag, "");
     }
     if (equals)
-        return give(cli, flag, equals + 1);
+        return give_argument(cli, flag, *at, (size_t)(equals + 1 - text));
     uint64_t duration;
     if (flag->optional &&
-        (*at + 1 >= cli->argument_count || !parse_duration_ms(cli->arguments[*at + 1], &duration)))
+        (*at + 1 >= cli->argument_count || !typed_duration_ms(cli->arguments[*at + 1], &duration)))
         return give(cli, flag, "");
     if (*at + 1 >= cli->argument_count || value_forgotten(cli, flag, cli->arguments[*at + 1]))
         return cli_fail(cli, CLI_USAGE, "--%s needs a value: --%s %s", flag->name, flag->name, flag->value);
     ++*at;
-    return give(cli, flag, cli->arguments[*at]);
+    return give_argument(cli, flag, *at, 0);
 }
 
 /* --- the line to type again --- */
@@ -334,6 +369,16 @@ static void append_quoted(struct bytes *out, const char *text)
             bytes_append(out, text, 1);
     }
     bytes_append_text(out, "'");
+}
+
+const char *cli_quoted(struct cli *cli, const char *text)
+{
+    struct bytes word;
+    bytes_init(&word, 0);
+    append_quoted(&word, text);
+    text = arena_text(&cli->arena, (const char *)word.data, word.length);
+    bytes_done(&word);
+    return text;
 }
 
 static void append_word(struct bytes *line, const char *text)
@@ -526,20 +571,47 @@ static enum cli_exit check_complete(struct cli *cli)
     return exit;
 }
 
-/* "rollout plan describe checkout": a name that is required may stand as a plain word. */
-static enum cli_exit take_word(struct cli *cli, const char *text)
+bool flag_is_word(const struct flag *flag)
+{
+    const bool is_name = (flag->type == FLAG_WORD || flag->type == FLAG_CHOICE) && !flag->repeat;
+    return is_name && (flag->required || flag->as_word);
+}
+
+const struct flag *cli_word_flag(const struct cli *cli)
 {
     const struct flag *flag;
     for (uint32_t i = 0; (flag = command_flag_at(cli->command, i)); i++)
-        if (flag->required && flag->names != NAMES_NONE && !cli_typed(cli, flag->name))
-            return give(cli, flag, text);
-    return cli_fail(cli, CLI_USAGE, "\"autonomy %s\" takes no argument \"%s\"", cli->command->path, text);
+        if (flag_is_word(flag) && !cli_typed(cli, flag->name))
+            return flag;
+    return NULL;
+}
+
+/* "--reason fix applied": the quotes were forgotten. */
+static bool continues_sentence(const struct cli *cli, uint32_t at)
+{
+    const char *before = cli->arguments[at - 1];
+    for (uint32_t i = 0; i < cli->given_count; i++) {
+        const struct given *given = &cli->given[i];
+        if (given->flag->type == FLAG_SENTENCE && given->value == before && !strchr(before, ' '))
+            return true;
+    }
+    return false;
+}
+
+/* "rollout plan describe checkout". The rest of a sentence mustn't become a name that nothing checks, such as an approver. */
+static enum cli_exit take_word(struct cli *cli, uint32_t at)
+{
+    const struct flag *flag = cli_word_flag(cli);
+    const bool unchecked = flag && flag->type == FLAG_WORD && flag->names == NAMES_NONE;
+    const bool in_sentence = continues_sentence(cli, at);
+    if (flag && !(unchecked && in_sentence))
+        return give(cli, flag, cli->arguments[at]);
+    return cli_fail(cli, CLI_USAGE, "\"autonomy %s\" takes no argument \"%s\"%s", cli->command->path,
+                    cli->arguments[at], in_sentence ? "; a text of several words needs quotes" : "");
 }
 
 static enum cli_exit take_positional(struct cli *cli, const char *text, uint32_t number)
 {
-    if (cli->positional_count >= cli->command->positional_max)
-        return take_word(cli, text);
     if (!utf8_valid(text, strlen(text)))
         return cli_fail(cli, CLI_USAGE, "argument %u is not UTF-8 text", number);
     if (!*text)
@@ -547,6 +619,28 @@ static enum cli_exit take_positional(struct cli *cli, const char *text, uint32_t
                         cli->positional_count + 1, cli->command->path, cli->command->positional);
     cli->positional[cli->positional_count++] = text;
     return CLI_DONE;
+}
+
+/* Plain words stand for the flags that are left, so they are taken last. */
+static enum cli_exit parse_arguments(struct cli *cli, uint32_t at)
+{
+    uint32_t words[CLI_ARGUMENTS_MAX], word_count = 0;
+    bool flags_over = false;
+    enum cli_exit exit = CLI_DONE;
+    for (; exit == CLI_DONE && at < cli->argument_count; at++) {
+        const char *text = cli->arguments[at];
+        if (!flags_over && strcmp(text, "--") == 0)
+            flags_over = true;
+        else if (!flags_over && text[0] == '-' && text[1] != '\0')
+            exit = parse_flag(cli, &at);
+        else if (cli->positional_count < cli->command->positional_max)
+            exit = take_positional(cli, text, at + 1);
+        else
+            words[word_count++] = at;
+    }
+    for (uint32_t i = 0; exit == CLI_DONE && i < word_count; i++)
+        exit = take_word(cli, words[i]);
+    return exit;
 }
 
 enum cli_exit args_parse(struct cli *cli, bool *help)
@@ -561,19 +655,8 @@ enum cli_exit args_parse(struct cli *cli, bool *help)
         help_command(cli->out, cli->command);
         return CLI_DONE;
     }
-    bool flags_over = false;
-    for (; at < cli->argument_count; at++) {
-        const char *text = cli->arguments[at];
-        if (!flags_over && strcmp(text, "--") == 0) {
-            flags_over = true;
-            continue;
-        }
-        const bool is_flag = !flags_over && text[0] == '-' && text[1] != '\0';
-        const enum cli_exit exit = is_flag ? parse_flag(cli, &at) : take_positional(cli, text, at + 1);
-        if (exit != CLI_DONE)
-            return exit;
-    }
-    return check_complete(cli);
+    const enum cli_exit exit = parse_arguments(cli, at);
+    return exit == CLI_DONE ? check_complete(cli) : exit;
 }
 
 const char *cli_repeat(struct cli *cli, const char *without, const char *extra)
@@ -585,6 +668,10 @@ const char *cli_repeat(struct cli *cli, const char *without, const char *extra)
     for (uint32_t i = 0; i < cli->argument_count; i++) {
         const char *text = cli->arguments[i];
         size_t length = skip ? strlen(skip) : 0;
+        if (extra && strcmp(text, "--") == 0) { /* what follows is no flag */
+            bytes_printf(&line, " %s", extra);
+            extra = NULL;
+        }
         if (skip && strncmp(text, skip, length) == 0 && (text[length] == '\0' || text[length] == '=')) {
             i += text[length] == '\0' ? 1 : 0;
             continue;

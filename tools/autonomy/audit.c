@@ -62,30 +62,6 @@ void audit_tell_damage(struct cli *cli, const struct audit_damage *damage)
             "note: skipped the last line, which is incomplete; the node writes it again when it starts\n");
 }
 
-static enum cli_exit query_folder(struct cli *cli, const char *path, json_t **out)
-{
-    struct audit_filter filter = audit_filter_of(cli);
-    struct audit_folder *folder = NULL;
-    struct audit_damage damage;
-    struct error error = {0};
-    enum cli_exit exit = audit_open_folder(cli, path, &filter, &folder);
-    if (exit != CLI_DONE)
-        return exit;
-    uint64_t limit = cli_number(cli, "limit"), most = limit > 0 ? limit : CLI_ROWS_MAX + 1;
-    enum error_code code = audit_folder_query(folder, &filter, most, out, &damage, &error);
-    audit_folder_close(folder);
-    if (code != ERROR_OK)
-        return audit_folder_failed(cli, &error);
-    audit_tell_damage(cli, &damage);
-    if (limit > 0 || json_array_size(*out) <= CLI_ROWS_MAX)
-        return CLI_DONE;
-    json_decref(*out);
-    *out = NULL;
-    (void)cli_fail(cli, CLI_FAILED, "more than %u records match", CLI_ROWS_MAX);
-    hint_say(cli, "add filters, or export all of them: autonomy audit export");
-    return CLI_FAILED;
-}
-
 const char *audit_server_path(struct cli *cli, bool oldest_first)
 {
     const char *path = cli_read_path(cli, oldest_first ? "/v1/audit?order=asc" : "/v1/audit");
@@ -94,25 +70,124 @@ const char *audit_server_path(struct cli *cli, bool oldest_first)
     return path;
 }
 
+/* --- query --- */
+
+#define HELD_MAX 10000u /* records that are printed together; a longer list is printed while it is read */
+
+struct listing {
+    struct cli *cli;
+    struct table table;
+    json_t *held;
+    uint64_t printed, limit; /* 0: all */
+};
+
+static uint64_t count_listed(const struct listing *self)
+{
+    return self->printed + json_array_size(self->held);
+}
+
+/* With an arena of their own, since the command's would grow with the trail. */
+static void print_held(struct listing *self)
+{
+    static const char *const members[] = {"timestamp", "event_name", "actor",  "resource",
+                                          "outcome",   "source",     "reason", NULL};
+    struct cli *cli = self->cli;
+    const struct arena outer = cli->arena;
+    const char *gap = cli->watch ? "" : "\n"; /* a watch prints one line for each look */
+    size_t i;
+    json_t *record;
+    arena_init(&cli->arena, CLI_MEMORY_MAX);
+    json_array_foreach(self->held, i, record)
+    {
+        if (cli->json)
+            fprintf(cli->out, "%c%s%s", self->printed + i == 0 ? '[' : ',', gap,
+                    json_value_text(cli, record));
+        for (const char *const *member = members; !cli->json && *member; member++)
+            table_cell(&self->table, member_text(cli, record, *member));
+    }
+    if (!cli->json)
+        table_flush(&self->table);
+    arena_done(&cli->arena);
+    cli->arena = outer;
+    self->printed += json_array_size(self->held);
+    json_array_clear(self->held);
+}
+
+static bool wants_more(const struct listing *self)
+{
+    return (self->limit == 0 || count_listed(self) < self->limit) && !ferror(self->cli->out);
+}
+
+static bool list_record(void *context, const json_t *record)
+{
+    struct listing *self = context;
+    if (json_array_size(self->held) == HELD_MAX)
+        print_held(self);
+    json_array_append(self->held, (json_t *)record);
+    return wants_more(self);
+}
+
+static enum cli_exit list_folder(struct listing *self, const char *path)
+{
+    const struct audit_filter filter = audit_filter_of(self->cli);
+    struct audit_folder *folder = NULL;
+    struct audit_damage damage;
+    struct error error = {0};
+    const enum cli_exit exit = audit_open_folder(self->cli, path, &filter, &folder);
+    if (exit != CLI_DONE)
+        return exit;
+    const enum error_code code = audit_folder_find(folder, &filter, list_record, self, &damage, &error);
+    audit_folder_close(folder);
+    if (code != ERROR_OK)
+        return audit_folder_failed(self->cli, &error);
+    audit_tell_damage(self->cli, &damage);
+    return CLI_DONE;
+}
+
+static enum cli_exit list_server(struct listing *self)
+{
+    const char *path = audit_server_path(self->cli, false), *cursor = NULL;
+    enum cli_exit exit;
+    do {
+        const uint64_t missing = self->limit > 0 ? self->limit - count_listed(self) : CLI_PAGE_ROWS;
+        json_t *page = NULL, *record;
+        size_t i;
+        exit = cli_page(self->cli, path, missing < CLI_PAGE_ROWS ? missing : CLI_PAGE_ROWS, &cursor, &page);
+        json_array_foreach(page, i, record)(void) list_record(self, record);
+        json_decref(page);
+    } while (exit == CLI_DONE && cursor && wants_more(self));
+    return exit;
+}
+
+static void end_listing(struct listing *self)
+{
+    struct cli *cli = self->cli;
+    if (cli->json && self->printed == 0) {
+        json_print(cli, self->held);
+        return;
+    }
+    print_held(self);
+    if (cli->json)
+        fputs("]\n", cli->out);
+    else if (self->printed == 0)
+        fputs("no records\n", cli->err);
+    else if (self->printed == self->limit && cli->columns > 0 && !cli_typed(cli, "limit"))
+        fprintf(cli->err, "these are the newest %llu records; --limit 0 prints all\n",
+                (unsigned long long)self->limit);
+}
+
 enum cli_exit run_audit_query(struct cli *cli)
 {
     static const char *const names[] = {"TIMESTAMP", "EVENT",  "ACTOR",  "RESOURCE",
                                         "OUTCOME",   "SOURCE", "REASON", NULL};
-    static const char *const members[] = {"timestamp", "event_name", "actor",  "resource",
-                                          "outcome",   "source",     "reason", NULL};
-    json_t *records = NULL;
+    struct listing listing = {.cli = cli, .held = json_array(), .limit = cli_number(cli, "limit")};
     const char *folder = cli_typed(cli, "audit-dir");
-    if (cli_number(cli, "limit") > CLI_ROWS_MAX)
-        return cli_fail(cli, CLI_USAGE, "--limit takes at most %u; autonomy audit export has no limit",
-                        CLI_ROWS_MAX);
-    enum cli_exit exit =
-        folder ? query_folder(cli, folder, &records)
-               : cli_list(cli, audit_server_path(cli, false), cli_number(cli, "limit"), &records);
-    if (exit == CLI_DONE && cli->json)
-        json_print(cli, records);
-    else if (exit == CLI_DONE)
-        sentences_print(cli, records, names, members, "no records");
-    json_decref(records);
+    table_begin(&listing.table, cli, names);
+    listing.table.sentence = true;
+    const enum cli_exit exit = folder ? list_folder(&listing, folder) : list_server(&listing);
+    if (exit == CLI_DONE)
+        end_listing(&listing);
+    json_decref(listing.held);
     return exit;
 }
 

@@ -305,17 +305,15 @@ enum error_code audit_folder_walk_back(struct audit_folder *self, struct audit_w
 
 struct gather {
     const struct audit_filter *filter;
-    json_t *found; /* newest first */
-    uint64_t limit;
+    bool (*visit)(void *context, const json_t *record);
+    void *context;
     struct audit_damage *damage;
 };
 
 static bool gather_visit(void *context, const struct audit_line *line)
 {
     struct gather *self = context;
-    if (audit_filter_match(self->filter, line->record))
-        json_array_append(self->found, (json_t *)line->json);
-    return self->limit == 0 || json_array_size(self->found) < self->limit;
+    return !audit_filter_match(self->filter, line->record) || self->visit(self->context, line->json);
 }
 
 static bool gather_damaged(void *context, const char *where, const char *why)
@@ -335,12 +333,12 @@ static bool needle(const char *value, const char *after, char *out, size_t out_b
            (size_t)snprintf(out, out_bytes, "\"%s%s", value, after) < out_bytes;
 }
 
-enum error_code audit_folder_query(struct audit_folder *self, const struct audit_filter *filter,
-                                   uint64_t limit, struct json_t **out, struct audit_damage *damage,
-                                   struct error *error)
+enum error_code audit_folder_find(struct audit_folder *self, const struct audit_filter *filter,
+                                  bool (*visit)(void *context, const struct json_t *record), void *context,
+                                  struct audit_damage *damage, struct error *error)
 {
     char text[2 * NAME_BYTES_MAX];
-    struct gather gather = {.filter = filter, .found = json_array(), .limit = limit, .damage = damage};
+    struct gather gather = {.filter = filter, .visit = visit, .context = context, .damage = damage};
     struct audit_walk walk = {.visit = gather_visit, .damaged = gather_damaged, .context = &gather};
     *damage = (struct audit_damage){0};
     if (needle(filter->event_type, "\"", text, sizeof text) ||
@@ -349,10 +347,31 @@ enum error_code audit_folder_query(struct audit_folder *self, const struct audit
         walk.must_contain = text;
     enum error_code code = audit_folder_walk_back(self, &walk, error);
     damage->torn = walk.torn;
+    return code;
+}
+
+struct found {
+    json_t *records;
+    uint64_t limit;
+};
+
+static bool keep_record(void *context, const json_t *record)
+{
+    struct found *self = context;
+    json_array_append(self->records, (json_t *)record);
+    return self->limit == 0 || json_array_size(self->records) < self->limit;
+}
+
+enum error_code audit_folder_query(struct audit_folder *self, const struct audit_filter *filter,
+                                   uint64_t limit, struct json_t **out, struct audit_damage *damage,
+                                   struct error *error)
+{
+    struct found found = {json_array(), limit};
+    const enum error_code code = audit_folder_find(self, filter, keep_record, &found, damage, error);
     if (code == ERROR_OK)
-        *out = gather.found;
+        *out = found.records;
     else
-        json_decref(gather.found);
+        json_decref(found.records);
     return code;
 }
 

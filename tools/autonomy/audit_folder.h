@@ -52,6 +52,10 @@ struct audit_damage {
     char first[256]; /* where and why */
     bool torn;
 };
+/** Shows `visit` the records that match, newest first, until it returns false. They are borrowed. */
+enum error_code audit_folder_find(struct audit_folder *self, const struct audit_filter *filter,
+                                  bool (*visit)(void *context, const struct json_t *record), void *context,
+                                  struct audit_damage *damage, struct error *error) MUST_USE;
 /** The newest `limit` (0: all) records that match, newest first, as a JSON array. */
 enum error_code audit_folder_query(struct audit_folder *self, const struct audit_filter *filter,
                                    uint64_t limit, struct json_t **out, struct audit_damage *damage,

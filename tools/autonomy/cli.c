@@ -36,6 +36,10 @@ static enum cli_exit run(struct cli *cli)
     }
     if (cli->argument_count >= 3 && strcmp(cli->arguments[0], "--complete") == 0)
         return complete(cli);
+    /* autonomy --parse COMMAND...: only says whether the line is right. */
+    const bool only_parses = cli->argument_count > 1 && strcmp(cli->arguments[0], "--parse") == 0;
+    cli->arguments += only_parses;
+    cli->argument_count -= only_parses;
     if (cli->argument_count == 2 && strcmp(cli->arguments[0], "help") == 0 &&
         strcmp(cli->arguments[1], "all") == 0) {
         help_all(cli->out);
@@ -49,11 +53,16 @@ static enum cli_exit run(struct cli *cli)
     if (strcmp(only, "--version") == 0 || strcmp(only, "-v") == 0 || strcmp(only, "-V") == 0)
         cli->arguments[0] = "version";
     struct error error = {0};
-    if (user_identity_load(&cli->arena, &error) != ERROR_OK)
+    const bool asks_help =
+        cli->argument_count > 0 && strcmp(cli->arguments[cli->argument_count - 1], "--help") == 0;
+    const bool is_known = user_identity_load(&cli->arena, &error) == ERROR_OK;
+    if (!is_known && !asks_help) /* the hint for this failure is --help */
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
     enum cli_exit exit = args_parse(cli, &help);
-    if (exit != CLI_DONE || help)
+    if (exit != CLI_DONE || help || only_parses)
         return exit;
+    if (!is_known) /* "-- --help" */
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
     prepare_output(cli);
     user_identity_warn(user_identity_file(), cli->err);
     progress_init(&cli->progress, cli->err);

@@ -12,6 +12,7 @@
 #include "base/error.h"
 
 #include "tools/autonomy/progress.h"
+#include "tools/autonomy/typed_time.h"
 
 struct cluster_client;
 struct json_t;
@@ -39,8 +40,8 @@ enum flag_type {
     FLAG_SENTENCE, /* a person's text, kept as typed */
     FLAG_PATH,     /* a file or folder, kept as typed */
     FLAG_NUMBER,   /* decimal, not negative */
-    FLAG_DURATION, /* 500ms, 30s, 5m, 1h; a bare number is seconds */
-    FLAG_TIME,     /* RFC 3339 */
+    FLAG_DURATION, /* 500ms, 30s, 1h30m, 2w; a bare number is seconds */
+    FLAG_TIME,     /* whatever typed_time.h reads; a handler gets RFC 3339 */
     FLAG_CHOICE    /* one of `choices` */
 };
 
@@ -72,6 +73,10 @@ struct flag {
     bool blank;
     bool loose;           /* it counts as not given: nothing hangs on the flag */
     bool optional;        /* the value may be left out; what follows is one if it reads as one */
+    bool as_word;         /* it may be a plain word although it isn't required: flag_is_word() */
+    enum time_side side;  /* TIME: what "2h" and "yesterday" mean */
+    const char *unit;     /* NUMBER: it may follow the digits: "d"; NULL: none */
+    const char *also;     /* another name for it; NULL: none */
     enum names names;     /* what its value names */
     const char *value;    /* what help calls it: "PLAN" */
     const char *choices;  /* CHOICE: "retry|rollback" */
@@ -161,7 +166,15 @@ uint64_t cli_duration_ms(const struct cli *cli, const char *name); /* DURATION, 
 const struct flag *command_flag(const struct command *command, const char *name, char letter);
 /** The n-th flag over all sets; NULL past the last. */
 const struct flag *command_flag_at(const struct command *command, uint32_t n);
-/** The command line to type again, quoted for a shell, with `extra` (may be NULL) at its end.
+/** True if its value may be typed without the flag: every required name and choice. */
+bool flag_is_word(const struct flag *flag);
+/** The flag that the next plain word stands for, after the command's own arguments; NULL: none is left. */
+const struct flag *cli_word_flag(const struct cli *cli);
+/** A time as RFC 3339, so that it means the same later and elsewhere; any other text as it is. */
+const char *flag_time_text(struct arena *arena, const struct flag *flag, const char *text);
+/** The text as one word for a shell. */
+const char *cli_quoted(struct cli *cli, const char *text);
+/** The command line to type again, quoted for a shell, with `extra` (may be NULL) after its flags.
  * @param without  a flag that is left out, with its value; may be NULL */
 const char *cli_repeat(struct cli *cli, const char *without, const char *extra);
 

@@ -108,13 +108,15 @@ void cluster_answer_done(struct cluster_answer *answer)
 
 /* --- failover --- */
 
+#define PATIENCE_MAX_MS (2 * TIMEOUT_MAX_MS) /* by then a node hangs */
+
 static uint64_t share_ms(uint64_t left_ms, uint32_t nodes_left)
 {
     uint64_t share = left_ms / (nodes_left > 0 ? nodes_left : 1);
     if (share < CLUSTER_CLIENT_SHARE_MIN_MS)
         share = CLUSTER_CLIENT_SHARE_MIN_MS;
-    if (share > 2 * TIMEOUT_MAX_MS) /* by then it hangs */
-        share = 2 * TIMEOUT_MAX_MS;
+    if (share > PATIENCE_MAX_MS)
+        share = PATIENCE_MAX_MS;
     return share < left_ms ? share : left_ms;
 }
 
@@ -139,12 +141,16 @@ struct round {
     bool retry;        /* another round may help */
     bool last;         /* the next node that hears the request is the last one */
     char unknown_why[1024];
+    uint64_t began_ms;
+    struct transfer asked
+        [CLUSTER_CLIENT_URLS_MAX]; /* in the order of the URLs; those of slow nodes are still under way */
 };
 
 static void keep(struct cluster_answer *best, struct cluster_answer *fresh)
 {
-    /* What a server said tells more than what a socket said. */
-    if (best->status != 0 && fresh->status == 0) {
+    /* What a server said tells more than what a socket said, and a slow node more than a dead one. */
+    if ((best->status != 0 && fresh->status == 0) ||
+        (best->slow && fresh->status == 0 && !fresh->slow && !fresh->closed)) {
         cluster_answer_done(fresh);
         return;
     }
@@ -186,6 +192,65 @@ static void stop_asking(struct round *round, struct cluster_answer *answer, stru
     *out = *answer;
 }
 
+/* Waits until `own` (may be NULL) has ended, or a slow node has given a definite answer after all. Other outcomes of slow nodes have been counted as silence already.
+ * @return that one, with its answer; NULL: neither has happened by then */
+static struct transfer *await_answer(struct cluster_client *self, struct round *round,
+                                     const struct transfer *own, uint64_t until_ms)
+{
+    struct transfer *ended;
+    while ((ended = transfer_wait(self, round->asked, self->url_count, round->began_ms, until_ms))) {
+        transfer_end(ended);
+        if (ended == own || ended->kind == ATTEMPT_ANSWERED)
+            return ended;
+        cluster_answer_done(&ended->answer);
+    }
+    return NULL;
+}
+
+/* Gives a node its share of the time, and more for as long as its answer keeps arriving. */
+static enum attempt ask_node(struct cluster_client *self, struct round *round, struct transfer *own,
+                             struct cluster_answer *out)
+{
+    struct transfer *ended;
+    size_t arrived;
+    transfer_begin(own, self);
+    do {
+        arrived = own->response.length;
+        ended = await_answer(self, round, own, clock_monotonic_ms() + own->timeout_ms);
+    } while (!ended && !self->stopped && own->response.length > arrived);
+    if (!ended && (self->stopped || !transfer_was_sent(own))) {
+        transfer_end(own);
+        ended = own;
+    }
+    if (ended) {
+        *out = ended->answer;
+        return ended->kind;
+    }
+    *out = (struct cluster_answer){.exit = CLI_UNREACHABLE, .slow = true};
+    snprintf(out->message, sizeof out->message, "%s took the request, and hasn't answered yet", own->url);
+    return ATTEMPT_UNKNOWN;
+}
+
+/* @return true when `out` holds a slow node's definite answer */
+static bool await_slow(struct cluster_client *self, struct round *round, uint64_t until_ms,
+                       struct cluster_answer *out)
+{
+    struct transfer *ended = self->stopped || !self->multi ? NULL : await_answer(self, round, NULL, until_ms);
+    if (ended)
+        keep(out, &ended->answer);
+    return ended != NULL;
+}
+
+static void drop_slow(struct cluster_client *self, struct round *round)
+{
+    for (struct transfer *slow = round->asked; slow < round->asked + self->url_count; slow++) {
+        if (!slow->curl)
+            continue;
+        transfer_end(slow);
+        cluster_answer_done(&slow->answer);
+    }
+}
+
 /* @return true when `out` holds a definite answer */
 static bool one_round(struct cluster_client *self, struct round *round, const char *method, const char *path,
                       const char *body, struct cluster_answer *out)
@@ -197,7 +262,9 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
     for (uint32_t i = 0; i < self->url_count; i++) {
         struct cluster_url *url = order[i];
         uint64_t now = clock_monotonic_ms();
-        if (url->refused)
+        struct transfer *own = &round->asked[url - self->urls];
+        round->retry = round->retry || own->curl != NULL;
+        if (url->refused || own->curl != NULL)
             continue;
         if (now + round->least_ms > round->deadline_ms)
             return false;
@@ -207,14 +274,20 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
             continue;
         }
         struct cluster_answer answer;
-        enum attempt kind = attempt(self, url->url, method, path, body, share, &answer);
+        *own = (struct transfer){.url = url->url,
+                                 .method = method,
+                                 .path = path,
+                                 .body = body,
+                                 .timeout_ms = share,
+                                 .patience_ms = share_ms(round->deadline_ms - now, 1)};
+        enum attempt kind = ask_node(self, round, own, &answer);
         const bool closed = answer.closed = kind == ATTEMPT_CLOSED,
                    last = round->last && kind != ATTEMPT_UNSENT;
         round->last = round->last || (once && closed);
         url->refused = kind == ATTEMPT_UNSENT || (once && closed);
-        url->avoid_until_ms = answer.status != 0 ? 0
-                              : once && closed   ? UINT64_MAX
-                                                 : now + CLUSTER_CLIENT_AVOID_MS;
+        url->avoid_until_ms = answer.url == url->url ? 0
+                              : once && closed       ? UINT64_MAX
+                                                     : now + CLUSTER_CLIENT_AVOID_MS;
         round->anyone = round->anyone || answer.status != 0;
         round->retry = round->retry || kind == ATTEMPT_NOTHING || kind >= ATTEMPT_CLOSED;
         if (kind >= ATTEMPT_CLOSED && change) {
@@ -236,6 +309,21 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
     return false;
 }
 
+/* Between two rounds. @return true when `out` holds a slow node's definite answer */
+static bool pause_asking(struct cluster_client *self, struct round *round, uint64_t wait_ms,
+                         struct cluster_answer *out)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + wait_ms;
+    if (await_slow(self, round, until_ms, out))
+        return true;
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (!self->stopped && now_ms < until_ms)
+        clock_sleep(until_ms - now_ms);
+    self->stopped =
+        self->stopped || (self->look && !self->look(self, self->urls[0].url, now_ms - round->began_ms));
+    return false;
+}
+
 static void refresh_members(struct cluster_client *self, const char *url)
 {
     if (!self->member_sync || !members_stale(self))
@@ -250,7 +338,8 @@ static void refresh_members(struct cluster_client *self, const char *url)
 void cluster_client_send(struct cluster_client *self, const char *method, const char *path, const char *body,
                          struct cluster_answer *out)
 {
-    struct round round = {.deadline_ms = clock_monotonic_ms() + self->timeout_ms, .least_ms = 1};
+    const uint64_t began_ms = clock_monotonic_ms();
+    struct round round = {.began_ms = began_ms, .deadline_ms = began_ms + self->timeout_ms, .least_ms = 1};
     *out = (struct cluster_answer){.exit = CLI_UNREACHABLE};
     uint64_t wait_ms = 50;
     self->stopped = false;
@@ -261,20 +350,18 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
     bool answered = one_round(self, &round, method, path, body, out);
     /* "Nothing happened" is certain: an attempt that ends before its answer would make it unknown. */
     round.least_ms = CLUSTER_CLIENT_SHARE_MIN_MS;
-    const uint64_t give_up_ms =
-        self->give_up_ms > 0 ? round.deadline_ms - self->timeout_ms + self->give_up_ms : round.deadline_ms;
+    const uint64_t give_up_ms = self->give_up_ms > 0 ? began_ms + self->give_up_ms : round.deadline_ms;
     while (!answered && !self->stopped && round.retry &&
            clock_monotonic_ms() + wait_ms + round.least_ms <=
                (round.unknown ? round.deadline_ms : give_up_ms)) {
-        uint64_t waited_ms = clock_monotonic_ms() + self->timeout_ms - round.deadline_ms;
-        clock_sleep(wait_ms);
-        self->stopped = self->look && !self->look(self, self->urls[0].url, waited_ms);
-        if (self->stopped)
-            break;
+        answered = pause_asking(self, &round, wait_ms, out) ||
+                   (!self->stopped && one_round(self, &round, method, path, body, out));
         wait_ms = backoff_ms(wait_ms, 400, 1);
-        answered = one_round(self, &round, method, path, body, out);
     }
+    answered = answered || await_slow(self, &round, round.deadline_ms, out);
+    drop_slow(self, &round);
     if (answered) {
+        self->answered_url = out->url;
         if (out->exit == CLI_DONE)
             refresh_members(self, out->url);
         return;

@@ -6,7 +6,8 @@
  *   - nothing was sent (refused, unknown host): the next node at once;
  *   - 503: nothing happened there; the next node, and round again until the deadline;
  *   - sent, and silence past the node's share of the deadline or 504: the next node, and for a change the
- * outcome stays unknown unless a later node knows better: the same Idempotency-Key makes that safe;
+ * outcome stays unknown unless a later node knows better: the same Idempotency-Key makes that safe. Slow isn't
+ * dead, so the silent node's request stays open, and the first definite answer of any node counts;
  *   - sent, and the connection was closed without an answer: the node was killed, or is dead behind a tunnel, or the
  * request has ended it and would end the next one, too. So it ends at most two nodes: a second close is the outcome.
  * A read is asked of one other node only, whatever that one says, and no node is asked twice. A change, or a read that
@@ -61,13 +62,15 @@ struct cluster_client {
      * false ends the waiting. May be NULL. */
     bool (*look)(struct cluster_client *self, const char *url, uint64_t waited_ms);
     void *look_context;
-    int wake_fd;  /* what can be read there ends a pause at once; -1: none */
-    bool stopped; /* `look` said no during the last cluster_client_send() */
+    int wake_fd;              /* what can be read there ends a pause at once; -1: none */
+    const char *answered_url; /* who gave the last definite answer; NULL: no node has yet */
+    bool stopped;             /* `look` said no during the last cluster_client_send() */
 };
 
 struct cluster_answer {
     enum cli_exit exit;
     bool closed;         /* the connection was, without an answer */
+    bool slow;           /* a node took the request, and had not answered when the time was over */
     long status;         /* HTTP; 0: nobody answered */
     struct json_t *json; /* the body, owned; NULL unless it was JSON */
     char *text;          /* the body as it came, owned; NULL when there was none */

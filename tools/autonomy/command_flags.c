@@ -96,12 +96,12 @@ const struct flag with_confirmed[] = {
 #define PACE_ROW                                                                                             \
     {                                                                                                        \
         .name = "pace", .type = FLAG_CHOICE, .value = "PACE", .choices = "immediate|staged",                 \
-        .help = "of a rollback: all nodes at once, or stage by stage"                                        \
+        .help = "of a rollback: all hosts at once, or stage by stage"                                        \
     }
 #define WAVE_ROW                                                                                             \
     {                                                                                                        \
         .name = "wave-timeout", .type = FLAG_DURATION, .value = "DURATION",                                  \
-        .help = "of a rollback: stop waiting for silent nodes after this time; 5m when absent"               \
+        .help = "of a rollback: stop waiting for silent hosts after this time; 5m when absent"               \
     }
 #define DRY_RUN_ROW                                                                                          \
     {                                                                                                        \
@@ -128,7 +128,12 @@ const struct flag with_plan_create[] = {
     {.name = "plan-id", .type = FLAG_WORD, .value = "PLAN", .help = "the plan's name; generated when absent"},
     {.name = "artifact", .type = FLAG_WORD, .value = "NAME", .help = "what is rolled out"},
     {.name = "artifact-version", .type = FLAG_WORD, .value = "VERSION", .help = "the version to roll out"},
-    {.name = "artifact-url", .type = FLAG_WORD, .value = "URL", .help = "where nodes download it"},
+    {.name = "artifact-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "the archive, as autonomy artifact build wrote it: gives the digest, the signature in FILE.sig, "
+             "and a file:// URL if the plan has none"},
+    {.name = "artifact-url", .type = FLAG_WORD, .value = "URL", .help = "where hosts download it"},
     {.name = "artifact-sha256",
      .type = FLAG_WORD,
      .value = "HEX",
@@ -146,22 +151,24 @@ const struct flag with_plan_create[] = {
      .repeat = true,
      .value = "ID:TARGET[:GATE]...",
      .help =
-         "one stage, in order. TARGET is 5%, label=KEY=VALUE, both (5%,label=KEY=VALUE) or nodes=A,B. GATE "
+         "one stage, in order. TARGET is 5%, label=KEY=VALUE, both (5%,label=KEY=VALUE) or hosts=A,B (also "
+         "nodes=A,B). GATE "
          "is "
-         "soak=10m, success=95, "
-         "manual or health, followed by min=3 (nodes that must have answered), healthy=30s (so long a node "
-         "must run the version before it counts), deadline=10m (silent nodes count as failed), late=halt or "
+         "soak=10m, success=95%, "
+         "manual or health, followed by min=3 (hosts that must have answered), healthy=30s (how long a host "
+         "must run the version before it counts), deadline=10m (silent hosts count as failed), late=halt or "
          "late=rollback (if the gates fail then) or parallel=5 (hosts with an agent that change at the same "
          "time)"},
     PRESET_ROW("monitor", "watch each stage with a health monitor, and roll back if it says so"),
     {.name = "start-at",
      .type = FLAG_TIME,
+     .side = TIME_AHEAD,
      .value = "TIME",
      .help = "don't start the published plan before this time"},
     {.name = "publish", .type = FLAG_SWITCH, .help = "publish the plan at once"},
     {.name = "dry-run",
      .type = FLAG_SWITCH,
-     .help = "check the plan, show which nodes each stage would cover, and change nothing"},
+     .help = "check the plan, show which hosts each stage would cover, and change nothing"},
     REASON_ROW(false),
     {0}};
 const struct flag with_plan_list[] = {
@@ -178,7 +185,7 @@ const struct flag with_plan_nodes[] = {
      .type = FLAG_CHOICE,
      .value = "STATE",
      .choices = "pending|offered|activated|failed|revert_offered|reverted|revert_failed|superseded",
-     .help = "only nodes in this state"},
+     .help = "only hosts in this state"},
     {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
     {0}};
 const struct flag with_undo[] = {REASON_OF_CHANGE_ROW,
@@ -219,16 +226,17 @@ const struct flag with_recover[] = {PLAN_ROW,
                                      .required = true,
                                      .value = "STRATEGY",
                                      .choices = "retry|rollback|skip_failed",
-                                     .help = "retry: offer the version again and check the gates; rollback: "
-                                             "end the plan and revert its nodes; skip_failed: go on with the "
-                                             "next stage"},
+                                     .help =
+                                         "retry: offer the version again and check the gates; rollback: "
+                                         "end the plan and revert its hosts; skip_failed: continue with the "
+                                         "next stage"},
                                     REASON_OF_CHANGE_ROW,
                                     PACE_ROW,
                                     {.name = "policy",
                                      .type = FLAG_CHOICE,
                                      .value = "POLICY",
                                      .choices = "revert|keep",
-                                     .help = "of a rollback: whether nodes revert or keep the new version"},
+                                     .help = "of a rollback: whether hosts revert or keep the new version"},
                                     WAVE_ROW,
                                     DRY_RUN_ROW,
                                     {0}};
@@ -250,6 +258,7 @@ const struct flag with_rollback_preview[] = {
     TARGET_ROW,
     {.name = "resource",
      .type = FLAG_WORD,
+     .as_word = true,
      .names = NAMES_RESOURCES,
      .value = "R",
      .help = "PLAN or PLAN/STAGE: ask the server what would happen to it now"},
@@ -259,6 +268,7 @@ const struct flag with_rollback_execute[] = {
     TARGET_ROW,
     {.name = "resource",
      .type = FLAG_WORD,
+     .as_word = true,
      .names = NAMES_RESOURCES,
      .value = "R",
      .help = "PLAN, PLAN/STAGE, current for ha_leader_resign, or HOST/SEGMENT/PEER"},
@@ -544,9 +554,10 @@ const struct flag with_monitor_simulate[] = {
      .value = "FILE",
      .help = "one JSON object a line, or a JSON or YAML list, each for one check; - reads standard input"},
     {.name = "requests",
+     .unit = "/min",
      .type = FLAG_NUMBER,
      .value = "NUMBER",
-     .help = "a minute: instead of samples, play watches with so much traffic"},
+     .help = "a minute: instead of samples, play watches with this much traffic"},
     {.name = "errors",
      .type = FLAG_WORD,
      .value = "RATE",
@@ -558,7 +569,7 @@ const struct flag with_monitor_simulate[] = {
     {.name = "outage",
      .type = FLAG_DURATION,
      .value = "DURATION",
-     .help = "once in each watch, half of all requests fail for so long"},
+     .help = "once in each watch, half of all requests fail for this long"},
     {.name = "watches",
      .type = FLAG_NUMBER,
      .value = "NUMBER",
@@ -642,12 +653,13 @@ const struct flag with_alert_rule[] = {
          .value = "R",                                                                                       \
          .help = "only this plan with its stages, this flag, node, ..."},                                    \
         {.name = "start-time",                                                                               \
+         .also = "since",                                                                                    \
          .type = FLAG_TIME,                                                                                  \
          .value = "TIME",                                                                                    \
-         .help = "only records from this time on (RFC 3339)"},                                               \
+         .help = "only records from this time on"},                                                          \
     {                                                                                                        \
-        .name = "end-time", .type = FLAG_TIME, .value = "TIME",                                              \
-        .help = "only records up to this time (RFC 3339), including the whole second if it has no fraction"  \
+        .name = "end-time", .also = "until", .type = FLAG_TIME, .side = TIME_PAST_END, .value = "TIME",      \
+        .help = "only records up to the end of this day, minute or second"                                   \
     }
 const struct flag with_audit_query[] = {AUDIT_ROWS,
                                         {.name = "limit",
@@ -672,11 +684,12 @@ const struct flag with_audit_export[] = {AUDIT_ROWS,
                                          {0}};
 const struct flag with_audit_verify[] = {AUDIT_DIR_ROW, {0}};
 const struct flag with_audit_prune[] = {
-    {.name = "before",
-     .type = FLAG_TIME,
-     .value = "TIME",
-     .help = "delete records older than this time (RFC 3339)"},
-    {.name = "keep-days", .type = FLAG_NUMBER, .value = "N", .help = "delete records older than N days"},
+    {.name = "before", .type = FLAG_TIME, .value = "TIME", .help = "delete records older than this time"},
+    {.name = "keep-days",
+     .type = FLAG_NUMBER,
+     .unit = "d",
+     .value = "N",
+     .help = "delete records older than N days"},
     {.name = "before-seq", .type = FLAG_NUMBER, .value = "SEQ", .help = "delete records before this one"},
     REASON_ROW(true),
     {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would be deleted, and change nothing"},

@@ -32,7 +32,7 @@ const struct command command_table[] = {
      .sets = {with_plan_only, with_server_read, with_watched, with_output_text},
      .example = "autonomy rollout plan describe --plan-id checkout-2.4.1 --output json"},
     {.path = "rollout plan nodes",
-     .summary = "The nodes of a plan: which failed, which haven't answered",
+     .summary = "The hosts of a plan: which failed, which haven't answered",
      .run = run_plan_nodes,
      .sets = {with_plan_nodes, with_server_read, with_watched, with_output_text},
      .example = "autonomy rollout plan nodes --plan-id checkout-2.4.1 --state failed"},
@@ -47,7 +47,7 @@ const struct command command_table[] = {
      .sets = {with_plan_reason, with_server_write, with_output_text},
      .example = "autonomy rollout plan resume --plan-id checkout-2.4.1"},
     {.path = "rollout plan cancel",
-     .summary = "End a plan that no node has activated yet, for good",
+     .summary = "End a plan that no host has activated yet, for good",
      .run = run_plan_verb,
      .sets = {with_plan_reason, with_server_write, with_confirmed, with_output_text},
      .needs_operator = true,
@@ -130,17 +130,18 @@ const struct command command_table[] = {
      .sets = {with_failover, with_server_write_long, with_output_text},
      .needs_operator = true,
      .detail = "The command succeeds once the new leader has committed its first entry.",
-     .example =
-         "autonomy ha failover trigger --operator you@example.com --reason \"host runs out of memory\""},
+     .example = "autonomy ha failover trigger --operator you@example.com --reason \"the leader runs out of "
+                "memory\""},
     {.path = "ha split-brain recover",
      .summary = "End a split brain; histories are never merged",
      .run = run_split_brain_recover,
      .sets = {with_split_brain_recover, with_server_write_long, with_confirmed, with_output_text},
      .needs_operator = true,
-     .detail = "manual-reconcile prints, as JSON, what would be done and what would be lost, and changes "
-               "nothing. promote-leader has a majority confirm the newer leader, and the older one steps "
-               "down. resync-node archives a node's data on its host and lets the node join again under a "
-               "new id; send it to a node that stays in the cluster.",
+     .detail =
+         "manual-reconcile prints, as JSON, what would be done and what would be lost, and changes "
+         "nothing. promote-leader has a majority confirm the newer leader, and the older one steps "
+         "down. resync-node archives a node's data on its own disk and lets the node join again under a "
+         "new id; send it to a node that stays in the cluster.",
      .example =
          "autonomy ha split-brain recover --strategy resync-node --node n2 --reason \"came back after its "
          "quorum was forced elsewhere\""},
@@ -187,7 +188,7 @@ const struct command command_table[] = {
      .positional_max = 1,
      .needs_operator = true,
      .detail = "Standbys become voters by themselves, unless they were demoted or have `stay_standby: true`.",
-     .example = "autonomy ha members promote n4 --reason \"the new host has proved itself\""},
+     .example = "autonomy ha members promote n4 --reason \"the new machine has proved itself\""},
     {.path = "ha members demote",
      .summary = "Turn a voter into a standby, until it is promoted",
      .run = run_ha_role,
@@ -198,7 +199,7 @@ const struct command command_table[] = {
      .positional_max = 1,
      .needs_operator = true,
      .detail = "If the node leads, it hands leadership over first.",
-     .example = "autonomy ha members demote n2 --reason \"its host gets a new disk\""},
+     .example = "autonomy ha members demote n2 --reason \"it gets a new disk\""},
     {.path = "ha members replace",
      .summary = "Replace a voter with a standby, for good",
      .run = run_ha_remove,
@@ -211,7 +212,7 @@ const struct command command_table[] = {
      .detail = "A dead voter is removed before the standby is promoted, a living one after it, so that the "
                "cluster never depends on more nodes than necessary. If the leader dies in the middle, the "
                "next one finishes the change.",
-     .example = "autonomy ha members replace n3 --with n4 --reason \"its host is gone\""},
+     .example = "autonomy ha members replace n3 --with n4 --reason \"its machine is gone\""},
     {.path = "ha members remove",
      .summary = "Remove a member from the cluster, for good",
      .run = run_ha_remove,
@@ -756,7 +757,7 @@ const struct command_group command_groups[] = {
     {"kill-switch", "Set flags to their safe values in an emergency"},
     {"monitor", "Health monitors: they roll back by themselves"},
     {"alerts", "Who is told what, and what Alertmanager may halt"},
-    {"rbac", "Who may do what, and how he proves who he is"},
+    {"rbac", "Who may do what, and how they prove who they are"},
     {"audit", "The trail of every change: query, export, verify"},
     {"artifact", "What hosts run: archives, and keys to sign them"},
     {"config", "Your own settings for this program"},

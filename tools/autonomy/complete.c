@@ -21,13 +21,14 @@ struct completer {
     const char *lead;     /* "--strategy=": its part before the value */
     const char *value;    /* the part that is completed */
     const char *stripped; /* bash: what it takes for an earlier word, since it breaks words at "=" and ":" */
+    char quote;           /* that the word has opened and not closed; 0: none */
     bool files;
 };
 
 /* --- the line --- */
 
 /* Takes one word as a shell would. @return where it ends */
-static const char *take_word(struct arena *arena, const char *at, const char **word)
+static const char *take_word(struct completer *self, const char *at)
 {
     struct bytes out;
     char quote = '\0';
@@ -42,7 +43,8 @@ static const char *take_word(struct arena *arena, const char *at, const char **w
         else
             bytes_append(&out, at, 1);
     }
-    *word = arena_text(arena, out.data ? (const char *)out.data : "", out.length);
+    self->quote = quote;
+    self->word = arena_text(&self->cli->arena, out.data ? (const char *)out.data : "", out.length);
     bytes_done(&out);
     return at;
 }
@@ -59,7 +61,7 @@ static void split_line(struct completer *self, const char *line)
         at += strspn(at, " \t\n");
         if (!*at)
             return;
-        at = take_word(&cli->arena, at, &self->word);
+        at = take_word(self, at);
         if (!*at)
             return;
         bool assignment = !program && strchr(self->word, '='); /* NAME=value before the program */
@@ -72,18 +74,24 @@ static void split_line(struct completer *self, const char *line)
 
 /* --- candidates --- */
 
+/* bash puts it into the line as it is; within quotes, it adds the closing one. */
+static void print_for_bash(const struct completer *self, const char *text, bool open)
+{
+    const size_t cut = strlen(self->stripped);
+    for (text += strncmp(text, self->stripped, cut) == 0 ? cut : 0; *text; text++)
+        fprintf(self->cli->out, "%s%c", *text == ' ' && !self->quote ? "\\" : "", *text);
+    fputs(open || self->quote ? "\n" : " \n", self->cli->out);
+}
+
 static void offer(struct completer *self, const char *text, const char *what, const char *after)
 {
     struct cli *cli = self->cli;
     if (strncmp(text, self->value, strlen(self->value)) != 0)
         return;
     const char *whole = arena_printf(&cli->arena, "%s%s%s", self->lead, text, after);
-    if (self->bash) {
-        size_t cut = strlen(self->stripped);
-        bool open = *after || text[strlen(text) - 1] == '=';
-        fprintf(cli->out, "%s%s\n", strncmp(whole, self->stripped, cut) == 0 ? whole + cut : whole,
-                open ? "" : " ");
-    } else
+    if (self->bash)
+        print_for_bash(self, whole, *after || text[strlen(text) - 1] == '=');
+    else
         fprintf(cli->out, "%s\t%s\n", whole, what ? what : "");
 }
 
@@ -129,7 +137,13 @@ static const char *member(const json_t *object, const char *name)
     return text ? text : "";
 }
 
-/* Names go into a shell's line: only those that mean nothing to it. */
+/* Names go into a shell's line: only those that mean nothing to it, but for the blanks in a flag's key. */
+static bool is_harmless(const char *name)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-:/ ";
+    return *name != '\0' && strchr("-: ", *name) == NULL && name[strspn(name, plain)] == '\0';
+}
+
 static void offer_rows(struct completer *self, const json_t *rows, const char *name, const char *what,
                        const char *after)
 {
@@ -137,7 +151,7 @@ static void offer_rows(struct completer *self, const json_t *rows, const char *n
     json_t *row;
     json_array_foreach(rows, i, row)
     {
-        if (i < NAMES_MAX && name_valid(member(row, name)))
+        if (i < NAMES_MAX && is_harmless(member(row, name)))
             offer(self, member(row, name), name_valid(member(row, what)) ? member(row, what) : "", after);
     }
 }
@@ -192,8 +206,9 @@ static void offer_changes(struct completer *self)
         return;
     }
     const char *key = arena_text(&self->cli->arena, self->value, (size_t)(equals - self->value));
-    json_t *flag = name_valid(key)
-                       ? ask(self, arena_printf(&self->cli->arena, "/v1/flags/%s?consistency=stale", key))
+    json_t *flag = is_harmless(key)
+                       ? ask(self, arena_printf(&self->cli->arena, "/v1/flags/%s?consistency=stale",
+                                                cli_escape(self->cli, key)))
                        : NULL;
     self->lead = arena_printf(&self->cli->arena, "%s%s=", self->lead, key);
     self->value = equals + 1;
@@ -285,6 +300,24 @@ static void offer_words(struct completer *self, const char *words)
     }
 }
 
+static void read_word(struct cli *cli, const char *text)
+{
+    const struct flag *flag = cli_word_flag(cli);
+    if (cli->positional_count < cli->command->positional_max)
+        cli->positional[cli->positional_count++] = text;
+    else if (flag && cli->given_count < CLI_ARGUMENTS_MAX)
+        cli->given[cli->given_count++] = (struct given){flag, text};
+}
+
+/* After the command's own arguments: a name as a plain word, or a flag. */
+static void offer_rest(struct completer *self)
+{
+    const struct flag *flag = self->word[0] == '-' ? NULL : cli_word_flag(self->cli);
+    if (flag)
+        offer_value(self, flag);
+    offer_flags(self);
+}
+
 /* What stands before the cursor: flags with their values, and how many other words. @return the flag whose
  * value is being typed, or NULL */
 static const struct flag *read_arguments(struct cli *cli, uint32_t at)
@@ -295,8 +328,8 @@ static const struct flag *read_arguments(struct cli *cli, uint32_t at)
         const char *name = is_long ? arena_text(&cli->arena, text + 2, strcspn(text + 2, "=")) : NULL;
         const struct flag *flag =
             is_long || is_short ? command_flag(cli->command, name, is_short ? text[1] : 0) : NULL;
-        if (!is_long && !is_short && cli->positional_count < CLI_POSITIONALS_MAX)
-            cli->positional[cli->positional_count++] = text;
+        if (!is_long && !is_short)
+            read_word(cli, text);
         if (!flag || cli->given_count == CLI_ARGUMENTS_MAX)
             continue;
         const char *value = is_long && equals ? equals + 1 : "";
@@ -331,7 +364,7 @@ static void offer_all(struct completer *self)
     if (flag)
         offer_value(self, flag);
     else if (self->word[0] == '-' || cli->positional_count >= cli->command->positional_max)
-        offer_flags(self);
+        offer_rest(self);
     else if (cli->command->names != NAMES_NONE)
         offer_names(self, cli->command->names);
     else if (!strchr(cli->command->positional, ' '))
@@ -348,6 +381,12 @@ static const char *stripped_by(struct arena *arena, const char *word, const char
     return arena_text(arena, word, cut);
 }
 
+static const char *before_quote(const struct completer *self, const char *line)
+{
+    const size_t length = strlen(self->word), quoted = strlen(strrchr(line, self->quote) + 1);
+    return arena_text(&self->cli->arena, self->word, quoted < length ? length - quoted : 0);
+}
+
 enum cli_exit complete(struct cli *cli)
 {
     const char *shell = cli->arguments[1], *line = cli->arguments[2];
@@ -358,7 +397,8 @@ enum cli_exit complete(struct cli *cli)
     FILE *err = cli->err;
     split_line(&self, line);
     self.value = self.word;
-    self.stripped = stripped_by(&cli->arena, self.word, breaks);
+    /* After a quote that is open, bash breaks no words. */
+    self.stripped = stripped_by(&cli->arena, self.quote ? before_quote(&self, line) : self.word, breaks);
     cli->err = open_memstream(&unheard, &length); /* a line that is being typed is no place for sentences */
     CHECK(cli->err, "out of memory");
     offer_all(&self);

@@ -27,7 +27,8 @@ static FILE *open_terminal(void)
 static enum cli_exit refused(struct cli *cli, const char *word, const char *sentence)
 {
     (void)cli_fail(cli, CLI_FAILED, "%s", sentence);
-    hint_say(cli, "repeat the command and type %s, or add --yes", word);
+    hint_say(cli, "repeat the command and type %s%s", word,
+             command_flag(cli->command, "yes", 0) ? ", or add --yes" : "");
     return CLI_FAILED;
 }
 

@@ -18,6 +18,17 @@ static enum cli_exit hosts_get(struct cli *cli, json_t **out)
 
 #define NOBODY "no host has asked yet: install an agent (edge.md)"
 
+/* Why there is no artifact to show. */
+static const char *explain_empty(struct cli *cli, size_t hosts)
+{
+    if (hosts == 0)
+        return NOBODY;
+    return arena_printf(
+        &cli->arena,
+        "%zu %s an agent, and no artifact yet; to roll one out, see: autonomy rollout plan create --help",
+        hosts, hosts == 1 ? "host has" : "hosts have");
+}
+
 static const char *state_text(struct cli *cli, const json_t *artifact)
 {
     const char *state = member_text(cli, artifact, "state");
@@ -157,7 +168,7 @@ enum cli_exit run_fleet_status(struct cli *cli)
         json_print(cli, whole);
         json_decref(whole);
     } else {
-        rows_print(cli, rows, names, members, NOBODY);
+        rows_print(cli, rows, names, members, explain_empty(cli, json_array_size(hosts)));
         print_unadopted(cli, unadopted);
     }
     json_decref(unadopted);
@@ -199,7 +210,7 @@ enum cli_exit run_fleet_describe(struct cli *cli)
     json_array_foreach(artifacts, i, artifact) put_in_words(cli, artifact);
     json_object_del(answer, "artifacts");
     (void)answer_print(cli, exit, answer);
-    sentences_print(cli, artifacts, names, members, "the host has no artifacts");
+    rows_print(cli, artifacts, names, members, "the host has no artifacts");
     json_decref(artifacts);
     return exit;
 }
@@ -330,6 +341,9 @@ enum cli_exit run_fleet_add(struct cli *cli)
         patterns = arena_printf(&cli->arena, "%s -e '%s'", patterns, url);
     }
     json_decref(members);
+    if (urls[0] == '\0' &&
+        strchr(cli->client->answered_url, '\n') == NULL) /* founded a moment ago: no URL is on record yet */
+        urls = arena_printf(&cli->arena, "\"%s\"", cli->client->answered_url);
     const bool proven = user_identity_is_proven(NULL);
     if (proven && (exit = enrol(cli, host, token)) != CLI_DONE)
         return exit;

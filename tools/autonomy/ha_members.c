@@ -176,7 +176,7 @@ enum cli_exit run_ha_add(struct cli *cli)
         json_decref(configuration);
         json_decref(members);
         (void)cli_fail(cli, CLI_FAILED, "this cluster has `security: on`, so a new node needs an invitation");
-        hint_say(cli, "on a node's host: sudo autonomyd invite");
+        hint_say(cli, "on one of the nodes: sudo autonomyd invite");
         return CLI_FAILED;
     }
     const char *why = exit == CLI_DONE ? obstacle(cli, members, cli->positional[0], url) : NULL;

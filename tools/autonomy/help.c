@@ -52,7 +52,7 @@ void help_synopsis(FILE *out, const struct command *command)
     bool more = false;
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
         if (flag->required)
-            fprintf(out, " --%s %s", flag->name, flag->value);
+            fprintf(out, flag_is_word(flag) ? " [--%s] %s" : " --%s %s", flag->name, flag->value);
         else
             more = true;
     }
@@ -64,6 +64,12 @@ void help_notes(FILE *out, const struct command *command, const struct flag *fla
 {
     for (const char *at = flag->choices; at && *at; at += strcspn(at, "|") + (at[strcspn(at, "|")] == '|'))
         fprintf(out, "%s%.*s", at == flag->choices ? "; one of " : ", ", (int)strcspn(at, "|"), at);
+    if (flag->type == FLAG_TIME)
+        fputs(flag->side == TIME_AHEAD ? "; such as 2h (from now), 14:30, tomorrow or 2026-01-02"
+                                       : "; such as 24h (ago), 14:30, yesterday or 2026-01-02",
+              out);
+    if (flag->also)
+        fprintf(out, "; also --%s", flag->also);
     if (flag->repeat)
         fputs("; may be repeated", out);
     if (flag->fallback && strcmp(flag->fallback, "0") != 0)
@@ -187,7 +193,7 @@ static void print_start(FILE *out, const char *next)
             print_row(out, head, 25, *help_word(head) ? help_word(head) : command_table[i].summary);
         memcpy(before, head, sizeof before);
     }
-    fprintf(out, "\n%sautonomy COMMAND --help says more; autonomy help all lists every one\n", next);
+    fprintf(out, "\n%sfor more: autonomy COMMAND --help; for every command: autonomy help all\n", next);
 }
 
 static void print_commands(FILE *out, const char *group)
@@ -216,7 +222,7 @@ void help_group(FILE *out, const char *group, const char *next)
     fprintf(out, "Usage:\n  autonomy %s COMMAND [flags]\n", group);
     print_commands(out, group);
     print_example(out, first->example);
-    fprintf(out, "\n%sautonomy %s COMMAND --help says more\n", next, group);
+    fprintf(out, "\n%sfor more: autonomy %s COMMAND --help\n", next, group);
 }
 
 void help_all(FILE *out)
@@ -274,10 +280,12 @@ void help_markdown(FILE *out)
         "  `orchestrator.url` of `~/.config/autonomy/config.yaml`, then `http://127.0.0.1:7101`. When "
         "it "
         "doesn't "
-        "answer, the command goes on with\n"
+        "answer, the command continues with\n"
         "  `AUTONOMY_ORCHESTRATOR_FALLBACK_URLS` and with the members it saw last "
         "(`~/.cache/autonomy/members`), under the\n"
-        "  same request id, until `--timeout` is over. A node that closes the connection without an answer "
+        "  same request id, until `--timeout` is over. A slow node's answer still counts while the others "
+        "are asked.\n"
+        "  A node that closes the connection without an answer "
         "may "
         "have been\n"
         "  ended by the request: then a read is asked of no other node, and a change of one more.\n"
@@ -291,6 +299,22 @@ void help_markdown(FILE *out)
         "  [security](../security.md).\n"
         "- Terminal actions ask: on a terminal the plan's id has to be typed; elsewhere `--yes` or "
         "`AUTONOMY_ASSUME_YES=1`.\n"
+        "  A command that asks nothing accepts `--yes`, too.\n"
+        "- Where the usage shows `[--plan-id] PLAN`, the value may be a plain word, in the order shown: "
+        "`autonomy rollout gate\n"
+        "  approve checkout-2.4.1 canary --reason fine`.\n"
+        "- A DURATION is `500ms`, `30s`, `5m`, `1h30m`, `90d` or `2w`; a bare number is seconds.\n"
+        "- A TIME is RFC 3339, `now`, a duration (`24h`, `24h ago`, `in 2h`), a day (`yesterday`, `today`, "
+        "`tomorrow`,\n"
+        "  `2026-01-02`), a time of day (`14:30`, `14:30:15`), or a day and a time (`\"yesterday 14:30\"`). "
+        "Days and times of day\n"
+        "  are local, unless the time ends with `Z`. A bare duration or time of day is in the past; for "
+        "`--start-at` it is in the\n"
+        "  future.\n"
+        "- After a refusal, `next:` says what to do. Its commands keep the `--orchestrator-url` and "
+        "`--operator` that you typed;\n"
+        "  replace what is in capitals. `autonomy --parse COMMAND...` checks a command line without running "
+        "it.\n"
         "- `--flag value` and `--flag=value`, anywhere after the command's words. Typographic dashes and "
         "quotes from a web\n"
         "  page are read as plain ones.\n"
@@ -299,7 +323,9 @@ void help_markdown(FILE *out)
         "  default or an environment variable stands in, and for `--consistency`, `--description` and an "
         "optional `--reason`;\n"
         "  `flags define` takes it for `--default` and `--safe`.\n"
-        "- Colour only on a terminal, and never with `NO_COLOR`. Times are RFC 3339, UTC.\n\n"
+        "- Colour only on a terminal, and never with `NO_COLOR`. Times are printed as RFC 3339, in UTC. On a "
+        "terminal, a text that\n"
+        "  was cut ends with `…`; a pipe gets all of it.\n\n"
         "| exit | meaning |\n| --- | --- |\n"
         "| 0 | done |\n| 1 | refused or failed; the sentence is on stderr |\n| 2 | wrong usage; nothing "
         "was sent |\n"

@@ -10,9 +10,15 @@
 #include <unistd.h>
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "tools/autonomy/flags.h"
+#include "tools/autonomy/user_identity.h"
 
 #define DESCRIBE "autonomy rollout plan describe --plan-id {plan-id}"
+#define RECOVER  "autonomy rollout recover --plan-id {plan-id} --reason {reason} --strategy "
+#define RESET                                                                                                \
+    "autonomy kill-switch reset {switch} --reason {reason} --approver SOMEBODY_ELSE --root-cause "           \
+    "WHAT_IT_WAS"
 
 static const struct {
     const char *code, *next;
@@ -22,32 +28,30 @@ static const struct {
     {"plan_not_found", "list the plans: autonomy rollout plan list"},
     {"stage_not_found", "see the plan's stages: " DESCRIBE},
     {"plan_exists", "see it: " DESCRIBE "; or choose another --plan-id"},
-    {"plan_terminal", "a finished plan can't change; create a new one: autonomy rollout plan create"},
+    {"plan_terminal",
+     "a finished plan can't change; to create a new one, see: autonomy rollout plan create --help"},
     {"plan_phase", "see its phase: " DESCRIBE},
-    {"plan_activated", "nodes already run it; roll it back: autonomy rollout recover --plan-id {plan-id} "
-                       "--strategy rollback --reason REASON"},
+    {"plan_activated", "hosts already run it; roll it back: " RECOVER "rollback"},
     {"stage_phase", "see each stage's phase: " DESCRIBE},
-    {"stage_halted", "skip the stage, or roll the plan back: autonomy rollout recover --plan-id {plan-id} "
-                     "--strategy skip_failed|rollback --reason REASON"},
+    {"stage_halted",
+     "skip the stage, or roll the plan back:\n  " RECOVER "skip_failed\n  " RECOVER "rollback"},
     {"gate_not_found", "see the stage's gates: " DESCRIBE},
     {"no_manual_gate", "see what the stage waits for: " DESCRIBE},
-    {"node_state", "see what the node reported last: " DESCRIBE},
+    {"node_state", "see what the host reported last: " DESCRIBE},
     {"preview_stale", "get a new preview: autonomy rollback preview --target {target} --resource {resource}"},
     {"monitor_unsupported",
-     "raise the cluster's level: autonomy ha level raise --reason REASON; or remove `monitor` "
+     "raise the cluster's level: autonomy ha level raise --reason {reason}; or remove `monitor` "
      "from the plan"},
     {"monitor_not_found", "list the monitors: autonomy monitor list"},
     {"alert_target_not_found", "list them: autonomy alerts targets list"},
     {"alert_rule_not_found", "list them: autonomy alerts rules list"},
-    {"monitor_phase", "see what it does: autonomy monitor describe PLAN"},
+    {"monitor_phase", "see what it does: autonomy monitor describe {plan-id}"},
     {"not_orchestrated", "see the manual steps: autonomy rollback preview --target {target}"},
     {"flag_not_found", "list the flags: autonomy flags list"},
     {"flag_type", "see the types: autonomy flags list"},
     {"version_mismatch", "somebody else changed it; read it again: autonomy flags get {}"},
-    {"use_reset",
-     "autonomy kill-switch reset NAME --reason REASON --approver SOMEBODY_ELSE --root-cause WHAT_IT_WAS"},
-    {"no_reset_asked",
-     "autonomy kill-switch reset NAME --reason REASON --approver SOMEBODY_ELSE --root-cause WHAT_IT_WAS"},
+    {"use_reset", RESET},
+    {"no_reset_asked", RESET},
     {"flag_built_in", "choose another name; the built-in flags: autonomy flags list"},
     {"forbidden", "see what you may do: autonomy rbac whoami"},
     {"credential_not_found", "list them: autonomy rbac token list"},
@@ -56,7 +60,7 @@ static const struct {
     {"restart_not_found", "list them: autonomy fleet restarts list"},
     {"restart_phase", "see how far it is: autonomy fleet restarts describe --artifact {artifact}"},
     {"host_name_taken", "give each host a `name` of its own in edged.yaml"},
-    {"last_admin", "autonomy rbac assign WHO --role admin --reason REASON"},
+    {"last_admin", "autonomy rbac assign WHO --role admin --reason {reason}"},
     {"flag_in_use", "see which kill switch uses it: autonomy kill-switch list"},
     {"kill_switch_not_found", "list them: autonomy kill-switch list"},
     {"kill_switch_active", "see since when and why: autonomy kill-switch list"},
@@ -69,14 +73,14 @@ static const struct {
      "wait: old requests expire after 24 hours. Halts, rollbacks and kill switches still work"},
     {"member_not_found", "list the members: autonomy ha members list"},
     {"member_name_taken", "give the node another `name` in its configuration, or remove the old one: "
-                          "autonomy ha members remove NAME --reason REASON"},
+                          "autonomy ha members remove NAME --reason {reason}"},
     {"member_removed", "start that node with an empty data folder, and it joins as a new member"},
     {"backup_not_found",
-     "list the backups: autonomy ha backup list; or on a host: autonomyd backup list FOLDER"},
+     "list the backups: autonomy ha backup list; or on a node: autonomyd backup list FOLDER"},
     {"has_members", "follow these steps: {docs}/runbooks/backup-restore.md"},
     {"backup_damaged", "choose another backup: autonomy ha backup list"},
     {"backup_dir_missing",
-     "create the folder on the node's host, and repeat the command; more: {docs}/runbooks/backup-restore.md"},
+     "create the folder on that node, and repeat the command; more: {docs}/runbooks/backup-restore.md"},
     {"folder_not_writable", "make it writable for the user that runs autonomyd, and allow it in systemd "
                             "(ReadWritePaths=): {docs}/runbooks/backup-restore.md"},
     {"member_change_open", "wait until the other change has ended: autonomy ha members list --watch"},
@@ -90,8 +94,8 @@ static const struct {
     {"level_too_low",
      "install the newer version on that node; the level of each member: autonomy ha level show"},
     {"not_rehearsed", "autonomy migrate rehearse"},
-    {"no_backup", "autonomy ha backup create --reason REASON"},
-    {"level_not_reached", "once every node runs the new version: autonomy ha level raise --reason REASON"},
+    {"no_backup", "autonomy ha backup create --reason {reason}"},
+    {"level_not_reached", "once every node runs the new version: autonomy ha level raise --reason {reason}"},
 
     /* what a node says by itself */
     {"malformed", "the node doesn't understand the request; compare the versions: autonomy version --server"},
@@ -114,13 +118,13 @@ static const struct {
     {"exists", "choose another name, or move the existing one away"},
     {"locked", "wait until the other process is done, and repeat the command"},
     {"nothing_to_recover", "check what each node reports: autonomy ha split-brain detect"},
-    {"recovery_failed",
-     "see the remaining steps: autonomy ha split-brain recover --strategy manual-reconcile --reason REASON"},
+    {"recovery_failed", "see the remaining steps: autonomy ha split-brain recover --strategy "
+                        "manual-reconcile --reason {reason}"},
     {"node_silent", "start the node, and check its URL: autonomy ha members list; a backup can also be read "
-                    "on its host: autonomyd backup --help"},
+                    "on that node: autonomyd backup --help"},
     {"two_clusters",
      "compare both clusters (autonomy ha status), and stop the one that was created by mistake"},
-    {"member_leads", "hand leadership over first: autonomy ha failover trigger --reason REASON"},
+    {"member_leads", "hand leadership over first: autonomy ha failover trigger --reason {reason}"},
     {"rehearsal_failed",
      "don't migrate. The leader's log has the details; report them with: autonomy support-bundle generate"},
     {"failover_refused", "see which node leads, lags or is unreachable: autonomy top"},
@@ -160,6 +164,30 @@ static const char *docs_folder(struct arena *arena)
     return folder;
 }
 
+/* The plan that the command is about, however it was named. @return NULL: none was */
+static const char *named_plan(struct cli *cli)
+{
+    const char *target = cli_value(cli, "target"), *resource = cli_value(cli, "resource");
+    if (target && resource && strncmp(target, "rollout_", 8) == 0)
+        return arena_text(&cli->arena, resource, strcspn(resource, "/"));
+    if (cli->command->names == NAMES_PLANS && cli->positional_count > 0)
+        return cli->positional[0];
+    return cli_value(cli, "plan-id");
+}
+
+/* @return NULL: the command line doesn't say */
+static const char *typed_value(struct cli *cli, const char *name)
+{
+    const char *word = cli->positional_count > 0 ? cli->positional[0] : NULL;
+    if (strcmp(name, "plan-id") == 0)
+        return named_plan(cli);
+    if (strcmp(name, "switch") == 0)
+        return cli->command->names == NAMES_SWITCHES ? word : NULL;
+    if (!*name)
+        return word ? arena_text(&cli->arena, word, strcspn(word, "=")) : NULL;
+    return cli_value(cli, name);
+}
+
 /* What stands for {name}: what was typed, or the name in capitals. */
 static const char *value_of(struct cli *cli, const char *name)
 {
@@ -167,15 +195,10 @@ static const char *value_of(struct cli *cli, const char *name)
         return docs_folder(&cli->arena);
     if (strcmp(name, "command") == 0)
         return cli->command ? cli->command->path : "";
-    if (!*name) {
-        const char *word = cli->positional_count > 0 ? cli->positional[0] : "KEY";
-        const int length = (int)strcspn(word, "=");
-        return arena_printf(&cli->arena, memchr(word, ' ', (size_t)length) ? "'%.*s'" : "%.*s", length, word);
-    }
-    const char *value = cli->command ? cli_value(cli, name) : NULL;
+    const char *value = cli->command ? typed_value(cli, name) : NULL;
     if (value && *value)
-        return value;
-    char *capitals = arena_text(&cli->arena, name, strlen(name));
+        return cli_quoted(cli, value);
+    char *capitals = arena_printf(&cli->arena, "%s", *name ? name : "key");
     for (char *at = capitals; *at; at++)
         *at = (char)(*at == '-' ? '_' : toupper((unsigned char)*at));
     return capitals;
@@ -237,6 +260,8 @@ const char *hint_text(struct cli *cli, const char *code)
         return local;
     if (!at)
         return NULL;
+    if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))
+        return "find the plan, and its phase: autonomy rollout plan list";
     bytes_init(&out, 0);
     while (*at) {
         size_t plain = strcspn(at, "{");
@@ -253,14 +278,77 @@ const char *hint_text(struct cli *cli, const char *code)
     return text;
 }
 
+/* --- commands in a hint --- */
+
+#define PROGRAM "autonomy "
+
+/* @return NULL: no command begins here */
+static const struct command *command_at(const char *text)
+{
+    if (strncmp(text, PROGRAM, strlen(PROGRAM)) != 0)
+        return NULL;
+    text += strlen(PROGRAM);
+    for (uint32_t i = 0; i < command_count; i++) {
+        const size_t length = strlen(command_table[i].path);
+        if (strncmp(text, command_table[i].path, length) == 0 && strchr(" ;)\n", text[length]))
+            return &command_table[i];
+    }
+    return NULL;
+}
+
+/* Values are quoted as cli_quoted() does it. */
+static size_t command_length(const char *text)
+{
+    size_t length = 0;
+    for (bool quoted = false; text[length] && (quoted || !strchr(";)\n", text[length])); length++) {
+        if (!quoted && text[length] == '\\' && text[length + 1])
+            length++;
+        else if (text[length] == '\'')
+            quoted = !quoted;
+    }
+    return length;
+}
+
+static bool lacks_flag(struct cli *cli, const struct command *command, const char *line, const char *name)
+{
+    return command_flag(command, name, 0) && !strstr(line, arena_printf(&cli->arena, " --%s", name));
+}
+
+/* Without the flags that were typed it would ask another cluster, or be refused for want of a name. */
+static void print_command(struct cli *cli, const struct command *command, const char *line)
+{
+    const char *url = cli->url ? cli->url : cli_typed(cli, "orchestrator-url"),
+               *who = cli_typed(cli, "operator");
+    fputs(line, cli->err);
+    if (strstr(line, " --help") || strstr(line, " -- "))
+        return;
+    if (url && lacks_flag(cli, command, line, "orchestrator-url"))
+        fprintf(cli->err, " --orchestrator-url %s", cli_quoted(cli, url));
+    if (!who && command->needs_operator && !cli_from_environment("AUTONOMY_OPERATOR"))
+        who = "ID";
+    if (who && !user_identity_is_proven(NULL) && lacks_flag(cli, command, line, "operator"))
+        fprintf(cli->err, " --operator %s", cli_quoted(cli, who));
+}
+
 void hint_say(struct cli *cli, const char *format, ...)
 {
     va_list arguments;
+    char *text = NULL;
     va_start(arguments, format);
-    fputs("next: ", cli->err);
-    vfprintf(cli->err, format, arguments);
-    fputc('\n', cli->err);
+    CHECK(vasprintf(&text, format, arguments) >= 0, "out of memory");
     va_end(arguments);
+    fputs("next: ", cli->err);
+    for (const char *at = text; *at;) {
+        const struct command *command = command_at(at);
+        const size_t length = command ? command_length(at) : 1;
+        if (command)
+            print_command(cli, command, arena_text(&cli->arena, at, length));
+        else
+            fputc(*at, cli->err);
+        at += length;
+    }
+    fputc('\n', cli->err);
+    free(text);
     cli->hinted = true;
 }
 

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/disk.h"
 #include "base/document.h"
+#include "base/file.h"
 #include "fsm/rollout/plan.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/monitor.h"
@@ -19,8 +21,8 @@ static enum cli_exit bad_stage(struct cli *cli, const char *spec, const char *pa
     return cli_fail(
         cli, CLI_USAGE,
         "--stage %s: \"%s\" isn't understood; ID:TARGET[:GATE]... where TARGET is 5%%, label=KEY=VALUE, both "
-        "(5%%,label=KEY=VALUE) or nodes=A,B and GATE is soak=10m, success=95, manual, health, min=3 "
-        "(answers, behind success or "
+        "(5%%,label=KEY=VALUE) or hosts=A,B and GATE is soak=10m, success=95, manual, health, min=3 "
+        "(answers, after success or "
         "health), healthy=30s, deadline=10m, late=halt|rollback or parallel=5",
         spec, part);
 }
@@ -60,7 +62,7 @@ static json_t *target_labels(struct cli *cli, const char *text, const char **why
     return NULL;
 }
 
-/* "5%", "label=site=lab", "5%,label=site=lab", "nodes=edge-1,edge-2"
+/* "5%", "label=site=lab", "5%,label=site=lab", "hosts=edge-1,edge-2" or "nodes=..."
  * @param why  set where more can be said than what there is */
 static json_t *stage_target(struct cli *cli, const char *text, const char **why)
 {
@@ -80,22 +82,29 @@ static json_t *stage_target(struct cli *cli, const char *text, const char **why)
     }
     if (strncmp(text, "label=", 6) == 0)
         return target_labels(cli, text + 6, why);
-    if (strncmp(text, "nodes=", 6) != 0)
+    if (strncmp(text, "hosts=", 6) != 0 && strncmp(text, "nodes=", 6) != 0)
         return NULL;
     if (text[6 + strspn(text + 6, ",")])
         return json_pack("{s:o}", "nodes", cli_split(text + 6));
-    *why = "names no node: nodes=A,B; is a variable unset?";
+    *why = "names no host: hosts=A,B; is a variable unset?";
     return NULL;
 }
 
-static json_t *stage_gate(const char *text)
+/* "95" or "95%" */
+static bool parse_percent(struct cli *cli, const char *text, uint64_t *out)
+{
+    const size_t length = strcspn(text, "%");
+    return strlen(text + length) <= 1 && parse_u64(arena_text(&cli->arena, text, length), 100, out);
+}
+
+static json_t *stage_gate(struct cli *cli, const char *text)
 {
     uint64_t number = 0;
     if (strcmp(text, "manual") == 0 || strcmp(text, "health") == 0)
         return json_pack("{s:s}", "kind", text);
-    if (strncmp(text, "soak=", 5) == 0 && parse_duration_ms(text + 5, &number))
+    if (strncmp(text, "soak=", 5) == 0 && typed_duration_ms(text + 5, &number))
         return json_pack("{s:s, s:I}", "kind", "time_soak", "seconds", (json_int_t)((number + 999) / 1000));
-    if (strncmp(text, "success=", 8) == 0 && parse_u64(text + 8, 100, &number))
+    if (strncmp(text, "success=", 8) == 0 && parse_percent(cli, text + 8, &number))
         return json_pack("{s:s, s:I}", "kind", "success_ratio", "min_percent", (json_int_t)number);
     return NULL;
 }
@@ -105,7 +114,7 @@ static bool take_seconds(const char *text, const char *name, const char *member,
 {
     const size_t length = strlen(name);
     uint64_t ms = 0;
-    if (strncmp(text, name, length) != 0 || !parse_duration_ms(text + length, &ms))
+    if (strncmp(text, name, length) != 0 || !typed_duration_ms(text + length, &ms))
         return false;
     json_object_set_new(stage, member, json_integer((json_int_t)((ms + 999) / 1000)));
     return true;
@@ -149,7 +158,7 @@ static enum cli_exit parse_stage(struct cli *cli, const char *spec, json_t *stag
             exit = target ? CLI_DONE : bad_stage(cli, spec, text, why);
             json_object_set_new(stage, "target", target);
         } else if (!stage_setting(text, stage, gates)) {
-            json_t *gate = stage_gate(text);
+            json_t *gate = stage_gate(cli, text);
             exit = gate ? CLI_DONE : bad_stage(cli, spec, text, NULL);
             json_array_append_new(gates, gate);
         }
@@ -173,6 +182,60 @@ static void put_text(struct cli *cli, json_t *object, const char *member, const 
         json_object_set_new(object, member, json_string(value));
 }
 
+static json_t *artifact_of(json_t *plan)
+{
+    if (!json_is_object(json_object_get(plan, "artifact")))
+        json_object_set_new(plan, "artifact", json_object());
+    return json_object_get(plan, "artifact");
+}
+
+/* Only hosts that share this machine's files can fetch it. */
+static json_t *file_url(struct cli *cli, const char *path)
+{
+    char *whole = realpath(path, NULL), *rest = NULL;
+    const char *url = "file://";
+    if (whole == NULL)
+        return NULL;
+    for (const char *part = strtok_r(whole, "/", &rest); part; part = strtok_r(NULL, "/", &rest))
+        url = arena_printf(&cli->arena, "%s/%s", url, cli_escape(cli, part));
+    free(whole);
+    return json_string(url);
+}
+
+static enum error_code put_signature(const char *path, json_t *artifact, struct error *error)
+{
+    struct bytes text;
+    if (!disk_exists(path))
+        return ERROR_OK;
+    bytes_init(&text, DOCUMENT_BYTES_MAX);
+    enum error_code code = file_read(path, &text, error);
+    while (text.length > 0 && text.data[text.length - 1] == '\n')
+        text.length--;
+    if (code == ERROR_OK &&
+        json_object_set_new(artifact, "signature", json_stringn((const char *)text.data, text.length)) != 0)
+        code = error_set(error, ERROR_INVALID, "%s holds no signature", path);
+    bytes_done(&text);
+    return code;
+}
+
+/* What the archive itself says; flags override it. */
+static enum cli_exit put_archive(struct cli *cli, json_t *plan)
+{
+    const char *path = cli_value(cli, "artifact-file");
+    char sha256[2 * DIGEST_BYTES + 1];
+    struct error error = {0};
+    if (path == NULL)
+        return CLI_DONE;
+    json_t *artifact = artifact_of(plan);
+    if (file_digest(path, sha256, NULL, &error) != ERROR_OK ||
+        put_signature(arena_printf(&cli->arena, "%s.sig", path), artifact, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
+    json_object_set_new(artifact, "sha256", json_string(sha256));
+    if (json_object_get(artifact, "url") == NULL)
+        json_object_set_new(artifact, "url", file_url(cli, path));
+    return CLI_DONE;
+}
+
 static void put_artifact(struct cli *cli, json_t *plan)
 {
     static const struct {
@@ -183,16 +246,9 @@ static void put_artifact(struct cli *cli, json_t *plan)
                 {"sha256", "artifact-sha256"},
                 {"signature", "artifact-signature"},
                 {"previous_version", "previous-version"}};
-    json_t *artifact = json_object_get(plan, "artifact");
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        if (!cli_value(cli, rows[i].flag))
-            continue;
-        if (!json_is_object(artifact)) {
-            artifact = json_object();
-            json_object_set_new(plan, "artifact", artifact);
-        }
-        put_text(cli, artifact, rows[i].member, rows[i].flag);
-    }
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+        if (cli_value(cli, rows[i].flag))
+            put_text(cli, artifact_of(plan), rows[i].member, rows[i].flag);
 }
 
 static enum cli_exit put_stages(struct cli *cli, json_t *plan)
@@ -318,16 +374,16 @@ static void print_created(struct cli *cli, const json_t *plan, const json_t *ask
         const char *stage_id = member_text(cli, stage, "stage_id");
         const json_t *target = json_object_get(stage, "target");
         table_cell(&table, *stage_id ? stage_id : arena_printf(&cli->arena, "stage-%zu", i + 1));
-        table_cell(&table, json_object_size(target) > 0 ? plan_target_text(cli, target) : "every node");
+        table_cell(&table, json_object_size(target) > 0 ? plan_target_text(cli, target) : "every host");
         table_cell(&table, plan_gates_text(cli, json_object_get(stage, "gates")));
     }
     table_print(&table, NULL);
     if (strcmp(member_text(cli, plan, "phase"), "draft") == 0)
-        fprintf(cli->err, "this is a draft; to start it: autonomy rollout plan publish --plan-id %s\n",
-                member_text(cli, plan, "plan_id"));
+        hint_say(cli, "this is a draft; to start it: autonomy rollout plan publish --plan-id %s",
+                 member_text(cli, plan, "plan_id"));
 }
 
-/* "  of the nodes known today: 2 (edge-1, edge-7)" */
+/* "  of the hosts known today: 2 (edge-1, edge-7)" */
 static void print_known(struct cli *cli, const json_t *stage)
 {
     const json_t *nodes = json_object_get(stage, "known_nodes");
@@ -335,7 +391,7 @@ static void print_known(struct cli *cli, const json_t *stage)
     const size_t named = json_array_size(nodes);
     if (!nodes)
         return;
-    fprintf(cli->out, "  of the nodes known today: %lld%s", (long long)count, named > 0 ? " (" : "\n");
+    fprintf(cli->out, "  of the hosts known today: %lld%s", (long long)count, named > 0 ? " (" : "\n");
     for (size_t i = 0; i < named; i++)
         fprintf(cli->out, "%s%s", i > 0 ? ", " : "",
                 printable(cli, json_string_value(json_array_get(nodes, i))));
@@ -358,6 +414,15 @@ static void print_trial(struct cli *cli, const json_t *trial)
     fputs("the plan is valid; nothing was changed\n", cli->out);
 }
 
+/* A hint names the plan of a file as it names one that was typed. */
+static void name_plan(struct cli *cli, const json_t *plan)
+{
+    const char *plan_id = json_string_value(json_object_get(plan, "plan_id"));
+    if (name_valid(plan_id) && !cli_typed(cli, "plan-id"))
+        cli->given[cli->given_count++] = (struct given){command_flag(cli->command, "plan-id", 0),
+                                                        arena_printf(&cli->arena, "%s", plan_id)};
+}
+
 static const char *create_path(struct cli *cli)
 {
     const char *path = cli_query(cli, "/v1/rollouts", "publish", cli_on(cli, "publish") ? "true" : NULL);
@@ -372,12 +437,15 @@ enum cli_exit run_plan_create(struct cli *cli)
     if (exit != CLI_DONE)
         return exit;
     json_t *plan = file.json;
+    exit = put_archive(cli, plan);
     put_artifact(cli, plan);
     put_text(cli, plan, "plan_id", "plan-id");
     put_text(cli, plan, "start_at", "start-at");
     put_text(cli, plan, "reason", "reason");
     put_monitor(cli, plan);
-    exit = put_stages(cli, plan);
+    name_plan(cli, plan);
+    if (exit == CLI_DONE)
+        exit = put_stages(cli, plan);
     put_default_stage(cli, plan);
     if (exit == CLI_DONE)
         exit = check_plan(cli, plan);

@@ -63,29 +63,49 @@ static bool explain_address(struct cli *cli, const struct cluster_answer *answer
     return *path || !no_route;
 }
 
+/* The command line with time enough for a slow node. */
+static const char *repeat_patiently(struct cli *cli, const struct cluster_client *client)
+{
+    const uint64_t seconds = client->timeout_ms / 1000 * 4;
+    return cli_repeat(
+        cli, "timeout",
+        arena_printf(&cli->arena, "--timeout %llus", (unsigned long long)(seconds > 30 ? seconds : 30)));
+}
+
+static void explain_unreachable(struct cli *cli, const struct cluster_client *client,
+                                const struct cluster_answer *answer)
+{
+    if (answer->closed) {
+        cli_fail(cli, answer->exit, "%s", answer->message);
+        hint_say(cli, "see why in that node's log (journalctl -u autonomyd); to ask another node all the "
+                      "same: --orchestrator-url URL");
+        return;
+    }
+    if (answer->slow) {
+        cli_fail(cli, answer->exit, "no server answered in time: %s", answer->message);
+        hint_say(cli, "it may only be slow; allow more time:\n  %s", repeat_patiently(cli, client));
+        return;
+    }
+    if (client->url_assumed) {
+        cli_fail(cli, answer->exit, "no server is configured, and none answers at %s", URL_STANDARD);
+        hint_say(cli, "add --orchestrator-url http://HOST:PORT, set AUTONOMY_ORCHESTRATOR_URL, or save "
+                      "it: autonomy config set orchestrator.url http://HOST:PORT");
+        return;
+    }
+    cli_fail(cli, answer->exit, "no server answered; the last one tried: %s", answer->message);
+    for (uint32_t i = 0; i < client->url_count; i++)
+        fprintf(cli->err, "  tried %s\n", client->urls[i].url);
+    hint_say(cli, "check the service on one of these nodes (systemctl status autonomyd), or use another "
+                  "node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+}
+
 static void explain(struct cli *cli, struct cluster_client *client, bool change,
                     const struct cluster_answer *answer)
 {
     const char *next = next_for(cli, answer);
     switch (answer->exit) {
     case CLI_UNREACHABLE:
-        if (answer->closed) {
-            cli_fail(cli, answer->exit, "%s", answer->message);
-            hint_say(cli, "see why in that node's log (journalctl -u autonomyd); to ask another node all the "
-                          "same: --orchestrator-url URL");
-            break;
-        }
-        if (client->url_assumed) {
-            cli_fail(cli, answer->exit, "no server is configured, and none answers at %s", URL_STANDARD);
-            hint_say(cli, "add --orchestrator-url http://HOST:PORT, set AUTONOMY_ORCHESTRATOR_URL, or save "
-                          "it: autonomy config set orchestrator.url http://HOST:PORT");
-            break;
-        }
-        cli_fail(cli, answer->exit, "no server answered; the last one tried: %s", answer->message);
-        for (uint32_t i = 0; i < client->url_count; i++)
-            fprintf(cli->err, "  tried %s\n", client->urls[i].url);
-        hint_say(cli, "check the service on one of these hosts (systemctl status autonomyd), or use another "
-                      "node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+        explain_unreachable(cli, client, answer);
         break;
     case CLI_INTERRUPTED:
         if (change) /* else whoever caught it says what was done */
@@ -102,7 +122,7 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
         fprintf(cli->err, "request id %s: the change may have happened, or may still happen\n",
                 client->request_id);
         hint_say(
-            cli, "repeat it, which is safe:\n  %s",
+            cli, "repeat it, which is safe; --timeout allows more time:\n  %s",
             cli_repeat(cli, "request-id", arena_printf(&cli->arena, "--request-id %s", client->request_id)));
         break;
     default:

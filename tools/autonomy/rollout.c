@@ -95,7 +95,7 @@ enum cli_exit run_plan_list(struct cli *cli)
 
 static void print_stages(struct cli *cli, const json_t *plan)
 {
-    static const char *const names[] = {"STAGE",     "PHASE",  "TARGET", "NODES",
+    static const char *const names[] = {"STAGE",     "PHASE",  "TARGET", "HOSTS",
                                         "ACTIVATED", "FAILED", "GATES",  NULL};
     struct table table;
     size_t i;
@@ -121,7 +121,7 @@ static void print_stages(struct cli *cli, const json_t *plan)
 
 static void print_nodes(struct cli *cli, const json_t *plan)
 {
-    static const char *const names[] = {"NODE", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
+    static const char *const names[] = {"HOST", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
     static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
                                           "updated_at", "detail", NULL};
     const json_t *nodes = json_object_get(plan, "nodes");
@@ -130,7 +130,7 @@ static void print_nodes(struct cli *cli, const json_t *plan)
     fputc('\n', cli->out);
     rows_print(cli, nodes, names, members, NULL);
     if (json_is_true(json_object_get(plan, "nodes_cut")))
-        fprintf(cli->out, "the first %zu of %s nodes\n", json_array_size(nodes),
+        fprintf(cli->out, "the first %zu of %s hosts\n", json_array_size(nodes),
                 member_text(cli, plan, "nodes_total"));
 }
 
@@ -160,7 +160,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
                                           {"Last Actor", "last_actor", NULL},
                                           {"Last Reason", "last_reason", NULL}};
     static const struct label revert[] = {{"State", "state", NULL},         {"Version", "version", NULL},
-                                          {"Pace", "pace", NULL},           {"Nodes", "nodes", NULL},
+                                          {"Pace", "pace", NULL},           {"Hosts", "nodes", NULL},
                                           {"Offered", "offered", NULL},     {"Silent", "silent", NULL},
                                           {"Reverted", "reverted", NULL},   {"Failed", "failed", NULL},
                                           {"Converged", "converged", NULL}, {"Message", "message", NULL}};
@@ -205,7 +205,7 @@ enum cli_exit run_plan_describe(struct cli *cli)
 
 enum cli_exit run_plan_nodes(struct cli *cli)
 {
-    static const char *const names[] = {"NODE", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
+    static const char *const names[] = {"HOST", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
     static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
                                           "updated_at", "detail", NULL};
     json_t *nodes = NULL;
@@ -215,7 +215,7 @@ enum cli_exit run_plan_nodes(struct cli *cli)
     if (exit == CLI_DONE && cli->json)
         json_print(cli, nodes);
     else if (exit == CLI_DONE)
-        rows_print(cli, nodes, names, members, "no nodes");
+        rows_print(cli, nodes, names, members, "no hosts");
     json_decref(nodes);
     return exit;
 }

@@ -96,9 +96,26 @@ uint32_t screen_width(const char *text)
     return total;
 }
 
+#define CUT_MARK "…" /* one column */
+
+/* Blanks at the end of a line don't count. */
+static bool line_fits(const char *text, uint32_t columns)
+{
+    for (uint32_t used = 0; *text && *text != '\n';) {
+        int width = 0;
+        const size_t colour = colour_at(text), length = colour > 0 ? colour : character_at(text, &width);
+        used += (uint32_t)width;
+        if (used > columns && width > 0 && *text != ' ')
+            return false;
+        text += length;
+    }
+    return true;
+}
+
 void screen_cut(struct bytes *out, const char *text, uint32_t columns)
 {
-    uint32_t used = 0;
+    const bool marked = columns > 1 && !line_fits(text, columns);
+    uint32_t used = marked ? 1 : 0;
     while (*text && *text != '\n') {
         int width = 0;
         size_t length = colour_at(text);
@@ -115,13 +132,16 @@ void screen_cut(struct bytes *out, const char *text, uint32_t columns)
             bytes_append(out, text, length);
         text += length;
     }
+    if (marked)
+        bytes_append_text(out, CUT_MARK);
 }
 
 /* Bytes up to where the text may break: a blank; in a command one before a flag. */
 static size_t piece_at(const char *text, bool command)
 {
     size_t length = strcspn(text, " ");
-    while (command && text[length] && strncmp(text + length, " -", 2) != 0)
+    while (command && text[length] && strncmp(text + length, " -", 2) != 0 &&
+           strncmp(text + length, " [-", 3) != 0)
         length += 1 + strcspn(text + length + 1, " ");
     return length;
 }
@@ -350,7 +370,9 @@ void screen_draw(struct screen *self, const char *text)
     for (uint32_t row = 1; row <= self->rows && *text; row++) {
         /* The line goes before its text comes: behind a full line the cursor stands on its last character. */
         bytes_printf(&out, "\033[%u;1H\033[2K", row);
-        screen_cut(&out, text, self->columns);
+        const char *end = text + strcspn(text, "\n");
+        const bool hides_more = row == self->rows && row > 1 && end[strspn(end, "\n")] != '\0';
+        screen_cut(&out, hides_more ? CUT_MARK " more lines than this terminal has" : text, self->columns);
         bytes_append_text(&out, "\033[0m");
         text += strcspn(text, "\n");
         text += *text == '\n' ? 1 : 0;

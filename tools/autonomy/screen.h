@@ -51,5 +51,5 @@ void screen_wrap(FILE *out, const char *text, uint32_t at, uint32_t indent, uint
                  const char *joint);
 /** Columns that a terminal uses for the text. */
 uint32_t screen_width(const char *text);
-/** Appends what fits into `columns` of the line at `text` (up to its line break). */
+/** Appends what fits into `columns` of the line at `text` (up to its line break); "…" ends one that was cut. */
 void screen_cut(struct bytes *out, const char *text, uint32_t columns);

@@ -61,7 +61,7 @@ static struct layout lay_out(const struct table *self)
     const uint32_t terminal = self->cli->columns;
     uint32_t at = 0;
     for (uint32_t c = 0; c < self->columns; c++)
-        layout.width[c] = screen_width(self->names[c]);
+        layout.width[c] = self->has_head ? self->width[c] : screen_width(self->names[c]);
     for (uint32_t i = 0; i < self->cell_count; i++) {
         const uint32_t c = i % self->columns, width = screen_width(self->cells[i]);
         layout.width[c] = width > layout.width[c] ? width : layout.width[c];
@@ -117,20 +117,35 @@ static void print_row(const struct table *self, const struct layout *layout, con
             continue;
         if (last && self->sentence && cli->columns > layout->begins[c])
             text = cut_sentence(cli, text, cli->columns - layout->begins[c]);
-        padded_print(cli, text, ends_line ? 0 : layout->width[c] + GAP, colour ? colour : colour_of(text));
+        if (cli->columns > layout->begins[c] && layout->begins[c] + screen_width(text) > cli->columns)
+            screen_wrap(cli->out, text, layout->begins[c], layout->begins[c], cli->columns, NULL);
+        else
+            padded_print(cli, text, ends_line ? 0 : layout->width[c] + GAP,
+                         colour ? colour : colour_of(text));
     }
     fputc('\n', cli->out);
 }
 
-void table_print(struct table *self, const char *empty)
+void table_flush(struct table *self)
 {
     CHECK(self->columns > 0, "a table without columns");
     CHECK(self->cell_count % self->columns == 0, "%u cells in %u columns", self->cell_count, self->columns);
     const struct layout layout = lay_out(self);
-    print_row(self, &layout, self->names, "1");
+    if (!self->has_head)
+        print_row(self, &layout, self->names, "1");
     for (uint32_t i = 0; i < self->cell_count; i += self->columns)
         print_row(self, &layout, self->cells + i, NULL);
-    if (self->cell_count == 0 && empty)
+    memcpy(self->width, layout.width, sizeof self->width);
+    self->has_head = true;
+    self->cells = NULL;
+    self->cell_count = self->cell_capacity = 0;
+}
+
+void table_print(struct table *self, const char *empty)
+{
+    const bool has_rows = self->has_head || self->cell_count > 0;
+    table_flush(self);
+    if (!has_rows && empty)
         fprintf(self->cli->err, "%s\n", empty);
 }
 

@@ -62,11 +62,14 @@ static const char *url_of(struct arena *arena, const char *url, const char *path
                         (unsigned long long)server_ms);
 }
 
-static void begin(struct transfer *self, struct cluster_client *client)
+void transfer_begin(struct transfer *self, struct cluster_client *client)
 {
     const bool change = transfer_is_change(self->method, self->path),
                sends = strcmp(self->method, "GET") != 0;
     const uint64_t timeout_ms = self->timeout_ms > 0 ? self->timeout_ms : 1;
+    if (!client->multi)
+        client->multi = curl_multi_init();
+    CHECK(client->multi, "libcurl doesn't start");
     self->client = client;
     self->answer = (struct cluster_answer){.exit = CLI_UNREACHABLE};
     self->kind = ATTEMPT_UNSENT;
@@ -75,14 +78,15 @@ static void begin(struct transfer *self, struct cluster_client *client)
     bytes_init(&self->response, CLUSTER_CLIENT_ANSWER_BYTES_MAX);
     self->headers = headers_for(client, self->url, sends, change);
     self->curl = transfer_prepare(
-        NULL, (struct http_call){.url = url_of(client->arena, self->url, self->path, timeout_ms),
-                                 .method = self->method,
-                                 .headers = self->headers,
-                                 .body = sends ? span_text(self->body ? self->body : "{}") : (struct span){0},
-                                 .timeout_ms = timeout_ms,
-                                 .fault = self->error,
-                                 .answer = &self->response,
-                                 .context = self});
+        NULL,
+        (struct http_call){.url = url_of(client->arena, self->url, self->path, timeout_ms),
+                           .method = self->method,
+                           .headers = self->headers,
+                           .body = sends ? span_text(self->body ? self->body : "{}") : (struct span){0},
+                           .timeout_ms = self->patience_ms > timeout_ms ? self->patience_ms : timeout_ms,
+                           .fault = self->error,
+                           .answer = &self->response,
+                           .context = self});
     if (sends) /* on a connection of its own it is certain whether it was sent */
         curl_easy_setopt(self->curl, CURLOPT_FRESH_CONNECT, 1L);
     CHECK(curl_multi_add_handle(client->multi, self->curl) == CURLM_OK, "libcurl doesn't take a request");
@@ -147,13 +151,20 @@ static bool was_closed(const struct transfer *self)
                            self->result == CURLE_SEND_ERROR || self->result == CURLE_PARTIAL_FILE);
 }
 
+bool transfer_was_sent(const struct transfer *self)
+{
+    curl_off_t connected_us = 0;
+    curl_easy_getinfo(self->curl, CURLINFO_PRETRANSFER_TIME_T, &connected_us);
+    return connected_us > 0;
+}
+
 static enum attempt read_failure(struct transfer *self)
 {
     struct cluster_answer *out = &self->answer;
     const char *why = self->error[0] ? self->error : curl_easy_strerror(self->result);
-    curl_off_t reached_us = 0, connected_us = 0;
+    const bool sent = transfer_was_sent(self), late = self->ended && self->result == CURLE_OPERATION_TIMEDOUT;
+    curl_off_t reached_us = 0;
     curl_easy_getinfo(self->curl, CURLINFO_CONNECT_TIME_T, &reached_us);
-    curl_easy_getinfo(self->curl, CURLINFO_PRETRANSFER_TIME_T, &connected_us);
     snprintf(out->message, sizeof out->message, "%s: %s", self->url,
              self->ended ? why : "interrupted before it answered");
     if (self->response.overflow)
@@ -165,18 +176,23 @@ static enum attempt read_failure(struct transfer *self)
             "%s: %s; log in again (autonomy login), and use a URL whose host is in the node's configuration",
             self->url, why);
     /* Before the request's first byte could leave, nothing can have happened. */
-    if (connected_us == 0 && reached_us > 0 && self->result == CURLE_OPERATION_TIMEDOUT)
+    if (!sent && reached_us > 0 && late)
         return ATTEMPT_NOTHING; /* a busy host: its handshake may be faster the next time */
-    if (connected_us == 0)
+    if (!sent)
         return ATTEMPT_UNSENT;
+    out->slow = late;
     if (!was_closed(self))
         return ATTEMPT_UNKNOWN;
     snprintf(out->message, sizeof out->message, "%s closed the connection without an answer", self->url);
     return ATTEMPT_CLOSED;
 }
 
-static void end(struct transfer *self)
+void transfer_end(struct transfer *self)
 {
+    if (!self->ended && !self->client->stopped) {
+        self->ended = true;
+        self->result = CURLE_OPERATION_TIMEDOUT;
+    }
     self->kind = self->ended && self->result == CURLE_OK ? read_answer(self) : read_failure(self);
     curl_multi_remove_handle(self->client->multi, self->curl);
     curl_easy_cleanup(self->curl);
@@ -200,36 +216,48 @@ static void take_ends(struct cluster_client *client)
     }
 }
 
-static const char *first_open(const struct transfer *transfers, uint32_t count)
+/* @return NULL: none that is under way has ended; `open` then is one that hasn't, if there is any */
+static struct transfer *find_ended(struct transfer *transfers, uint32_t count, const struct transfer **open)
 {
-    for (uint32_t i = 0; i < count; i++)
-        if (!transfers[i].ended)
-            return transfers[i].url;
-    return transfers[0].url;
+    for (uint32_t i = count; i-- > 0;) {
+        if (transfers[i].curl && transfers[i].ended)
+            return &transfers[i];
+        if (transfers[i].curl)
+            *open = &transfers[i];
+    }
+    return NULL;
+}
+
+struct transfer *transfer_wait(struct cluster_client *client, struct transfer *transfers, uint32_t count,
+                               uint64_t began_ms, uint64_t until_ms)
+{
+    struct curl_waitfd wake = {.fd = client->wake_fd, .events = CURL_WAIT_POLLIN};
+    for (;;) {
+        const struct transfer *open = NULL;
+        int running = 0;
+        CHECK(curl_multi_perform(client->multi, &running) == CURLM_OK, "libcurl fails");
+        take_ends(client);
+        struct transfer *ended = find_ended(transfers, count, &open);
+        const uint64_t now_ms = clock_monotonic_ms();
+        if (ended || !open || now_ms >= until_ms)
+            return ended;
+        client->stopped = client->look && !client->look(client, open->url, now_ms - began_ms);
+        if (client->stopped)
+            return NULL;
+        (void)curl_multi_poll(client->multi, &wake, client->wake_fd >= 0 ? 1 : 0,
+                              until_ms - now_ms < LOOK_MS ? (int)(until_ms - now_ms) : LOOK_MS, NULL);
+    }
 }
 
 void transfer_run(struct cluster_client *client, struct transfer *transfers, uint32_t count)
 {
-    uint64_t began_ms = clock_monotonic_ms();
-    struct curl_waitfd wake = {.fd = client->wake_fd, .events = CURL_WAIT_POLLIN};
-    unsigned wakes = client->wake_fd >= 0 ? 1 : 0;
-    int running = 0;
-    if (!client->multi)
-        client->multi = curl_multi_init();
-    CHECK(client->multi, "libcurl doesn't start");
+    const uint64_t began_ms = clock_monotonic_ms();
     for (uint32_t i = 0; i < count; i++)
-        begin(&transfers[i], client);
-    for (;;) {
-        CHECK(curl_multi_perform(client->multi, &running) == CURLM_OK, "libcurl fails");
-        take_ends(client);
-        if (running == 0)
-            break;
-        uint64_t waited_ms = clock_monotonic_ms() - began_ms;
-        client->stopped = client->look && !client->look(client, first_open(transfers, count), waited_ms);
-        if (client->stopped)
-            break;
-        (void)curl_multi_poll(client->multi, &wake, wakes, LOOK_MS, NULL);
-    }
+        transfer_begin(&transfers[i], client);
+    for (struct transfer *ended;
+         count > 0 && (ended = transfer_wait(client, transfers, count, began_ms, UINT64_MAX));)
+        transfer_end(ended);
     for (uint32_t i = 0; i < count; i++)
-        end(&transfers[i]);
+        if (transfers[i].curl)
+            transfer_end(&transfers[i]);
 }

@@ -17,11 +17,13 @@ enum attempt {
 struct transfer {
     const char *url, *method, *path, *body; /* body: JSON text or NULL */
     uint64_t timeout_ms;
+    uint64_t
+        patience_ms; /* the node is told timeout_ms, but its answer is taken for this long; 0: no longer */
     struct cluster_answer answer; /* filled by transfer_run() */
     enum attempt kind;            /* likewise */
 
     struct cluster_client *client; /* transfer.c's own, from here on */
-    CURL *curl;
+    CURL *curl;                    /* NULL: it isn't under way */
     struct curl_slist *headers;
     struct bytes response;
     CURLcode result;
@@ -36,3 +38,16 @@ CURL *transfer_prepare(CURL *reused, struct http_call call);
 /** Runs them all at once, until each has its answer or its time is over. While it waits it calls the client's
  * `look`; when that says no, what isn't answered by then is left without an answer. */
 void transfer_run(struct cluster_client *client, struct transfer *transfers, uint32_t count);
+
+/* The same in steps, for requests that begin at different times. */
+
+void transfer_begin(struct transfer *self, struct cluster_client *client);
+/** Works on all that are under way, until one of `transfers` has `ended`, `until_ms` has come or `look` says no.
+ * @param began_ms  of the waiting, for `look`; both times are monotonic
+ * @return one that has ended; NULL: none has */
+struct transfer *transfer_wait(struct cluster_client *client, struct transfer *transfers, uint32_t count,
+                               uint64_t began_ms, uint64_t until_ms);
+/** True once the node may have got the request. */
+bool transfer_was_sent(const struct transfer *self);
+/** Fills `answer` and `kind`. One that hasn't ended has timed out, unless the client has stopped. */
+void transfer_end(struct transfer *self);

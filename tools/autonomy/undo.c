@@ -19,19 +19,20 @@ static void print_progress(struct cli *cli, const json_t *plan)
     fprintf(cli->out, "Plan %s has been rolled back since %s: %s\n", member_text(cli, plan, "plan_id"),
             member_text(cli, revert, "started_at"), member_text(cli, revert, "message"));
     hint_say(cli,
-             "see the nodes that haven't answered: autonomy rollout plan nodes --plan-id %s --state "
+             "see the hosts that haven't answered: autonomy rollout plan nodes --plan-id %s --state "
              "revert_offered",
              member_text(cli, plan, "plan_id"));
 }
 
 static enum cli_exit no_way_back(struct cli *cli, const char *artifact, const char *plan_id, const char *why)
 {
+    const char *reason = cli_value(cli, "reason");
     (void)cli_fail(cli, CLI_FAILED, "%s", why);
     hint_say(
         cli,
-        "stop it:           autonomy rollout halt --plan-id %s --reason REASON\n"
+        "stop it:           autonomy rollout halt --plan-id %s --reason %s\n"
         "and bring another: autonomy rollout plan create --artifact %s --artifact-version VERSION --publish",
-        plan_id, artifact);
+        plan_id, reason ? cli_quoted(cli, reason) : "REASON", artifact);
     return CLI_FAILED;
 }
 
@@ -69,12 +70,12 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     if (first != NULL)
         (void)answer_print(cli, CLI_DONE, first);
     if (exit == CLI_DONE && !cli->json)
-        hint_say(cli, "watch the nodes go back: autonomy rollout plan describe --plan-id %s --watch",
+        hint_say(cli, "watch the hosts go back: autonomy rollout plan describe --plan-id %s --watch",
                  json_string_value(json_array_get(plans, 0)));
     return exit;
 }
 
-/* --- the newest plan: where nodes have no agent, and in clusters below level 3 --- */
+/* --- the newest plan: where hosts have no agent, and in clusters below level 3 --- */
 
 static json_int_t count_of(const json_t *plan, const char *state)
 {
@@ -98,7 +99,7 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
                                         plan_id, artifact));
     const char *effect =
         arena_printf(&cli->arena,
-                     "rolls back plan %s (%s): %s goes from %s to %s on %lld node%s, and on %lld more "
+                     "rolls back plan %s (%s): %s goes from %s to %s on %lld host%s, and on %lld more "
                      "that may be installing it",
                      plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
                      previous, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
@@ -146,19 +147,10 @@ static enum cli_exit find_undo(struct cli *cli, const char *artifact, const char
     return *out != NULL || is_unknown ? CLI_DONE : cli_call(cli, "GET", path, NULL, out); /* which says why */
 }
 
-/* The command line with this version at its end. */
+/* The command line with this version. */
 static const char *command_for(struct cli *cli, const char *version)
 {
-    const char **typed = cli->arguments,
-               **longer = arena_new(&cli->arena, (cli->argument_count + 2) * sizeof *longer);
-    memcpy(longer, typed, cli->argument_count * sizeof *longer);
-    longer[cli->argument_count++] = "--version";
-    longer[cli->argument_count++] = version;
-    cli->arguments = longer;
-    const char *line = cli_repeat(cli, NULL, NULL);
-    cli->arguments = typed;
-    cli->argument_count -= 2;
-    return line;
+    return cli_repeat(cli, NULL, arena_printf(&cli->arena, "--version %s", cli_quoted(cli, version)));
 }
 
 /* Which version is meant? @return NULL after a refusal, where nobody is there to be asked */

@@ -243,7 +243,7 @@ static void query_on_terminal(struct folder *self, unsigned short columns, char 
     close(terminal);
 }
 
-/* Goal: a long reason ends where the terminal's line does; elsewhere it is whole.
+/* Goal: a long reason ends where the terminal's line does, with a mark; elsewhere it is whole.
  * Method: 600 letters in a pipe, on a wide and on a narrow terminal. */
 static void reasons_fit_the_terminal(void **state)
 {
@@ -264,7 +264,7 @@ static void reasons_fit_the_terminal(void **state)
         assert_non_null(cut);
         while (begin[-1] != '\n')
             begin--;
-        assert_int_equal(strcspn(begin, "\r\n"), columns[i]);
+        assert_ptr_equal(strstr(begin, "…\r\n"), begin + columns[i] - 1);
     }
     unsetenv("NO_COLOR");
 }

@@ -515,13 +515,13 @@ static void description_shows_stages_nodes_and_revert(void **state)
     static const char *const wanted[] = {
         "Phase:            rolled_back\n",
         "Artifact:         a 2\n",
-        "STAGE   PHASE        TARGET  NODES  ACTIVATED  FAILED  GATES\n",
+        "STAGE   PHASE        TARGET  HOSTS  ACTIVATED  FAILED  GATES\n",
         "canary  rolled_back  5%      3      1          2       time_soak passed, manual waiting\n",
         "lab     pending      site=x  -      -          -       -\n",
         "two     pending      e1, e2  -      -          -       -\n",
         "Revert:\n  State:          running\n",
         "e1    revert_offered  canary  1        -        -\n",
-        "the first 1 of 3 nodes\n"};
+        "the first 1 of 3 hosts\n"};
     (void)state;
     struct fake_server *server = fake_start(&reply, 1);
     struct ran ran =

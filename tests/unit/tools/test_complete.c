@@ -46,9 +46,10 @@ static void lines_are_completed_from_the_table(void **state)
         {"autonomy rollout plan create --stage a:5% --", "\n--stage \n", "\n--file \n",
          NULL}, /* may be repeated */
         {"  FOO=1 /usr/bin/autonomy ha quorum status --output ", "\njson \n", "\ntext \n", "--"},
-        {"autonomy ha status --output \"js", "\njson \n", "\n", "text"},
+        {"autonomy ha status --output \"js", "\njson\n", "\n", "text"},
         {"autonomy rollback execute --target rollout_stage --strategy ", "\nhalt \n", "\nskip_failed \n",
          "retry"},
+        {"autonomy rollout recover p-7 ", "\nretry \n", "\n--reason \n", "--plan-id"},
         {"autonomy completion ", "\nbash \n", "\nfish \n", "--"},
         {"autonomy support-bundle generate --output ", "\n:files\n", "\n", "--"},
         {"autonomy ha status --watch ", "\n--output \n", "\n--timeout \n", "--watch"},
@@ -154,6 +155,29 @@ static void changes_of_flags_are_completed(void **state)
     fake_free(server);
 }
 
+/* Goal: a key with a colon, a slash or a blank reaches the line as one word.
+ * Method: bash, which breaks words at colons and quotes nothing; a shell that does that itself. */
+static void keys_of_any_kind_are_completed(void **state)
+{
+    static const struct fake_reply flags = {
+        200, "{\"items\":[{\"key\":\"shop:new/pay button\"},{\"key\":\"shop;x\"}]}", 0};
+    static const char *const rows[][3] = {
+        {"bash", "autonomy flags get sh", "\nshop:new/pay\\ button \n"},
+        {"bash", "autonomy flags set shop:n", "\nnew/pay\\ button=\n"},
+        {"bash", "autonomy flags get 'shop:new/pay b", "\nshop:new/pay button\n"},
+        {"fish", "autonomy flags get shop:new/pay\\ ", "\nshop:new/pay button\t\n"}};
+    (void)state;
+    struct fake_server *server = fake_start(&flags, 1);
+    setenv("AUTONOMY_ORCHESTRATOR_URL", server->url, 1);
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char *out = offered(rows[i][0], rows[i][1]);
+        assert_string_equal(out, rows[i][2]);
+        free(out);
+    }
+    fake_stop(server);
+    fake_free(server);
+}
+
 /* Goal: a server that says nothing costs a moment, and nothing is printed into the line that is being typed.
  * Method: a silent one; a refusing one; a node that isn't JSON. */
 static void nobody_answers_and_nothing_is_said(void **state)
@@ -179,6 +203,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(shells_get_what_they_can_show, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(names_come_from_the_cluster, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(changes_of_flags_are_completed, home_set_up, home_tear_down),
+        cmocka_unit_test_setup_teardown(keys_of_any_kind_are_completed, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(nobody_answers_and_nothing_is_said, home_set_up, home_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -68,7 +68,9 @@ static void steps_hold_the_values_of_the_command_line(void **state)
     char *blank = said_after("preview_stale", 409, "");
     assert_non_null(strstr(blank, "--target TARGET --resource RESOURCE"));
     char *own = said_after("use_reset", 409, ",\"command\":\"autonomy kill-switch reset X\\u001b[2J\"");
-    assert_string_equal(own, "autonomy kill-switch reset X?[2J\n");
+    assert_ptr_equal(strstr(own, "autonomy kill-switch reset X?[2J --orchestrator-url http://127.0.0.1:"),
+                     own);
+    assert_non_null(strstr(own, " --operator ID\n")); /* it would be refused without one */
     char *unknown = said_after("from_the_future", 418, "");
     assert_non_null(strstr(unknown, "autonomy rollout plan pause --help"));
     free(plan);

@@ -37,12 +37,14 @@ static void lines_are_cut_at_the_width(void **state)
         const char *text, *cut;
         uint32_t columns;
     } rows[] = {
-        {"abcdef", "abc", 3},
+        {"abcdef", "ab…", 3},
+        {"abc  ", "abc", 3},
+
         {"abc", "abc", 3},
         {"ab\ncd", "ab", 3},
-        {"\xe6\xbc\xa2\xe5\xad\x97", "\xe6\xbc\xa2", 3}, /* half a wide character doesn't fit */
-        {"e\xcc\x81x", "e\xcc\x81", 1},                  /* its accent comes along */
-        {"\033[31mlost\033[0m", "\033[31mlo", 2},        /* colours cost nothing; screen_draw() ends them */
+        {"\xe6\xbc\xa2\xe5\xad\x97", "\xe6\xbc\xa2…", 3}, /* half a wide character doesn't fit */
+        {"e\xcc\x81xy", "e\xcc\x81…", 2},                 /* its accent comes along */
+        {"\033[31mlost\033[0m", "\033[31ml…", 2},         /* colours cost nothing; screen_draw() ends them */
         {"a\033[2Jb\x07"
          "c",
          "a?[2Jb?c", 20}, /* other sequences lose their beginning */

@@ -58,7 +58,7 @@ static void terminal_shows_rows_that_fit(void **state)
     char *text = shown(80, true);
     assert_string_equal(text,
                         "TIME               EVENT                   RESOURCE      REASON\n"
-                        "2025-10-09 08:53Z  rollout.stage.halted    web-9/canary  the error rate doubled "
+                        "2025-10-09 08:53Z  rollout.stage.halted    web-9/canary  the error rate doubled…"
                         "\n"
                         "2025-10-09 08:53Z  rollout.stage.promoted  web-8/canary  -\n");
     free(text);
@@ -71,9 +71,19 @@ static void terminal_shows_rows_that_fit(void **state)
     free(text);
 }
 
+/* Goal: a text that is no sentence to be cut is all there, also where a line is too short for it. */
+static void long_text_continues_on_the_next_line(void **state)
+{
+    (void)state;
+    char *text = shown(30, false);
+    assert_non_null(strstr(text, "\n    the error rate doubled in\n    eu-west\n"));
+    free(text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(pipe_gets_whole_rows),
-                                       cmocka_unit_test(terminal_shows_rows_that_fit)};
+                                       cmocka_unit_test(terminal_shows_rows_that_fit),
+                                       cmocka_unit_test(long_text_continues_on_the_next_line)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,7 @@ static void dry_run_only_tells(void **state)
     fake_stop(server);
     assert_int_equal(ran.exit, CLI_DONE);
     assert_int_equal(server->request_count, 2);
-    assert_non_null(strstr(ran.out, "plan o2 (completed): web goes from 10 to 9 on 7 nodes"));
+    assert_non_null(strstr(ran.out, "plan o2 (completed): web goes from 10 to 9 on 7 hosts"));
     fake_free(server);
     ran_done(&ran);
 }

@@ -108,7 +108,7 @@ enum cli_exit run_mcp(struct cli *cli)
     struct inbox inbox = {0};
     bytes_init(&inbox.bytes, 0);
     server->cli = cli;
-    unsetenv("AUTONOMY_RBAC_BREAK_GLASS"); /* a person takes that role, not a program in his name */
+    unsetenv("AUTONOMY_RBAC_BREAK_GLASS"); /* a person takes that role, not a program in their name */
     for (;;) {
         while (count_calls(server) < MCP_CALLS_MAX && take_line(server, &inbox))
             ;

@@ -146,7 +146,7 @@ static json_t *describe_value(const struct flag *flag)
 static json_t *describe_flag(const struct flag *flag)
 {
     const char *form = flag->type == FLAG_DURATION ? " (500ms, 30s, 5m, 1h)"
-                       : flag->type == FLAG_TIME   ? " (2026-01-02T03:04:05Z)"
+                       : flag->type == FLAG_TIME   ? " (24h, 2026-01-02T03:04:05Z)"
                                                    : "";
     json_t *value = describe_value(flag);
     if (flag->repeat)

@@ -186,7 +186,7 @@ def read_commands(found: Interface, page: str) -> None:
 
 def read_words(found: Interface, command: str, synopsis: str) -> None:
     """What stands behind a command's name: " KEY [VALUE]... --reason REASON [flags]"."""
-    words = synopsis.split(" --")[0].replace("[flags]", "").split()
+    words = re.split(r" \[?--", synopsis)[0].replace("[flags]", "").split()
     for i, word in enumerate(words, 1):
         found.offers.add(f"{command} takes {i} words")
         found.offers.update(f"{command} takes the word {choice}" for choice in word.split("|") if "|" in word)

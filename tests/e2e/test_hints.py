@@ -91,7 +91,7 @@ def shows_something(env: dict[str, str], words: list[str]) -> bool:
 
 def test_every_hint_of_the_table_runs() -> None:
     """A stand-in refuses with each code; what the program says then is typed at a real cluster."""
-    hints = sorted(hints_of_the_table(), key=lambda words: words[-1] == "rollback")  # it ends the plan
+    hints = sorted(hints_of_the_table(), key=lambda words: ("assign" in words, words[-1] == "rollback"))  # these lock out, and end the plan
     assert len(hints) > 30, hints
     with Cluster(1) as cluster, contextlib.chdir(cluster.folder):
         env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
@@ -115,7 +115,8 @@ def test_hints_stay_with_the_cluster_and_the_plan_that_were_named() -> None:
         plan.write_text("plan_id: web-1\nartifact: {name: web, version: '1'}\nstages: [{stage_id: all, gates: [{kind: manual}]}]\n")
         for line in (f"rollout plan create -f {plan}", f"rollout plan create -f {plan}", "rollback execute rollout_stage web-1/none --reason r"):
             hint, = hinted_commands(cli(env, *line.split(), *named, check=False).stderr)
-            assert hint[-4:] == named, hint  # before it is run: it would ask whatever listens at the standard port
+            kept = named[:2] if cluster.security else named  # a token says who you are
+            assert hint[-len(kept):] == kept, hint  # before it is run: it would ask whatever listens at the standard port
             assert "web-1" in cli(env, *hint).stdout
 
 

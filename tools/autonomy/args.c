@@ -316,7 +316,7 @@ static enum cli_exit give_argument(struct cli *cli, const struct flag *flag, uin
 {
     const char *text = cli->arguments[at];
     const enum cli_exit exit = give(cli, flag, text + lead);
-    if (exit == CLI_DONE && flag->type == FLAG_TIME && text[lead] != '\0')
+    if (exit == CLI_DONE && flag->type == FLAG_TIME && cli_typed(cli, flag->name))
         cli->arguments[at] = arena_printf(&cli->arena, "%.*s%s", (int)lead, text, cli_typed(cli, flag->name));
     return exit;
 }

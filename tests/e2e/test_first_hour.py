@@ -86,7 +86,7 @@ tools/down
 def test_own_service_own_plan_and_a_bad_release():
     """Twelve commands, and none is refused. The test adds only its ports, and the time that a person takes to look."""
     lines = FIRST_HOUR.splitlines()
-    assert len(lines) <= 12
+    assert len(lines) <= 12 and all(text in (ROOT / "README.md").read_text() for text in (SERVICE, PLAN, FIRST_HOUR))
     with tempfile.TemporaryDirectory(prefix="autonomy-first-hour-") as name:
         folder = pathlib.Path(name)
         (folder / "hello").write_text(SERVICE)

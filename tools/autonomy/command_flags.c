@@ -489,13 +489,12 @@ const struct flag with_restart[] = {RESTART_ROW,
                                     DRY_RUN_ROW,
                                     {0}};
 const struct flag with_break_glass[] = {FOR_ROW("30m", "when it ends by itself"), REASON_ROW(true), {0}};
-const struct flag with_credential_revoke[] = {
-    {.name = "issued-before",
-     .type = FLAG_TIME,
-     .value = "TIME",
-     .help = "only those that were issued before this time (RFC 3339)"},
-    REASON_ROW(true),
-    {0}};
+const struct flag with_credential_revoke[] = {{.name = "issued-before",
+                                               .type = FLAG_TIME,
+                                               .value = "TIME",
+                                               .help = "only those that were issued before this time"},
+                                              REASON_ROW(true),
+                                              {0}};
 const struct flag with_login[] = {
     {.name = "pin",
      .type = FLAG_WORD,

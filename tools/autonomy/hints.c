@@ -103,7 +103,7 @@ static const struct {
     {"unproven", "log in with a token that was issued for you: autonomy login URL"},
     {"other_identity", "leave --operator out"},
     {"https_required", "begin the URL with https://"},
-    {"denied", "say who you are: --operator you@example.com, or set AUTONOMY_OPERATOR"},
+    {"denied", "see who you are to the cluster: autonomy rbac whoami"},
     {"route_not_found",
      "the node may be older than this program; compare the versions: autonomy version --server"},
     {"not_found", "check the name; more: autonomy {command} --help"},
@@ -368,7 +368,8 @@ void hint_default(struct cli *cli, enum cli_exit exit)
         hint_say(cli, "use another node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
         break;
     case CLI_DENIED:
-        hint_say(cli, "say who you are: --operator you@example.com, or set AUTONOMY_OPERATOR");
+        hint_say(cli, strcmp(path, "login") == 0 ? "for usage: autonomy login --help"
+                                                 : "see who you are to the cluster: autonomy rbac whoami");
         break;
     case CLI_INTERRUPTED:
         hint_say(cli, "there is nothing to clean up; to continue, repeat the command");

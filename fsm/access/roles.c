@@ -106,7 +106,8 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
     self.holders = arena_new(arena, (1 + group_count) * sizeof *self.holders);
     add_holder(reader, arena, principal, &self);
     for (size_t i = 0; i < group_count; i++)
-        add_holder(reader, arena, proof->groups[i], &self);
+        if (strcmp(proof->groups[i], principal) != 0) /* a job's name matches itself */
+            add_holder(reader, arena, proof->groups[i], &self);
     if (self.roles & ROLE_BIT(ROLE_BLOCKED)) {
         self.roles = ROLE_BIT(ROLE_BLOCKED);
         self.limited = 0;

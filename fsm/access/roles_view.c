@@ -131,8 +131,6 @@ static json_t *grants_of(const struct rights *rights, struct arena *arena)
         const struct role_holder *holder = &rights->holders[i];
         const bool own = strcmp(holder->principal, rights->principal) == 0;
         const char *through = own ? "" : arena_printf(arena, " (%s)", holder->principal);
-        if (own && i > 0) /* a job's name matches itself */
-            continue;
         for (uint32_t role = 0; role < ROLE_COUNT; role++)
             if (holder->roles & ROLE_BIT(role))
                 json_array_append_new(grants, json_sprintf("%s%s", role_names[role], through));

@@ -22,7 +22,7 @@ MAY_INCLUDE = {
 
 # The rooms of node/, from the top: each may include those below it. The settings (node/config.h) are data that all of them read, but for
 # HTTP, which sees the node through one door, and the client, which other programs use, too.
-ROOMS = ["node", "node/offline", "node/backup", "node/split_brain", "node/membership", "node/fleet", "node/monitor", "node/alerts", "node/http", "node/flags", "node/evaluation",
+ROOMS = ["node", "node/offline", "node/backup", "node/split_brain", "node/membership", "node/fleet", "node/monitor", "node/alerts", "node/login", "node/http", "node/flags", "node/evaluation",
          "node/requests", "node/audit", "node/state", "node/client", "node/security", "node/edge", "node/relay", "node/serve"]
 for place, room in enumerate(ROOMS):
     MAY_INCLUDE[room] = ["base/", "fsm/", *CONSENSUS, "node/config.h", *(f"{below}/" for below in ROOMS[place + 1:] if below not in ("node/edge", "node/relay", "node/serve"))]
@@ -57,7 +57,7 @@ TREES = ["base", "fsm", "node", "node/edge", "node/http", "node/relay", "tools/a
 OWNERS = {
     r"rocksdb/.*": ["base/kv/kv.c"],
     r"msgpack.*": ["base/schema/*.c"],
-    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
+    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/jwt*.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
                    "chaos/*/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
     r"uv\.h": ["base/worker.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
@@ -66,7 +66,7 @@ OWNERS = {
     r"yaml\.h": ["base/document*.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
-    r"gnutls/.*": ["base/hash.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "tools/load/channel.c"],
+    r"gnutls/.*": ["base/hash.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "base/jwt.c", "tools/load/channel.c"],
     r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "node/*.c", "node/*/*.c", "node/http/*",
                             "node/edge/unit_internal.h", "node/relay/*.h"],
 }

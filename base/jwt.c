@@ -168,10 +168,10 @@ static json_t *trim_key(const json_t *key)
 enum error_code jwt_keys_usable(const json_t *keys, json_t **usable, struct error *error)
 {
     const json_t *all = json_object_get(keys, "keys");
-    bool private = key_is_private(keys);
+    bool secret = key_is_private(keys);
     for (size_t i = 0; i < json_array_size(all); i++)
-    private = private || key_is_private(json_array_get(all, i));
-    if (private)
+        secret = secret || key_is_private(json_array_get(all, i));
+    if (secret)
         return error_set(error, ERROR_INVALID, "the set holds a private key; only public keys belong in it");
     json_t *kept = json_array();
     for (size_t i = 0; i < json_array_size(all) && i < KEYS_READ_MAX && json_array_size(kept) < JWT_KEYS_MAX;
@@ -199,9 +199,11 @@ static bool read_signature(const char *text, const struct algorithm *algorithm, 
     gnutls_datum_t raw = {0};
     if (half == 0)
         return decode_base64(text, out);
-    const bool good = decode_base64(text, &raw) && raw.size == 2 * half &&
-                      gnutls_encode_rs_value(out, &(gnutls_datum_t){raw.data, half},
-                                             &(gnutls_datum_t){raw.data + half, half}) == 0;
+    bool good = decode_base64(text, &raw) && raw.size == 2 * half;
+    if (good) {
+        const gnutls_datum_t r = {raw.data, half}, s = {raw.data + half, half};
+        good = gnutls_encode_rs_value(out, &r, &s) == 0;
+    }
     gnutls_free(raw.data);
     return good;
 }

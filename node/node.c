@@ -27,6 +27,7 @@
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
 #include "node/local_acts.h"
+#include "node/login/issuers.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/membership/join.h"
 #include "node/membership/leader.h"
@@ -237,6 +238,7 @@ void node_on_publish(uv_timer_t *handle)
     monitors_turn(self->monitors);
     shares_turn(self->shares);
     alerts_turn(self->alerts);
+    issuers_turn(self->issuers);
     identity_turn(self->identity, self->service.store_worker);
     renewal_turn(self);
     note_space(self);

@@ -30,6 +30,7 @@ struct hosts;
 struct silence;
 struct skip_report;
 struct identity;
+struct issuers;
 struct join;
 struct leader;
 struct monitors;
@@ -53,6 +54,7 @@ struct node {
     struct monitors *monitors;
     struct shares *shares;
     struct alerts *alerts;
+    struct issuers *issuers;
     struct rehearsals rehearsals;
     struct flush *flush;
     struct hosts *hosts;

@@ -26,6 +26,7 @@
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
 #include "node/local_acts.h"
+#include "node/login/issuers.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/membership/failover.h"
 #include "node/membership/join.h"
@@ -473,6 +474,8 @@ static void operations_start(struct node *self)
         [SERVICE_ALERT_TEST] = {alert_test_run, "POST", "/v1/alerts/targets", "name", "/test",
                                 .room = self->alerts},
         [SERVICE_ALERT_HOOK] = {alert_hook_run, "POST", "/v1/hooks/alertmanager"},
+        [SERVICE_ISSUER_KEYS] = {issuer_keys_run, .here = true, .room = self->issuers},
+        [SERVICE_USERINFO] = {issuer_userinfo_run, .here = true, .room = self->issuers},
     };
     operations_fill(self->service.operations, kinds);
 }
@@ -507,6 +510,7 @@ static enum error_code fetching_open(struct node *self, struct error *error)
     PART(flush, flush, self->flush = flush_open(service->state, service->store_worker, service->clock))      \
     PART(leader, leader, self->leader = leader_open(service))                                                \
     PART(alerts, alerts, self->alerts = alerts_open(service))                                                \
+    PART(issuers, issuers, self->issuers = issuers_open(service))                                            \
     PART(hosts, hosts, self->hosts = hosts_open(service, self->monitors, self->local_switches))              \
     PART(silence, silence, self->silence = silence_open(service, self->hosts))                               \
     PART(shares, shares, self->shares = shares_open(service))                                                \

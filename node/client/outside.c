@@ -19,6 +19,7 @@ struct outside_post {
     struct curl_slist *headers, *addresses;
     char *url;
     struct bytes body, heard;
+    size_t heard_max;
     uint64_t deadline_ms;
     bool started;
     char fault[CURL_ERROR_SIZE];
@@ -55,7 +56,7 @@ static void post_free(struct outside_post *post)
 static size_t on_body(char *data, size_t size, size_t count, void *context)
 {
     struct outside_post *post = context;
-    const size_t bytes = size * count, room = OUTSIDE_ANSWER_BYTES - post->heard.length;
+    const size_t bytes = size * count, room = post->heard_max - post->heard.length;
     bytes_append(&post->heard, data, bytes < room ? bytes : room);
     return bytes <= room ? bytes : 0; /* the status is known, and that was enough */
 }
@@ -112,6 +113,7 @@ static void describe(struct outside_post *post, CURLcode code)
     (void)curl_easy_getinfo(post->easy, CURLINFO_RETRY_AFTER, &retry_after_s);
     if (code == CURLE_OK || code == CURLE_WRITE_ERROR) {
         post->answer.status = (uint32_t)status;
+        post->answer.cut = code == CURLE_WRITE_ERROR;
         post->answer.retry_after_ms = retry_after_s > 0 ? (uint64_t)retry_after_s * 1000u : 0;
     } else {
         snprintf(post->answer.detail, sizeof post->answer.detail, "%s",
@@ -212,10 +214,12 @@ struct outside_post *outside_post(struct outside *self, const struct outside_req
         return NULL;
     struct outside_post *post = memory_zero(1, sizeof *post);
     post->url = strdup(request->url);
-    CHECK(post->url != NULL && request->body.bytes > 0, "a post has a body");
+    CHECK(post->url != NULL, "out of memory");
+    post->heard_max = request->answer_bytes_max > 0 ? request->answer_bytes_max : OUTSIDE_ANSWER_BYTES;
     bytes_init(&post->body, 0);
     bytes_init(&post->heard, 0);
-    bytes_append(&post->body, request->body.data, request->body.bytes);
+    if (request->body.bytes > 0)
+        bytes_append(&post->body, request->body.data, request->body.bytes);
     for (size_t i = 0; i < sizeof request->headers / sizeof request->headers[0] && request->headers[i]; i++)
         http_call_header(&post->headers, "%s", request->headers[i]);
     http_call_header(&post->headers, "Expect:"); /* no waiting for 100-continue */

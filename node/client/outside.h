@@ -1,4 +1,4 @@
-/* Posts to hosts that are no nodes: receivers of alerts.
+/* Requests to hosts that are no nodes: receivers of alerts, and issuers of JWTs.
  *
  * They prove who they are to the system's authorities, which are read for each new connection. That takes too
  * long for the loop, so all of this runs on a thread of its own; the loop hands requests over and gets answers.
@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 
 #define OUTSIDE_POSTS_MAX    64u   /* under way together; the next one is refused */
-#define OUTSIDE_ANSWER_BYTES 4096u /* read of an answer's body; the rest is left */
+#define OUTSIDE_ANSWER_BYTES 4096u /* read of an answer's body by default; the rest is left */
 #define OUTSIDE_DETAIL_BYTES 256u
 
 struct uv_loop_s;
@@ -24,15 +24,17 @@ struct outside_answer {
     uint64_t retry_after_ms;           /* what it asked for; 0: nothing */
     char detail[OUTSIDE_DETAIL_BYTES]; /* "" with a status */
     struct span body;                  /* borrowed until `done` returns */
+    bool cut;                          /* the body was longer */
 };
 /** Called once, on the loop thread, never inside outside_post(). */
 typedef void outside_done_fn(void *context, const struct outside_answer *answer);
 
 struct outside_request { /* everything is copied */
     const char *url;
-    struct span body;
-    const char *headers[4]; /* "Name: value", NULL after the last */
-    uint64_t timeout_ms;    /* of the whole exchange */
+    struct span body;        /* none: it is a GET */
+    size_t answer_bytes_max; /* 0: OUTSIDE_ANSWER_BYTES */
+    const char *headers[4];  /* "Name: value", NULL after the last */
+    uint64_t timeout_ms;     /* of the whole exchange */
     outside_done_fn *done;
     void *context;
 };

@@ -420,10 +420,17 @@ static const struct route routes[] = {
            .about = "Revokes one by its id, or all of a name. You may always revoke your own.",
            ANSWERS(&credential_revoked_shape), EXAMPLE("{\"reason\": \"a lost laptop\"}")),
 
+    ACT("GET", "/v1/login", login_choices, .open = true, .id = "get_login",
+        .about = "The issuers at which people can sign in.", ANSWERS(&login_choices_shape)),
+    ACT("POST", "/v1/login", login_begin, .open = true, .secret = true, .prepare = proof_check,
+        .id = "log_in",
+        .about = "Trades an issuer's JWT for a session. Each request makes a new one, whatever its "
+                 "Idempotency-Key.",
+        .body = &login_schema, ANSWERS(&session_shape), EXAMPLE("{\"jwt\": \"HEADER.CLAIMS.SIGNATURE\"}")),
     LIST("/v1/issuers", issuer_list, "limit cursor", .id = "list_issuers",
          .about = "Whose JWTs let people and jobs log in.", ANSWERS(&issuer_page_shape)),
     CHANGE(
-        "PUT", "/v1/issuers/{name}", "issuer.set", .prepare = proof_check, .id = "set_issuer",
+        "PUT", "/v1/issuers/{name}", "issuer.set", .prepare = issuer_check, .id = "set_issuer",
         .about =
             "Adds an issuer, or replaces it. Its sessions end unless only its keys or their length change.",
         ANSWERS(&issuer_changed_shape), .location = "/v1/issuers",

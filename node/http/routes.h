@@ -150,7 +150,13 @@ enum error_code break_glass_list(struct request *request, struct view *view, jso
                                  struct error *error);
 /** A change that makes sense only where names are proven; takes the argument `reason` if the route has one. */
 enum error_code proof_check(struct request *request, struct error *error);
+enum error_code issuer_check(struct request *request, struct error *error);
 void events_ticket(struct request *request);
+
+/* routes_login.c */
+void login_choices(struct request *request);
+void login_begin(struct request *request);
+extern const struct schema login_schema, login_choices_shape, session_shape;
 
 /* routes_invitations.c */
 void internal_trust(struct request *request);

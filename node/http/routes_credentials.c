@@ -1,6 +1,7 @@
 /* Tokens, certificates, issuers, tickets, and roles that somebody takes for a while. Most changes are rows of the table. */
 #include "base/authority.h"
 #include "base/clock.h"
+#include "base/jwt.h"
 #include "fsm/access/issuer.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
@@ -34,6 +35,20 @@ enum error_code proof_check(struct request *request, struct error *error)
         return code;
     return error_set(error, ERROR_CONFLICT,
                      "this needs `security: on`, since nobody proves who he is without it");
+}
+
+/* The state machine knows nothing of cryptography, and a private key must not reach the log. */
+enum error_code issuer_check(struct request *request, struct error *error)
+{
+    const json_t *keys = json_object_get(request->json, "keys");
+    json_t *usable = NULL;
+    const enum error_code code = proof_check(request, error);
+    if (code != ERROR_OK || keys == NULL || json_is_null(keys))
+        return code;
+    if (jwt_keys_usable(keys, &usable, error) != ERROR_OK)
+        return error_prefix(error, "keys");
+    json_object_set_new(request->json, "keys", usable);
+    return ERROR_OK;
 }
 
 /* A browser can't send a header with an event stream, and URLs end up in logs. So it gets one that is good for a

@@ -142,6 +142,10 @@ enum service_act {
     SERVICE_HEARD,          /* POST /v1/internal/heard {node_id, hosts}: on this node */
     SERVICE_ALERT_TEST,     /* POST /v1/alerts/targets/{name}/test {name} */
     SERVICE_ALERT_HOOK,     /* POST /v1/hooks/alertmanager */
+    /** {url, doubted} -> {keys, userinfo: it has that endpoint, fresh: just fetched, pause_s: until a doubt leads to
+     * a fetch again}; on this node */
+    SERVICE_ISSUER_KEYS,
+    SERVICE_USERINFO, /* {url, access_token} -> {claims}; on this node, after the keys */
     SERVICE_ACT_COUNT
 };
 struct act_answer {

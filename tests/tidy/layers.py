@@ -156,7 +156,7 @@ def self_test():
         "fsm/y.c": "#include <uv.h>",
         "fsm/z.c": '#include "base/http_call.h"',
         "fsm/apply.c": '#include "fsm/trail/audit_store.h"',
-        "fsm/access/x.c": '#include "fsm/rollout/plan.h"',
+        "fsm/cluster/x.c": '#include "fsm/rollout/plan.h"',
         "consensus/x.c": '#include "fsm/fsm.h"',
         "consensus/log.c": "#include <raft.h>",
         "node/x.c": '#include "consensus/engine.h"',

@@ -3,7 +3,7 @@
 
 #include "tools/autonomy/cli.h"
 
-extern const struct flag with_limits[], with_issuer[];
+extern const struct flag with_limits[], with_issuer[], with_sign_on[];
 enum cli_exit run_issuer_add(struct cli *cli);
 enum cli_exit run_issuer_list(struct cli *cli);
 enum cli_exit run_issuer_remove(struct cli *cli);
@@ -141,16 +141,17 @@ enum cli_exit run_issuer_remove(struct cli *cli);
     {.path = "login", \
      .summary = "Say once who you are to a cluster", \
      .run = run_login, \
-     .sets = {with_login}, \
+     .sets = {with_sign_on, with_login}, \
      .positional = "URL", \
      .positional_max = 1, \
      .detail = \
          "Keeps the token and the cluster's authority for all later commands. What autonomyd admin-token " \
          "prints has everything that is needed; with --operator you then get a token of your own, and the " \
-         "first who does so becomes admin.", \
+         "first who does so becomes admin. With --sso you sign in at your company's issuer, and with --jwt-file or " \
+         "AUTONOMY_JWT a job shows its JWT; both get a session that ends within hours.", \
      .example = "autonomy login https://n1.example.net:7101"}, \
     {.path = "logout", \
-     .summary = "Revoke and forget your token", \
+     .summary = "Revoke and forget your token or session", \
      .run = run_logout, \
      .sets = {with_server_write}, \
      .example = "autonomy logout"}

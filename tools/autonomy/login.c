@@ -9,14 +9,18 @@
 
 #include "base/authority.h"
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/credential_id.h"
 #include "base/file.h"
 #include "base/hash.h"
 #include "base/http_call.h"
+#include "base/jwt.h"
+#include "tools/autonomy/access_commands.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/config.h"
 #include "tools/autonomy/credential.h"
 #include "tools/autonomy/hints.h"
+#include "tools/autonomy/login_sso.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/progress.h"
 #include "tools/autonomy/user_identity.h"
@@ -24,6 +28,20 @@
 #define TOKEN_BYTES_MAX 512u
 #define CLOCKS_APART_S  3600 /* less is no reason: a certificate holds from a day before it was made */
 #define CONNECT_MS      10000u
+
+const struct flag with_sign_on[] = {
+    {.name = "sso", .type = FLAG_SWITCH, .help = "sign in at the cluster's issuer, in your browser"},
+    {.name = "device",
+     .type = FLAG_SWITCH,
+     .help =
+         "like --sso, with a code for a browser on any device; the default over SSH or without a display"},
+    {.name = "issuer", .type = FLAG_WORD, .value = "NAME", .help = "for --sso, if the cluster has several"},
+    {.name = "callback-port",
+     .type = FLAG_NUMBER,
+     .value = "PORT",
+     .help = "for --sso: where on 127.0.0.1 the browser returns, if the issuer insists on one port"},
+    {.name = "jwt-file", .type = FLAG_PATH, .value = "FILE", .help = "a job's JWT; else AUTONOMY_JWT"},
+    {0}};
 
 /* --- the cluster's authority --- */
 
@@ -247,13 +265,33 @@ static enum cli_exit save(struct cli *cli, const char *url, const char *owner, c
         user_identity_save(&cli->arena, owner, token, &error) != ERROR_OK ||
         config_url_save(&cli->arena, url, &error) != ERROR_OK)
         return cli_fail(cli, CLI_FAILED, "%s", error.message);
-    fprintf(cli->out, "You are %s at %s.\n", printable(cli, owner), url);
     return CLI_DONE;
+}
+
+/** "You are ann@example.com until 21:14: operator (okta:sre)" */
+static void print_session(struct cli *cli, const json_t *who)
+{
+    const json_t *grants = json_object_get(who, "grants");
+    char until[16] = "?";
+    uint64_t end_ms = 0;
+    struct tm local;
+    if (time_parse(member_text(cli, who, "expires_at"), &end_ms) == 0 &&
+        localtime_r(&(time_t){(time_t)(end_ms / 1000)}, &local))
+        (void)strftime(until, sizeof until, "%H:%M", &local);
+    fprintf(cli->out, "You are %s until %s", printable(cli, member_text(cli, who, "principal")), until);
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        const char *grant = json_string_value(json_array_get(grants, i));
+        fprintf(cli->out, "%s%s", i == 0 ? ": " : ", ", printable(cli, grant ? grant : "?"));
+    }
+    fputc('\n', cli->out);
+    if (cli_from_environment("AUTONOMY_TOKEN"))
+        fputs("autonomy: warning: AUTONOMY_TOKEN is set, and later commands use it instead of this session\n",
+              cli->err);
 }
 
 /** Finds out who that is. Nothing is kept before it is good: there may be an earlier login. */
 static enum cli_exit take_office(struct cli *cli, const char *url, char token[TOKEN_BYTES_MAX],
-                                 const struct look *look)
+                                 const struct look *look, bool session)
 {
     json_t *who = NULL;
     snprintf(token, TOKEN_BYTES_MAX, "%s", user_identity_token());
@@ -266,15 +304,92 @@ static enum cli_exit take_office(struct cli *cli, const char *url, char token[TO
         exit = take_own(cli, who, &owner, token);
     if (exit == CLI_DONE && owner)
         exit = save(cli, url, owner, token, bytes_span(&look->pem));
+    if (exit == CLI_DONE && owner && session)
+        print_session(cli, who);
+    else if (exit == CLI_DONE && owner)
+        fprintf(cli->out, "You are %s at %s.\n", printable(cli, owner), url);
     json_decref(who);
     return exit;
 }
+
+/* --- a session --- */
+
+enum way { BY_TOKEN, BY_JWT, BY_SIGN_ON };
+
+static enum cli_exit choose_way(struct cli *cli, enum way *out)
+{
+    const bool sign_on = cli_on(cli, "sso") || cli_on(cli, "device"),
+               jwt = cli_value(cli, "jwt-file") != NULL,
+               token = cli_value(cli, "token-file") || cli_typed(cli, "operator") || cli_typed(cli, "for");
+    if (sign_on + jwt + token > 1)
+        return cli_fail(cli, CLI_USAGE,
+                        "choose one way to log in: --sso or --device, --jwt-file, or a token (--token-file, "
+                        "--operator, --for)");
+    if (!sign_on && (cli_value(cli, "issuer") || cli_value(cli, "callback-port")))
+        return cli_fail(cli, CLI_USAGE, "--issuer and --callback-port need --sso");
+    if (cli_number(cli, "callback-port") > UINT16_MAX)
+        return cli_fail(cli, CLI_USAGE, "--callback-port is at most %u", UINT16_MAX);
+    *out = sign_on ? BY_SIGN_ON : jwt || (!token && cli_from_environment("AUTONOMY_JWT")) ? BY_JWT : BY_TOKEN;
+    return CLI_DONE;
+}
+
+/** @param body  a new reference: that of POST /v1/login */
+static enum cli_exit read_jwt(struct cli *cli, json_t **body)
+{
+    const char *path = cli_value(cli, "jwt-file");
+    struct error error = {0};
+    struct bytes text;
+    json_t *claims = NULL;
+    char *rest = NULL;
+    bytes_init(&text, 0);
+    if (!path)
+        bytes_append_text(&text, cli_from_environment("AUTONOMY_JWT"));
+    else if (file_read(path, &text, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    bytes_append(&text, "", 1);
+    const char *jwt = strtok_r((char *)text.data, " \t\r\n", &rest);
+    if (jwt_peek(jwt ? jwt : "", &claims, &error) == ERROR_OK)
+        *body = json_pack("{s:s}", "jwt", jwt);
+    json_decref(claims);
+    bytes_forget(&text);
+    return *body ? CLI_DONE
+                 : cli_fail(cli, CLI_USAGE, "%s doesn't hold a signed JWT", path ? path : "AUTONOMY_JWT");
+}
+
+/** Trades a JWT for a token, which is in use afterwards. @param body  NULL in it: a person signs in first */
+static enum cli_exit begin_session(struct cli *cli, const char *url, const struct look *look, json_t **body)
+{
+    json_t *answer = NULL;
+    user_identity_trust(cli_from_environment("AUTONOMY_CA_FILE"), look->pin);
+    cli->url = url;
+    struct cluster_client *client = cli_client(cli);
+    if (!client)
+        return CLI_USAGE;
+    client->url_count = 1; /* the JWT goes to no fallback, which may be plain HTTP or another cluster */
+    client->member_sync = false;
+    enum cli_exit exit = *body ? CLI_DONE : sso_sign_in(cli, body);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", "/v1/login", *body, &answer);
+    if (exit == CLI_DONE)
+        user_identity_take(&cli->arena, json_string_value(json_object_get(answer, "token")), NULL);
+    json_decref(answer);
+    if (exit == CLI_DONE && !user_identity_token())
+        return cli_fail(cli, CLI_FAILED, "%s answered without a token; is an autonomyd listening there?",
+                        url);
+    return exit;
+}
+
+/* --- the commands --- */
 
 enum cli_exit run_login(struct cli *cli)
 {
     struct look look = {0};
     char token[TOKEN_BYTES_MAX] = "";
-    enum cli_exit exit = read_token(cli, token);
+    enum way way = BY_TOKEN;
+    json_t *body = NULL;
+    enum cli_exit exit = choose_way(cli, &way);
+    if (exit == CLI_DONE && way == BY_TOKEN)
+        exit = read_token(cli, token);
     if (exit != CLI_DONE)
         return exit;
     user_identity_take(&cli->arena, token, NULL);
@@ -284,9 +399,15 @@ enum cli_exit run_login(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "%s",
                         url ? "a cluster to log in to has a URL that begins with https://"
                             : "the URL of a node is required: autonomy login URL");
-    exit = find_authority(cli, url, &look);
+    if (way == BY_JWT)
+        exit = read_jwt(cli, &body);
     if (exit == CLI_DONE)
-        exit = take_office(cli, url, token, &look);
+        exit = find_authority(cli, url, &look);
+    if (exit == CLI_DONE && way != BY_TOKEN)
+        exit = begin_session(cli, url, &look, &body);
+    if (exit == CLI_DONE)
+        exit = take_office(cli, url, token, &look, way != BY_TOKEN);
+    json_decref(body);
     explicit_bzero(token, sizeof token);
     bytes_done(&look.pem);
     bytes_done(&look.hosts);
@@ -311,9 +432,11 @@ enum cli_exit run_logout(struct cli *cli)
         on_record ? credential_revoke(cli, id, "autonomy logout", &answer) : CLI_DONE; /* else it ends soon */
     json_decref(answer);
     (void)user_identity_forget(&cli->arena);
-    fputs(exit != CLI_DONE ? "The token is forgotten here, but still good: revoke it from elsewhere.\n"
-          : on_record      ? "The token is revoked and forgotten.\n"
-                           : "The token is forgotten here; it ends by itself.\n",
+    fputs(exit == CLI_DENIED
+              ? "The token is forgotten here. The cluster refused to revoke it; it may have ended.\n"
+          : exit != CLI_DONE ? "The token is forgotten here, but still good: revoke it from elsewhere.\n"
+          : on_record        ? "The token is revoked and forgotten.\n"
+                             : "The token is forgotten here; it ends by itself.\n",
           cli->out);
     return exit;
 }

@@ -107,6 +107,14 @@ void user_identity_take(struct arena *arena, const char *text, const char *autho
     own.follows = false;
 }
 
+void user_identity_trust(const char *authority, const char *pin)
+{
+    own.token = (struct access_token){.pin = text_given(pin) ? pin : NULL};
+    own.authority = authority;
+    own.certificate = NULL;
+    own.follows = false;
+}
+
 enum error_code user_identity_take_kept(struct arena *arena, struct error *error)
 {
     user_identity_take(arena, NULL, NULL);

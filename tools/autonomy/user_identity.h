@@ -23,6 +23,8 @@ void user_identity_warn(const char *path, FILE *out);
 /** Takes these instead. @param text  a token; that of `autonomyd admin-token` has the pin of the authority and
  * the URL of the node behind it. @param authority  a file; NULL: by the pin */
 void user_identity_take(struct arena *arena, const char *text, const char *authority);
+/** Proves nothing, and trusts only this authority: a file, else the one with the pin, else those of this system. */
+void user_identity_trust(const char *authority, const char *pin);
 /** What stands behind the token; NULL: nothing. */
 const char *user_identity_pin(void);
 const char *user_identity_url(void);

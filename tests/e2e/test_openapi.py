@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """/openapi.json: public validators accept it, and the node keeps to it: every answer, and every refusal."""
+import hashlib
 import http.client
 import json
 import pathlib
@@ -10,6 +11,7 @@ import tempfile
 import time
 import uuid
 
+import issuer
 from harness import PATIENCE_S, ROOT, Cluster, Skip, main, make_records, wait_for
 from openapi import Document, jsonschema, need_jsonschema, spoiled
 
@@ -426,7 +428,8 @@ def with_names(path):
     return re.sub(r"{\w+}", "spoiled", path.replace("{role}", "viewer"))
 
 
-PROOFS = ("/v1/roles", "/v1/break-glass", "/v1/credentials", "/v1/authority", "/v1/invitations")  # taken only where people prove who they are
+# Taken only where people prove who they are.
+PROOFS = ("/v1/roles", "/v1/break-glass", "/v1/credentials", "/v1/authority", "/v1/invitations", "/v1/issuers", "/v1/login", "/v1/renewal")
 
 
 def check_spoiled_bodies(judge, secure):
@@ -500,6 +503,31 @@ def check_cluster(cluster, document):
     return judge
 
 
+def use_logins(judge):
+    ask, signer = judge.ask, issuer.Signer()
+    jobs = {"url": "https://ci.example.net", "jobs": True, "audience": "autonomy", "keys": signer.keys, "reason": "r"}
+    ask("PUT", "/v1/issuers/ci", jobs, 201)
+    ask("PUT", "/v1/issuers/ci", jobs, 200)
+    ask("PUT", "/v1/issuers/staff", {**jobs, "jobs": False, "audience": "cli", "domain": "example.org"}, 201)
+    ask("GET", "/v1/issuers", status=200)
+    assert len(ask("GET", "/v1/login", status=200).json()["issuers"]) == 1
+    login = {"jwt": signer.sign(iss=jobs["url"], aud="autonomy", sub="deploy")}
+    ask("POST", "/v1/login", login, 403)
+    ask("PUT", "/v1/roles/ci:deploy/viewer", {"reason": "r"}, 200)
+    ask("GET", "/v1/whoami", None, 200, {"Authorization": "Bearer " + ask("POST", "/v1/login", login, 200).json()["token"],
+                                         "X-Autonomy-Operator": "ci:deploy"})
+    ask("GET", "/v1/credentials", status=200)
+    ask("DELETE", "/v1/issuers/ci?reason=r", None, 200)
+    ask("DELETE", "/v1/issuers/ci?reason=r", None, 404)
+
+
+def use_renewal(judge):
+    token = "aut_" + "1" * 64
+    judge.ask("POST", "/v1/credentials", {"principal": "host:web-1", "kind": "token", "digest": hashlib.sha256(token.encode()).hexdigest(),
+                                          "valid_s": 600, "reason": "r"}, 201)
+    judge.ask("POST", "/v1/renewal", {"digest": "cd" * 32}, 201, {"Authorization": f"Bearer {token}", "X-Autonomy-Operator": "host:web-1"})
+
+
 def use_proofs(judge, security):
     """What only a cluster with encryption and proven names does."""
     ask = judge.ask
@@ -513,6 +541,8 @@ def use_proofs(judge, security):
     ask("PUT", "/v1/roles/carol@example.com/viewer", {"reason": "r"}, 200)
     ask("DELETE", "/v1/roles/carol@example.com/viewer?reason=r", None, 200)
     ask("GET", "/v1/flags", status=403, headers=bob)
+    for who in ("bob", "tester"):
+        ask("PUT", f"/v1/roles/{who}@example.com/responder", {"reason": "r"}, 200)
     ask("POST", "/v1/break-glass", {"reason": "nobody else answers tonight"}, 201, bob)
     ask("POST", "/v1/events/ticket", {}, 200, bob)
     ask("GET", "/v1/break-glass", status=200)
@@ -524,6 +554,8 @@ def use_proofs(judge, security):
     ask("DELETE", "/v1/credentials/eve?reason=r", None, 404)
     assert "X-Autonomy-Index" in ask("GET", "/v1/whoami", status=200).headers
     ask("GET", "/v1/whoami", status=401, headers={"Authorization": "Bearer aut_" + "0" * 64})
+    use_logins(judge)
+    use_renewal(judge)
     (security.folder / "autonomyd.yaml").write_text(judge.node.config.read_text())
     ask("DELETE", "/v1/invitations", {"reason": "r"}, 200)
     ask("GET", "/v1/invitations", status=200)

@@ -3,7 +3,7 @@
 #
 # target  its libraries
 set(fuzz_targets message configuration schema json wire http command plan redact record state log disk wal route answer audit mirror config cli
-  events load text detect tls edge relay targeting archive)
+  events load text detect tls edge relay targeting archive jwt)
 set(fuzz_libs_message autonomy_consensus)
 set(fuzz_libs_configuration autonomy_consensus)
 set(fuzz_libs_detect autonomy_detect)
@@ -32,6 +32,7 @@ set(fuzz_libs_text autonomy_http_support)
 set(fuzz_libs_edge autonomy_edge)
 set(fuzz_libs_relay autonomy_relay)
 set(fuzz_libs_targeting autonomy_node)
+set(fuzz_libs_jwt autonomy_cli)
 set(fuzz_libs_archive autonomy_tarball autonomy_disk)
 
 set(reached ${CMAKE_CURRENT_BINARY_DIR}/reached)

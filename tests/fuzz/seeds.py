@@ -18,6 +18,7 @@ import tempfile
 
 from corpus import pack, unpack
 from seeds_archive import ARCHIVES
+from seeds_jwt import JWT_INPUTS, login_routes
 
 PLAN = ('{"plan_id":"p1","artifact":{"name":"app","version":"2","previous_version":"1"},"stages":[{"stage_id":"s1","target":{"percent":5},'
         '"gates":[{"kind":"manual"}]},{"stage_id":"s2"}],"reason":"r"}')
@@ -462,9 +463,11 @@ def write_all(build, corpus):
             write(corpus / target, name, content)
     for name, content in ARCHIVES.items():
         write(corpus / "archive", name, content)
+    for name, content in JWT_INPUTS.items():
+        write(corpus / "jwt", name, content)
     for i, row in enumerate(ROUTES):
         write(corpus / "route", f"{i:02}-{row[0].split()[0].lower()}", request(*row))
-    for name, row in NAMED_ROUTES.items():
+    for name, row in {**NAMED_ROUTES, **login_routes(OPERATOR)}.items():
         write(corpus / "route", name, request(*row))
     for name, content in from_commands(corpus):
         write(corpus / "record", name, content)

@@ -167,7 +167,8 @@ bool wide_name_valid(const char *text)
     if (text == NULL || strchr("._:/ -", text[0]) != NULL)
         return false;
     const size_t length = strspn(text, allowed);
-    return text[length] == '\0' && length <= NAME_BYTES_MAX;
+    return text[length] == '\0' && length <= NAME_BYTES_MAX &&
+           text[length - 1] != ' '; /* files would trim it */
 }
 
 enum error_code field_take_text(const struct schema_context *context, const struct schema_path *path,
@@ -185,7 +186,8 @@ enum error_code field_take_text(const struct schema_context *context, const stru
     if (copy == NULL)
         return context->error == NULL ? context->code : context->error->code;
     if (field->wide_level != 0 && !wide_name_valid(copy))
-        return schema_fail(context, path, "\"%s\" is not a name: " WIDE_NAME_FORM,
+        return schema_fail(context, path,
+                           "\"%s\" is not a name: " WIDE_NAME_FORM ", without a blank at its end",
                            schema_quote(text, quoted));
     if (field->type == FIELD_NAME && field->wide_level == 0 && !name_valid(copy))
         return schema_fail(context, path, "\"%s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}",

@@ -5,6 +5,7 @@
  * the same. */
 #include <string.h>
 
+#include "fsm/access/credential.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/fsm_internal.h"
@@ -98,6 +99,9 @@ static void replace_access(struct keeping *self)
     }
     const struct store_key members = store_key1('b', span_of(NULL, 0));
     view_scan(self->today, &members, false, member_visit, self);
+    if (self->meta->level < LEVEL_IDENTITY && credentials_are_indexed(view_reader(self->today)))
+        self->meta->level =
+            LEVEL_IDENTITY; /* no earlier build reads these records, and no earlier level obeys them */
     self->meta->role_holder_count = today->role_holder_count;
     self->meta->break_glass_count = today->break_glass_count;
     memcpy(self->meta->authority, today->authority, DIGEST_BYTES);

@@ -179,8 +179,8 @@ static const struct schema renew_schema = SCHEMA("credential.renew", struct cred
 static struct credential_found *token_of_host(struct apply *apply)
 {
     struct credential_found *own = credential_by_id(apply_reader(apply), apply->arena, apply->credential);
-    if (own != NULL && own->credential.kind == CREDENTIAL_TOKEN &&
-        principal_is_host(own->credential.principal))
+    if (own != NULL && own->credential.kind == CREDENTIAL_TOKEN && principal_is_host(apply->principal) &&
+        strcmp(own->credential.principal, apply->principal) == 0)
         return own;
     apply_refuse(
         apply, RESULT_FORBIDDEN,
@@ -199,6 +199,12 @@ static void renew_credential(struct apply *apply, const void *data)
     const struct credential_found *own = token_of_host(apply);
     if (own == NULL || is_on_record(apply, body->digest, apply->principal))
         return;
+    char id[CREDENTIAL_ID_BYTES];
+    credential_id(body->digest.data, id);
+    if (credential_by_id(apply_reader(apply), apply->arena, id) != NULL) { /* a host may name any digest */
+        apply_refuse(apply, RESULT_INVALID, "a token with this id is on record already");
+        return;
+    }
     const struct credential *old = &own->credential;
     for (const struct credential_found *other =
              credentials_of(apply_reader(apply), apply->arena, old->principal);

@@ -75,6 +75,8 @@ const char *credential_owner_like(struct reader reader, struct arena *arena, con
 /** Up to `count_max` of those that were issued with the one of this id. */
 struct credential_found *credentials_added_with(struct reader reader, struct arena *arena, const char *id,
                                                 uint32_t count_max);
+/** Has LEVEL_IDENTITY written here? */
+bool credentials_are_indexed(struct reader reader);
 /** Every handler that changes credentials begins with it: at LEVEL_IDENTITY it indexes what earlier levels stored. */
 void credentials_prepare(struct apply *apply);
 /** Stores a new one, in place of one with that digest that has ended. @return false after a refusal: no room */

@@ -5,8 +5,7 @@
  *   'F' notice(8) digest          by when its end is announced; with NOTICE_TOLD once it was
  *   'v' id digest                 by the credential that issued it
  *
- * The record of the counts says that the indexes are there. It is asked, and not the level: a restore brings today's
- * credentials into a state that may be older. */
+ * The record of the counts says that the indexes are there. */
 #include <string.h>
 
 #include "base/check.h"
@@ -65,7 +64,7 @@ static struct store_key counts_key(void)
     return store_key1('M', span_text("credentials"));
 }
 
-static bool is_indexed(struct reader reader)
+bool credentials_are_indexed(struct reader reader)
 {
     const struct store_key key = counts_key();
     return reader_has(reader, &key);
@@ -200,7 +199,8 @@ struct credential_found *credential_by_id(struct reader reader, struct arena *ar
 struct credential_found *credentials_of(struct reader reader, struct arena *arena, const char *principal)
 {
     return search_under((struct search){.reader = reader, .arena = arena, .principal = principal},
-                        is_indexed(reader) ? owner_key(principal) : store_key1('C', span_of(NULL, 0)));
+                        credentials_are_indexed(reader) ? owner_key(principal)
+                                                        : store_key1('C', span_of(NULL, 0)));
 }
 
 const char *credential_owner_like(struct reader reader, struct arena *arena, const char *prefix)
@@ -228,7 +228,7 @@ static struct search search_of(struct apply *apply)
 void credentials_prepare(struct apply *apply)
 {
     const struct store_key key = counts_key();
-    if (apply->level < LEVEL_IDENTITY || is_indexed(apply_reader(apply)))
+    if (apply->level < LEVEL_IDENTITY || credentials_are_indexed(apply_reader(apply)))
         return;
     store_put_record(apply->store, &key, &credential_counts_schema, &(struct counts){{0}});
     /* Earlier levels had room for a thousand. */
@@ -303,7 +303,7 @@ static bool make_room(struct apply *apply, const uint8_t *digest, const struct c
 bool credential_put(struct apply *apply, const uint8_t digest[DIGEST_BYTES], const struct credential *self)
 {
     struct credential kept = *self;
-    kept.dated = is_indexed(apply_reader(apply));
+    kept.dated = credentials_are_indexed(apply_reader(apply));
     if (!kept.dated) /* as level 2 has it */
         kept = (struct credential){.principal = self->principal,
                                    .kind = self->kind,
@@ -406,7 +406,7 @@ static bool awaits_indexes(struct reader reader)
 {
     const struct store_key all = store_key1('C', span_of(NULL, 0));
     uint64_t count = ENDING_COUNTED - 1; /* the first one ends the scan */
-    if (reader_meta(reader)->level < LEVEL_IDENTITY || is_indexed(reader))
+    if (reader_meta(reader)->level < LEVEL_IDENTITY || credentials_are_indexed(reader))
         return false;
     reader_scan(reader, &all, false, count_visit, &count);
     return count == ENDING_COUNTED;

@@ -100,7 +100,18 @@ static const char *defined_switch(const struct touch *self)
                                       .prefix = body->prefix,
                                       .all = body->all};
     const char *before = switch_beyond(self, body->name);
+    if (!limits_cover_prefix(self->limits, "") && !limits_name_artifact(self->limits, body->name) &&
+        plan_newest(self->reader, body->name, self->arena) != NULL)
+        return arena_printf(self->arena, "monitors of the artifact %s activate the switch of that name",
+                            body->name);
     return before != NULL ? before : scope_beyond(self, &scope);
+}
+
+static const char *deleted_switch(const struct touch *self)
+{
+    return limits_cover_prefix(self->limits, "")
+               ? NULL
+               : "a monitor whose kill switch is deleted activates " FLAG_DISABLE_NEW;
 }
 
 /* --- plans and restarts --- */
@@ -209,7 +220,13 @@ static const char *one_restart(const struct touch *self)
 
 static const char *new_restart(const struct touch *self)
 {
-    return restart_beyond(self, self->body);
+    const struct restart_request *body = self->body;
+    const char *beyond = restart_beyond(self, body);
+    struct restart before;
+    if (beyond == NULL && restart_read(self->reader, body->artifact, self->arena, &before) &&
+        before.phase == RESTART_STOPPED && restart_beyond(self, &before.request) != NULL)
+        return "this would replace a stopped restart of other hosts";
+    return beyond;
 }
 
 static const char *no_part(const struct touch *self)
@@ -228,8 +245,8 @@ static const struct {
     {" flags.set ", set_flags},
     {" flags.import ", imported_flags},
     {" switch.define ", defined_switch},
-    {" switch.activate switch.activate_local switch.reset switch.ask_reset switch.approve_reset "
-     "switch.delete ",
+    {" switch.delete ", deleted_switch},
+    {" switch.activate switch.activate_local switch.reset switch.ask_reset switch.approve_reset ",
      one_switch},
     {" rollout.create ", new_plan},
     {" rollout.publish rollout.pause rollout.resume rollout.cancel rollout.halt rollout.halt_by_alert ",

@@ -43,9 +43,10 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     return told != report->artifact_count && host->artifact_count < HOST_ROWS_MAX;
 }
 
-static json_t *offer_json(struct reader reader, const struct host_artifact *row, struct arena *arena)
+static json_t *offer_json(struct reader reader, const struct host *host, const struct host_artifact *row,
+                          struct arena *arena)
 {
-    const struct plan_artifact *file = plan_artifact_of(reader, row->told.name, row->version, arena);
+    const struct plan_artifact *file = plan_artifact_of(reader, host, row->told.name, row->version, arena);
     char digest[2 * DIGEST_BYTES + 1] = "";
     if (file != NULL && file->sha256.bytes == DIGEST_BYTES)
         hex_encode(file->sha256.data, DIGEST_BYTES, digest);
@@ -68,7 +69,7 @@ static bool is_still_wanted(struct reader reader, const char *host_id, const str
 
 /* A rollback may send a host on to another plan's version. That is an activation, and mustn't wait for a window either.
  * @return whether there is an offer */
-static bool add_offer(struct reader reader, const char *host_id, const struct host_artifact *row,
+static bool add_offer(struct reader reader, const struct host *host, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out,
                       bool *at_once)
 {
@@ -77,9 +78,9 @@ static bool add_offer(struct reader reader, const char *host_id, const struct ho
     if (now != NULL && row->on != NULL && host_text_same(row->on, row->version))
         return false; /* it is there, and doesn't run well now */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
-        !is_still_wanted(reader, host_id, row, arena, &wish))
+        !is_still_wanted(reader, host->host_id, row, arena, &wish))
         return false;
-    json_t *offer = offer_json(reader, row, arena);
+    json_t *offer = offer_json(reader, host, row, arena);
     *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
     if (*at_once)
         json_object_set_new(offer, "at_once", json_true());
@@ -101,11 +102,11 @@ static bool add_restart(struct reader reader, const struct host_artifact *row, c
 }
 
 /* One for each artifact: an offer comes before a restart. A host that waits asks again before it begins. */
-static void add_order(struct reader reader, const char *host_id, const struct host_artifact *row,
+static void add_order(struct reader reader, const struct host *host, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
     bool at_once = false;
-    const bool is_offer = add_offer(reader, host_id, row, now, arena, out, &at_once);
+    const bool is_offer = add_offer(reader, host, row, now, arena, out, &at_once);
     const char *id = is_offer                                    ? row->offer_id
                      : add_restart(reader, row, now, arena, out) ? row->restart_id
                                                                  : NULL;
@@ -137,7 +138,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        add_order(reader, host.host_id, row, now, &one, &orders);
+        add_order(reader, &host, row, now, &one, &orders);
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
         if (now != NULL && now->sample.bytes > 0 && row->plan_id != NULL)
             orders.sample_ms = plan_earlier(orders.sample_ms, plan_sample_ms(reader, row->plan_id, &one));

@@ -32,6 +32,7 @@
 
 struct apply;
 struct arena;
+struct host;
 struct reader;
 struct view;
 
@@ -379,8 +380,8 @@ uint64_t host_moment(const struct apply *apply);
 /** The first of two times, where 0 means never. */
 uint64_t plan_earlier(uint64_t a, uint64_t b);
 /** What is on record of an artifact's version; NULL: nothing. */
-const struct plan_artifact *plan_artifact_of(struct reader reader, const char *artifact, const char *version,
-                                             struct arena *arena);
+const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
+                                             const char *artifact, const char *version, struct arena *arena);
 
 /** Counts all plans, for fsm/tally.h. */
 void plan_count(struct reader reader, uint64_t tally[TALLY_COUNT]);

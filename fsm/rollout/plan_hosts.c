@@ -416,11 +416,13 @@ uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena 
            2; /* each check finds something new */
 }
 
-const struct plan_artifact *plan_artifact_of(struct reader reader, const char *artifact, const char *version,
-                                             struct arena *arena)
+const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
+                                             const char *artifact, const char *version, struct arena *arena)
 {
     struct plan *plan = arena_new(arena, sizeof *plan);
-    const char *plan_id = plan_of_version(reader, artifact, version, arena);
+    const struct candidate who = {
+        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    const char *plan_id = plan_of_version_for(reader, &who, artifact, version, arena);
     return plan_id != NULL && plan_read(reader, plan_id, arena, plan) ? &plan->artifact : NULL;
 }
 

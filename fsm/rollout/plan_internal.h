@@ -352,6 +352,10 @@ bool plan_version_doubted(struct reader reader, const struct plan *plan);
 /** The newest plan of a version. @return NULL: none */
 const char *plan_of_version(struct reader reader, const char *artifact, const char *version,
                             struct arena *arena);
+struct candidate;
+/** The same among the plans that may have this host, if there is one: a plan for other hosts doesn't choose its file. */
+const char *plan_of_version_for(struct reader reader, const struct candidate *who, const char *artifact,
+                                const char *version, struct arena *arena);
 /** A newer plan whose version the node runs. @return NULL: none */
 const char *plan_owner_newer(struct apply *apply, const struct plan *plan, const char *node_id);
 

@@ -8,6 +8,7 @@
  * What this file writes: key 'X' finds started plans by artifact, key 'V' by artifact and version, key 'H' a
  * node's plan. All of it is new with level 2; what is older is filed by the migration to schema 2. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -98,6 +99,63 @@ static bool was_offered(const struct plan *plan)
            plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_FAILED) > 0;
 }
 
+struct ended {
+    struct reader reader;
+    size_t head;
+    struct store_key keys[PLAN_SIBLINGS_MAX + 1]; /* newest first */
+    uint64_t targets[PLAN_SIBLINGS_MAX + 1];      /* a hash of that of the last stage */
+    uint32_t count;
+};
+
+static bool gather_ended(void *context, struct span key, struct span value)
+{
+    struct ended *self = context;
+    (void)value;
+    store_key_append(&self->keys[self->count], key);
+    return ++self->count <= PLAN_SIBLINGS_MAX;
+}
+
+static uint64_t last_target_hash(const struct ended *self, uint32_t place)
+{
+    struct arena one;
+    struct bytes packed;
+    struct plan plan;
+    struct owner owner;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    bytes_init(&packed, 0);
+    plan_time_key_read(store_key_span(&self->keys[place]), self->head, &one, &owner.order, &owner.plan_id);
+    if (plan_read_alone(self->reader, owner.plan_id, &one, &plan))
+        schema_pack(&plan_target_schema, &plan.stages[plan.stage_count - 1].spec.target, &packed);
+    const uint64_t hash = span_hash(bytes_span(&packed));
+    bytes_done(&packed);
+    arena_done(&one);
+    return hash;
+}
+
+/* Hosts follow the newest PLAN_SIBLINGS_MAX plans that have ended. A pipeline that deploys to staging all day would push
+ * out the one that production runs, so the oldest of many with one target goes in its place. */
+static void thin_ended(struct apply *apply, const char *artifact)
+{
+    const struct store_key prefix = started_key(artifact, false);
+    struct ended *all = memory_zero(1, sizeof *all);
+    all->reader = apply_reader(apply);
+    all->head = prefix.length;
+    reader_scan(all->reader, &prefix, true, gather_ended, all);
+    const struct store_key *surplus = NULL;
+    for (uint32_t i = 0; all->count > PLAN_SIBLINGS_MAX && i < all->count; i++) {
+        uint32_t newer_alike = 0;
+        all->targets[i] = last_target_hash(all, i);
+        for (uint32_t j = 0; j < i; j++)
+            newer_alike += all->targets[j] == all->targets[i];
+        if (newer_alike >= PLAN_WAY_BACK_MAX)
+            surplus =
+                i < PLAN_SIBLINGS_MAX ? &all->keys[i] : NULL; /* the last one is out of sight as it is */
+    }
+    if (surplus != NULL)
+        store_delete(apply->store, surplus);
+    free(all);
+}
+
 void plan_file(struct apply *apply, const struct plan *plan)
 {
     const struct owner self = owner_of(plan);
@@ -107,10 +165,15 @@ void plan_file(struct apply *apply, const struct plan *plan)
     for (int side = 0; side < 2; side++) {
         struct store_key key = started_key(plan->artifact.name, side == 1);
         append_owner(&key, &self);
-        if ((plan->phase != PLAN_CANCELLED || was_offered(plan)) && running == (side == 1))
+        const bool belongs = (plan->phase != PLAN_CANCELLED || was_offered(plan)) && running == (side == 1),
+                   has_ended = belongs && side == 0 && plan->level >= LEVEL_WANTED &&
+                               !reader_has(apply_reader(apply), &key);
+        if (belongs)
             store_put(apply->store, &key, span_of(NULL, 0));
         else
             store_delete(apply->store, &key);
+        if (has_ended)
+            thin_ended(apply, plan->artifact.name);
     }
     const struct store_key key = plan_version_key(plan);
     store_put(apply->store, &key, span_of(NULL, 0));
@@ -153,6 +216,39 @@ const char *plan_of_version(struct reader reader, const char *artifact, const ch
                             struct arena *arena)
 {
     return last_of(reader, version_key(artifact, version), arena).plan_id;
+}
+
+struct file_search {
+    struct reader reader;
+    const struct candidate *who;
+    struct last_plan last;
+};
+
+static bool take_if_for_host(void *context, struct span key, struct span value)
+{
+    struct file_search *self = context;
+    struct arena one;
+    struct plan plan;
+    struct owner owner;
+    bool may_have = false;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    plan_time_key_read(key, self->last.head, &one, &owner.order, &owner.plan_id);
+    const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
+    for (size_t i = 0; found && i < plan.stage_count && !may_have; i++)
+        may_have = stage_may_have(&plan, i, self->who);
+    arena_done(&one);
+    return !may_have || take_last(&self->last, key, value);
+}
+
+const char *plan_of_version_for(struct reader reader, const struct candidate *who, const char *artifact,
+                                const char *version, struct arena *arena)
+{
+    const struct store_key prefix = version_key(artifact, version);
+    struct file_search search = {
+        .reader = reader, .who = who, .last = {.arena = arena, .head = prefix.length}};
+    reader_scan(reader, &prefix, true, take_if_for_host, &search);
+    return search.last.found.plan_id != NULL ? search.last.found.plan_id
+                                             : plan_of_version(reader, artifact, version, arena);
 }
 
 struct started {

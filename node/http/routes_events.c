@@ -1,6 +1,7 @@
 /* GET /v1/events: what a stream's request asks for; the stream itself is stream.c's. */
 #include <inttypes.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "node/http/body.h"
 #include "node/http/problem.h"
@@ -62,6 +63,13 @@ static void on_confirmed(struct request *request)
                        question.after, request->outcome.message);
 }
 
+/* Until its note is on record (node/backup/restore.h), the trail has only earlier restores. */
+static bool restore_is_untold(struct request *request)
+{
+    const char *folder = status_take(request)->data_dir;
+    return folder != NULL && access(arena_printf(&request->arena, "%s/restored", folder), F_OK) == 0;
+}
+
 /* A restore begins another history under the same numbers. Its reader is known by the cluster that it names; one that
  * names none, by an id that the cluster hasn't reached. */
 static void open_events(struct request *request, struct events_question *question)
@@ -80,7 +88,8 @@ static void open_events(struct request *request, struct events_question *questio
     if (question->filter.strayed && theirs == NULL && !question->confirmed) {
         request->parsed = question;
         request_confirm(request, on_confirmed);
-    } else if (question->filter.strayed && theirs != NULL && !stream_hub_knows_restore(hub)) {
+    } else if (question->filter.strayed &&
+               (restore_is_untold(request) || (theirs != NULL && !stream_hub_knows_restore(hub)))) {
         problem_answer(request, 503, "unavailable",
                        "your id is one of another cluster, and no restore is on record here yet; retry, or "
                        "begin without an id");

@@ -86,7 +86,7 @@ flags:
   caps: {<<: *usual, description: 1.10, owner: 0x1F, tags: [True, +5]}
   half: {variants: {low: .25, high: .5}, defaultVariant: high}
   hex: {variants: {a: 0x1F, b: +5}, defaultVariant: a}
-  named: {variants: {True: a, False: b}, defaultVariant: False, safe: False, targeting: {if: [{var: beta}, True, False]}}
+  named: {variants: {True: a, False: b}, defaultVariant: False, safe: False, targeting: {if: [{"==": [{var: beta}, True]}, True, False]}}
   newer:
     <<: *usual
     targeting: {if: [{and: [{sem_ver: [{var: version}, ">=", 1.10]}, {starts_with: [{var: phone}, +49]}]}, on, off]}

@@ -33,7 +33,7 @@ def printed(heading: str, kind: str) -> str:
 
 def own_port(node: Node) -> int:
     """For tls.listen: the harness keeps two numbers free after those of the nodes."""
-    return int((node.cluster.base_port + 4, node.cluster.base_port + 5, node.cluster.base_port + 104)[node.number - 1])
+    return int(node.cluster.base_port + (len(node.cluster.nodes) + node.number if node.number < 3 else 104))
 
 
 class Site:
@@ -44,7 +44,7 @@ class Site:
         self.ssl = self.cluster.folder / "ssl"
         self.ssl.mkdir()
         make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
-        for more in (["-subj", "/CN=company", "-keyout", "company.key", "-out", "company.pem"],
+        for more in (["-subj", "/CN=company", "-addext", "keyUsage=critical,keyCertSign", "-keyout", "company.key", "-out", "company.pem"],
                      ["-subj", f"/CN={NAME}", "-addext", f"subjectAltName=DNS:{NAME},IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE",
                       "-CA", "company.pem", "-CAkey", "company.key", "-keyout", "autonomy.key", "-out", "autonomy.pem"]):
             subprocess.run([*make, *more], cwd=self.ssl, check=True, capture_output=True)

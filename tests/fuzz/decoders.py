@@ -68,8 +68,8 @@ def check_reached(names, unread, lines, marks):
     served = {" ".join(line.split()[1:3]) for line in lines if line.startswith("route ") and line.split()[3][0] == "2"}
     yield from (f"no input of any corpus is accepted as a \"{name}\"" for name in sorted(set(names) - schemas - unread))
     yield from (f"decoders.txt: nothing reads \"{name}\", it says, and something does, or it isn't there"
-                for name in sorted(unread & schemas | unread - set(names)))
-    yield from (f"no request of corpus/route succeeds on {route}" for route in sorted(table - served))
+                for name in sorted(unread & (schemas | served) | unread - set(names) - table))
+    yield from (f"no request of corpus/route succeeds on {route}" for route in sorted(table - served - unread))
     yield from (f"no input of any corpus says \"{mark}\"" for mark in marks if mark not in lines)
     if not table:
         yield "fuzz_route names no routes"

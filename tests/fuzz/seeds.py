@@ -37,11 +37,13 @@ AUTHORITY_RENEWED = (b"\x99\x01\xce\0\0\0\1\xcf\0\0\x01\x9bv\xda\xc3X" + b"\xcc\
 
 
 def packed(value):
-    """Lists, texts and numbers as msgpack, in the shortest form."""
+    """Lists, texts, bytes and numbers as msgpack, in the shortest form."""
     if isinstance(value, list):
         return bytes([0x90 | len(value)]) + b"".join(packed(one) for one in value)
     if isinstance(value, str):
         return bytes([0xa0 | len(value)]) + value.encode()
+    if isinstance(value, bytes):
+        return bytes([0xc4, len(value)]) + value
     if isinstance(value, bool):
         return bytes([0xc2 + value])
     return bytes([value]) if value < 128 else b"\xcd" + struct.pack(">H", value)
@@ -159,6 +161,7 @@ NAMED_ROUTES = {
     "credentials": ("GET /v1/credentials?limit=3", "", ""),
     "credential-add": ("POST /v1/credentials", OPERATOR,
                        '{"principal":"bob","kind":"token","digest":"' + "ab" * 32 + '","valid_s":3600,"reason":"r"}'),
+    "credential-renew": ("POST /v1/renewal", OPERATOR, json.dumps({"digest": "cd" * 32})), "credential-use": logged(139, b"\xab" * 32),
     "credential-revoke": ("DELETE /v1/credentials/bob?reason=r", OPERATOR, ""),
     "break-glass-list": ("GET /v1/break-glass", "", ""),
     "break-glass": ("POST /v1/break-glass", OPERATOR.replace("ann@", "bob@"), '{"reason":"nobody else answers at night","valid_s":60}'),

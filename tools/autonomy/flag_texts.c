@@ -26,6 +26,21 @@ static bool names_variant(const json_t *value, const json_t *written, const json
     return is_respelled(value, written) && json_object_get(variants, json_string_value(written)) != NULL;
 }
 
+/* A whole number that no integer holds is an id, and a double would be another one. */
+static bool is_long_id(const json_t *value, const json_t *written)
+{
+    const char *digits = json_string_value(written);
+    return json_is_real(value) && digits[strspn(digits, "0123456789")] == '\0';
+}
+
+/* Only what a rule answers can name a variant: in a condition, True is the boolean. */
+static bool is_result(const char *operation, size_t place, size_t count)
+{
+    if (strcmp(operation, "if") == 0)
+        return place % 2 == 1 || place + 1 == count;
+    return strcmp(operation, "fractional") == 0 || (operation[0] == '\0' && place == 0);
+}
+
 static void keep_in_rule(json_t *rule, const json_t *written, const char *operation, const json_t *variants)
 {
     const bool takes_texts = strcmp(operation, "sem_ver") == 0 || strcmp(operation, "starts_with") == 0 ||
@@ -37,10 +52,12 @@ static void keep_in_rule(json_t *rule, const json_t *written, const char *operat
     json_array_foreach(rule, i, part)
     {
         json_t *text = json_array_get(written, i);
-        if (takes_texts ? is_respelled(part, text) : names_variant(part, text, variants))
+        const json_t *names = is_result(operation, i, json_array_size(rule)) ? variants : NULL;
+        if (is_long_id(part, text) ||
+            (takes_texts ? is_respelled(part, text) : names_variant(part, text, names)))
             json_array_set(rule, i, text);
         else
-            keep_in_rule(part, text, "", variants);
+            keep_in_rule(part, text, "", names);
     }
 }
 

@@ -57,6 +57,7 @@ static const struct {
     {"credential_not_found", "list them: autonomy rbac token list"},
     {"break_glass_not_found", "see whom nobody has looked at yet: autonomy ha status"},
     {"host_not_found", "list the hosts: autonomy fleet list"},
+    {"issuer_not_found", "list them: autonomy rbac issuer list"},
     {"restart_not_found", "list them: autonomy fleet restarts list"},
     {"restart_phase", "see how far it is: autonomy fleet restarts describe --artifact {artifact}"},
     {"host_name_taken", "give each host a `name` of its own in edged.yaml"},
@@ -100,7 +101,7 @@ static const struct {
     /* what a node says by itself */
     {"malformed", "the node doesn't understand the request; compare the versions: autonomy version --server"},
     {"invalid_header", "use printable characters only in --operator and --request-id"},
-    {"unproven", "log in with a token that was issued for you: autonomy login URL"},
+    {"unproven", "log in with your token, or add --sso: autonomy login URL"},
     {"other_identity", "leave --operator out"},
     {"https_required", "begin the URL with https://"},
     {"denied", "see who you are to the cluster: autonomy rbac whoami"},

@@ -73,6 +73,9 @@ static void a_host_keeps_its_token_until_it_uses_the_next(void **state)
     access_issue(fixture, "bob", 9, 300);
     assert_result(renew(fixture, "bob", 9, 8), RESULT_FORBIDDEN);
     assert_result(renew(fixture, HOST, 0, 8), RESULT_FORBIDDEN);
+    assert_result(access_run(fixture, "credential.renew", HOST, 1,
+                             access_json(fixture, "{'digest': '%s%048x'}", access_id(fixture, 9), 1u)),
+                  RESULT_INVALID); /* the id of bob's */
     tick_after(fixture, 19);
     assert_int_equal(access_proof(fixture, 1).ends_ms, 0);
     tick_after(fixture, 1);
@@ -141,6 +144,23 @@ static void tokens_of_level_2_are_taken_over(void **state)
     assert_int_equal(next_deadline_ms(fixture), FIXTURE_START_MS + 76 * DAY_MS);
 }
 
+static void a_restore_brings_the_level_that_todays_tokens_need(void **state)
+{
+    struct fixture *backup = *state, *today = fixture_new();
+    struct error error = {0};
+    fixture_found(backup, 2);
+    fixture_found(today, 2);
+    access_run(today, "member.add", "system", 0,
+               "{'node_id': 1, 'name': 'n1', 'address': 'h:1', 'level': 3}");
+    assert_result(access_run(today, "level.raise", "ann", 0, "{'level': 3, 'reason': 'r'}"), RESULT_OK);
+    access_issue(today, "bob", 1, 90);
+    assert_int_equal(fsm_keep_access(backup->fsm, today->fsm, &error), ERROR_OK);
+    fixture_free(today);
+    assert_int_equal(fixture_describe(backup).level, LEVEL_IDENTITY);
+    assert_result(access_run(backup, "credential.revoke", "ann", 0, "{'credential': 'bob', 'reason': 'r'}"),
+                  RESULT_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +168,8 @@ int main(void)
         ACCESS_TEST(an_end_is_told_once_and_fourteen_days_ahead),
         ACCESS_TEST(a_host_keeps_its_token_until_it_uses_the_next),
         ACCESS_TEST(a_thief_cannot_outrun_a_new_token_by_renewing),
+        cmocka_unit_test_setup_teardown(a_restore_brings_the_level_that_todays_tokens_need, fixture_set_up,
+                                        fixture_tear_down),
         ACCESS_TEST(hosts_have_a_room_of_their_own),
         cmocka_unit_test_setup_teardown(tokens_of_level_2_are_taken_over, fixture_set_up, fixture_tear_down),
     };

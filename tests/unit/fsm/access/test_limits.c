@@ -1,6 +1,9 @@
 /* Roles for parts: what a limit covers, and what each command touches. */
 #include "support/access_fixture.h"
 
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/plan_internal.h"
+
 static bool covers_rollout(const char *limit, const char *artifact, const char *env, const char *region)
 {
     const struct field_pair labels[] = {{"env", env}, {"region", region}};
@@ -78,7 +81,6 @@ static const char *const team_commands[][2] = {
     {"switch.ask_reset", OF_SWITCH("'root_cause': 'c', 'approver': 'ann', ")},
     {"switch.approve_reset", "{'name': '@'}"},
     {"switch.reset", OF_SWITCH("'root_cause': 'c', 'approver': 'ann', ")},
-    {"switch.delete", OF_SWITCH("")},
     {"flag.delete", "{'key': '@-a', 'reason': 'r'}"},
     {"rollout.create", PLAN("@-1", "'stages': [{'stage_id': 'all', 'gates': [{'kind': 'manual'}]}]")},
     {"rollout.publish", OF_PLAN("")},
@@ -201,6 +203,57 @@ static void kill_switches_touch_their_flags(void **state)
         RESULT_FORBIDDEN);
 }
 
+static void monitors_keep_their_switches(void **state)
+{
+    static const char search[] = "{'name': 'search', 'prefix': 'checkout-', 'reason': 'r'}";
+    struct fixture *fixture = *state;
+    access_assign(fixture, "bob", "operator", "");
+    create(fixture, "search", "'publish': true, 'stages': [{}]");
+    access_assign(fixture, "bob", "operator", "'rollout:checkout', 'flag:checkout-*'");
+    assert_result(access_run(fixture, "switch.define", "bob", 0, search), RESULT_FORBIDDEN);
+    assert_result(access_run(fixture, "switch.define", "ann", 0, search), RESULT_CREATED);
+    assert_result(access_run(fixture, "switch.delete", "bob", 0, "{'name': 'search', 'reason': 'r'}"),
+                  RESULT_FORBIDDEN);
+}
+
+static void publish_to(struct fixture *fixture, const char *plan_id, const char *env, const char *version)
+{
+    assert_result(
+        access_run(
+            fixture, "rollout.create", "ann", 0,
+            access_json(fixture,
+                        "{'plan_id': '%s', 'artifact': {'name': 'a', 'version': '%s', 'url': 'https://%s'}, "
+                        "'publish': true, 'stages': [{'target': {'labels': {'env': '%s'}}}]}",
+                        plan_id, version, env, env)),
+        RESULT_CREATED);
+    assert_result(
+        access_run(fixture, "rollout.recover", "ann", 0,
+                   access_json(fixture,
+                               "{'plan_id': '%s', 'strategy': 'rollback', 'policy': 'keep', 'reason': 'r'}",
+                               plan_id)),
+        RESULT_OK);
+}
+
+/* Goal: plans for staging choose no file for production, and don't push its plan out of sight however many there are. */
+static void plans_for_other_hosts_leave_a_host_alone(void **state)
+{
+    struct fixture *fixture = *state;
+    struct field_pair label = {"env", "prod"};
+    const struct host host = {.host_id = "web-1", .labels = &label, .label_count = 1};
+    const char *plan_ids[PLAN_STARTED_MAX];
+    publish_to(fixture, "prod", "prod", "1");
+    for (uint32_t i = 1; i <= 2 * PLAN_SIBLINGS_MAX; i++)
+        publish_to(fixture, access_json(fixture, "s%u", i), "staging", access_json(fixture, "%u", i));
+    struct view *view = view_open(fixture->fsm);
+    assert_string_equal(plan_artifact_of(view_reader(view), &host, "a", "1", &fixture->arena)->url,
+                        "https://prod");
+    assert_int_equal(plan_started(view_reader(view), "a", &fixture->arena, PLAN_STARTED_MAX, plan_ids),
+                     PLAN_SIBLINGS_MAX);
+    assert_string_equal(plan_ids[0], "s128");
+    assert_string_equal(plan_ids[PLAN_SIBLINGS_MAX - 1], "prod");
+    view_close(view);
+}
+
 static struct result break_glass(struct fixture *fixture, const char *who)
 {
     return access_run(fixture, "break_glass.begin", who, 0, "{'reason': 'checkout is down, nobody answers'}");
@@ -257,6 +310,8 @@ int main(void)
         ACCESS_TEST(what_is_no_part_is_covered_by_no_limit),
         ACCESS_TEST(refusals_say_what_is_beyond),
         ACCESS_TEST(kill_switches_touch_their_flags),
+        ACCESS_TEST(monitors_keep_their_switches),
+        ACCESS_TEST(plans_for_other_hosts_leave_a_host_alone),
         ACCESS_TEST(the_first_responder_ends_break_glass_for_all_others),
         ACCESS_TEST(blocked_outweighs_everything_but_the_last_admin),
         ACCESS_TEST(the_role_of_alertmanager_halts_nothing_else),

@@ -33,15 +33,16 @@ static void add_artifact(void *context, const struct unit_report *report)
 static void put_artifacts(struct agent *agent, struct bytes *out)
 {
     struct family families[FAMILIES] = {
-        [WELL] = {"edged_artifact_well", "gauge", "1: its version runs, and its probe answers."},
+        [WELL] = {"edged_artifact_well", "gauge", "1 if the version is running and its probe passes."},
         [FAILED] = {"edged_artifact_failed", "gauge",
-                    "1: the newest version that it was to get isn't there."},
-        [STARTED] = {"edged_worker_start_time_seconds", "gauge", "When its worker began, since 1970."},
+                    "1 if the newest version that the host should get failed to activate."},
+        [STARTED] = {"edged_worker_start_time_seconds", "gauge", "When the worker started, in Unix time."},
         [EXITS] = {"edged_worker_exits_total", "counter",
-                   "How often the worker of this version has ended by itself."},
+                   "How many times this version's worker has exited on its own."},
         [RESTARTS] = {"edged_worker_restarts", "gauge",
-                      "The same since it last ran for an hour; 0: fewer than three times."},
-        [MEMORY] = {"edged_worker_memory_bytes", "gauge", "What its processes use, as a monitor hears it."},
+                      "The worker's exits since it last ran for a full hour; 0 if fewer than three."},
+        [MEMORY] = {"edged_worker_memory_bytes", "gauge",
+                    "Memory used by the worker's processes, rounded to whole MiB, as reported to monitors."},
     };
     for (size_t i = 0; i < FAMILIES; i++)
         bytes_init(&families[i].samples, 0);
@@ -61,7 +62,7 @@ static enum error_code get_metrics(struct serve_request *request)
     agent_contact(agent, &contact);
     bytes_printf(&request->text,
                  "# HELP edged_info The agent.\n# TYPE edged_info gauge\nedged_info{version=\"%s\"} 1\n"
-                 "# HELP edged_control_plane_up 1: the control plane answered last time.\n"
+                 "# HELP edged_control_plane_up 1 if the control plane answered the last request.\n"
                  "# TYPE edged_control_plane_up gauge\nedged_control_plane_up %d\n",
                  AUTONOMY_VERSION, contact.answered);
     put_artifacts(agent, &request->text);

@@ -21,7 +21,7 @@ static void put_segments(struct relay *self, struct bytes *out)
 {
     uint64_t counts[RECORD_STATES];
     ledger_counts(self->ledger, counts);
-    head(out, "edged_relay_segments", "gauge", "Segments that aren't delivered, by state.");
+    head(out, "edged_relay_segments", "gauge", "Undelivered segments, by state.");
     for (size_t i = 0; i < RECORD_STATES; i++)
         if (!record_is_over((uint32_t)i))
             bytes_printf(out, "edged_relay_segments{state=\"%s\"} %" PRIu64 "\n", record_states[i],
@@ -30,21 +30,22 @@ static void put_segments(struct relay *self, struct bytes *out)
         counts[RECORD_ACKED]);
     struct ledger_dropped dropped;
     ledger_dropped(self->ledger, &dropped);
-    put(out, "edged_relay_dropped_total", "counter", "Files that a full store has dropped: when_full.",
+    put(out, "edged_relay_dropped_total", "counter", "Files dropped by when_full because the store was full.",
         dropped.segments);
-    put(out, "edged_relay_superseded_total", "counter", "Files that weren't sent for a newer one: keep.",
-        dropped.superseded);
+    put(out, "edged_relay_superseded_total", "counter",
+        "Files dropped by keep in favour of a newer one, counted once per peer.", dropped.superseded);
 }
 
 static const struct {
     const char *name, *help;
 } peer_gauges[] = {
-    {"edged_relay_peer_reachable", "1: the peer answered last time."},
-    {"edged_relay_peer_denied", "1: it doesn't take this host's token, password or key."},
-    {"edged_relay_peer_stalled", "1: files wait for it, and it has taken nothing for relay.alert_seconds."},
-    {"edged_relay_peer_waiting_files", "Files that wait for it."},
-    {"edged_relay_peer_waiting_bytes", "Their bytes."},
-    {"edged_relay_peer_oldest_age_seconds", "How long the oldest of them has waited."},
+    {"edged_relay_peer_reachable", "1 if the peer answered the last attempt."},
+    {"edged_relay_peer_denied", "1 if the peer rejects this host's token, password or key."},
+    {"edged_relay_peer_stalled",
+     "1 if files are waiting and the peer has accepted nothing for relay.alert_seconds."},
+    {"edged_relay_peer_waiting_files", "Files waiting for the peer."},
+    {"edged_relay_peer_waiting_bytes", "Bytes waiting for the peer."},
+    {"edged_relay_peer_oldest_age_seconds", "How long the oldest file has waited for the peer."},
 };
 #define PEER_GAUGES (sizeof peer_gauges / sizeof peer_gauges[0])
 
@@ -75,11 +76,11 @@ static void put_inbox(const struct relay *self, struct bytes *out)
 {
     struct inbox_room room;
     outlook_of_inbox(self->settings, &room);
-    head(out, "edged_relay_inbox_room_bytes", "gauge", "What may still arrive from other hosts.");
+    head(out, "edged_relay_inbox_room_bytes", "gauge", "Space left for files from other hosts.");
     if (room.known)
         bytes_printf(out, "edged_relay_inbox_room_bytes %" PRIu64 "\n", room.bytes);
-    put(out, "edged_relay_inbox_low", "gauge", "1: that is less than a tenth of the disk, and than 10 GiB.",
-        room.low);
+    put(out, "edged_relay_inbox_low", "gauge",
+        "1 if the space left is below both a tenth of the disk and 10 GiB.", room.low);
 }
 
 void relay_metrics(struct relay *self, struct bytes *out)
@@ -98,21 +99,25 @@ void relay_metrics(struct relay *self, struct bytes *out)
     put_segments(self, out);
     put_peers(self, out);
     put_inbox(self, out);
-    put(out, "edged_relay_suspended", "gauge", "1: an operator has stopped the relay.", suspended);
+    put(out, "edged_relay_suspended", "gauge", "1 if an operator has stopped the relay.", suspended);
     put(out, "edged_relay_behind", "gauge",
-        "1: files wait for a peer, and it has taken nothing for ten minutes.", behind);
+        "1 if files are waiting for a peer that has accepted nothing for ten minutes.", behind);
     put(out, "edged_relay_outbox_blocked", "gauge",
-        "1: a file stays in the outbox; edgectl relay status says why.", trouble[0] != '\0');
-    put(out, "edged_relay_outbox_stuck_files", "gauge", "Files in the outbox that will never be taken.",
+        "1 if a file is stuck in the outbox; edgectl relay status says why.", trouble[0] != '\0');
+    put(out, "edged_relay_outbox_stuck_files", "gauge", "Files in the outbox that will never be picked up.",
         intake_stuck(self->intake));
-    put(out, "edged_relay_store_bytes", "gauge", "What waits on this host for its peers.",
+    put(out, "edged_relay_store_bytes", "gauge", "Bytes waiting on this host for its peers.",
         segment_store_bytes(self->store));
-    put(out, "edged_relay_store_max_bytes", "gauge", "What may wait here: relay.store_bytes.",
+    put(out, "edged_relay_store_max_bytes", "gauge", "The limit on waiting bytes: relay.store_bytes.",
         self->settings->store_bytes);
     put(out, "edged_relay_throttled_total", "counter", "How often a transfer waited for bandwidth or quota.",
         pace.throttled);
-    put(out, "edged_relay_quota_used_bytes", "gauge", "What peers have taken within 24 hours.", pace.used);
-    put(out, "edged_relay_wasted_bytes", "gauge", "What was sent in vain within 24 hours.", pace.wasted);
-    put(out, "edged_relay_received_total", "counter", "Segments of other hosts since the start.", segments);
-    put(out, "edged_relay_received_bytes_total", "counter", "Their bytes.", bytes);
+    put(out, "edged_relay_quota_used_bytes", "gauge", "Bytes that peers have accepted in the last 24 hours.",
+        pace.used);
+    put(out, "edged_relay_wasted_bytes", "gauge", "Bytes sent but not delivered in the last 24 hours.",
+        pace.wasted);
+    put(out, "edged_relay_received_total", "counter",
+        "Segments received from other hosts since the agent started.", segments);
+    put(out, "edged_relay_received_bytes_total", "counter",
+        "Bytes received from other hosts since the agent started.", bytes);
 }

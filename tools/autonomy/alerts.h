@@ -6,7 +6,7 @@
 /* clang-format off */
 #define ALERT_COMMANDS \
     {.path = "alerts targets add", \
-     .summary = "Tell somebody outside of alerts, from now on", \
+     .summary = "Send future alerts to an outside service", \
      .run = run_alert_target_add, \
      .sets = {with_alert_target, with_server_write, with_output_text}, \
      .positional = "NAME", .positional_min = 1, .positional_max = 1, \
@@ -16,7 +16,7 @@
      .example = \
          "autonomy alerts targets add on-call --url https://alerts.example.com/hook --reason \"on call\""}, \
     {.path = "alerts targets list", \
-     .summary = "Who is told of alerts, and what they have yet to get", \
+     .summary = "Alert targets, and what each has yet to receive", \
      .run = run_alert_target_list, \
      .sets = {with_server_read, with_watched, with_output_text}, \
      .example = "autonomy alerts targets list"}, \
@@ -27,13 +27,13 @@
      .positional = "NAME", .positional_min = 1, .positional_max = 1, \
      .example = "autonomy alerts targets test on-call"}, \
     {.path = "alerts targets remove", \
-     .summary = "Tell a target nothing more", \
+     .summary = "Stop alerting a target", \
      .run = run_alert_remove, \
      .sets = {with_reason_must, with_server_write, with_output_text}, \
      .positional = "NAME", .positional_min = 1, .positional_max = 1, \
      .example = "autonomy alerts targets remove on-call --reason \"its channel is closed\""}, \
     {.path = "alerts rules add", \
-     .summary = "Halt rollouts while an alert of Alertmanager fires", \
+     .summary = "Halt rollouts while an Alertmanager alert fires", \
      .run = run_alert_rule_add, \
      .sets = {with_alert_rule, with_server_write, with_output_text}, \
      .positional = "NAME", .positional_min = 1, .positional_max = 1, \
@@ -54,7 +54,7 @@
      .positional_max = CLI_POSITIONALS_MAX, \
      .example = "autonomy alerts rules test alertname=HighErrorRate service=checkout"}, \
     {.path = "alerts rules remove", \
-     .summary = "Let these alerts halt nothing more", \
+     .summary = "Remove a rule that halts rollouts", \
      .run = run_alert_remove, \
      .sets = {with_reason_must, with_server_write, with_output_text}, \
      .positional = "NAME", .positional_min = 1, .positional_max = 1, \

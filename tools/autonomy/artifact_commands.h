@@ -18,9 +18,10 @@ enum cli_exit run_artifact_sign(struct cli *cli);
      .positional = "PATH [ARGUMENT]...", \
      .positional_min = 1, \
      .positional_max = CLI_POSITIONALS_MAX, \
-     .detail = "PATH is a folder that has an artifact.yaml with name and version. Or it is a single program (an ELF file, " \
-               "or a script with #!), which becomes the worker: give --name and --version, and its arguments after --. " \
-               "The same files give the same archive, whoever packs them. No server is asked.", \
+     .detail = "PATH is a folder that has an artifact.yaml with name and version. Or it is a single " \
+               "program (an ELF file, or a script with #!), which becomes the worker: give --name and " \
+               "--version, and its arguments after --. The same files always give the same archive, no " \
+               "matter who packs them. Works offline.", \
      .example = "autonomy artifact build ./checkout --archive checkout-2.4.1.tar.gz --sign release.key"}, \
     {.path = "artifact sign", \
      .summary = "Check and sign an archive or a program as it is", \
@@ -29,9 +30,9 @@ enum cli_exit run_artifact_sign(struct cli *cli);
      .positional = "FILE", \
      .positional_min = 1, \
      .positional_max = 1, \
-     .detail = "FILE is a tar or zip archive with an artifact.yaml, or a single program with --name and --version. It is " \
-               "unpacked into a temporary folder as a host would unpack it, and refused if no host would take it. The " \
-               "signature is also written to FILE.sig. No server is asked.", \
+     .detail = "FILE is a tar or zip archive with an artifact.yaml, or a single program with --name and " \
+               "--version. It is unpacked into a temporary folder as a host would unpack it, and refused " \
+               "if no host would accept it. The signature is also written to FILE.sig. Works offline.", \
      .example = "autonomy artifact sign checkout-2.4.1.zip --key release.key"}, \
     {.path = "artifact keygen", \
      .summary = "Make a key that signs artifacts", \
@@ -40,7 +41,7 @@ enum cli_exit run_artifact_sign(struct cli *cli);
      .positional = "FILE", \
      .positional_min = 1, \
      .positional_max = 1, \
-     .detail = "FILE gets the secret key; keep it where releases are made. Hosts get the public key as one of " \
-               "`trusted_keys` in edged.yaml, and then run nothing unsigned.", \
+     .detail = "Writes the secret key to FILE; keep it where you build releases. Hosts get the public " \
+               "key as one of `trusted_keys` in edged.yaml, and then run nothing unsigned.", \
      .example = "autonomy artifact keygen release.key"}
 /* clang-format on */

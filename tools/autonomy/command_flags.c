@@ -96,12 +96,12 @@ const struct flag with_confirmed[] = {
 #define PACE_ROW                                                                                             \
     {                                                                                                        \
         .name = "pace", .type = FLAG_CHOICE, .value = "PACE", .choices = "immediate|staged",                 \
-        .help = "of a rollback: all hosts at once, or stage by stage"                                        \
+        .help = "for a rollback: all hosts at once, or stage by stage"                                       \
     }
 #define WAVE_ROW                                                                                             \
     {                                                                                                        \
         .name = "wave-timeout", .type = FLAG_DURATION, .value = "DURATION",                                  \
-        .help = "of a rollback: stop waiting for silent hosts after this time; 5m when absent"               \
+        .help = "for a rollback: stop waiting for silent hosts after this time; 5m when absent"              \
     }
 #define DRY_RUN_ROW                                                                                          \
     {                                                                                                        \
@@ -188,15 +188,16 @@ const struct flag with_plan_nodes[] = {
      .help = "only hosts in this state"},
     {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
     {0}};
-const struct flag with_undo[] = {REASON_OF_CHANGE_ROW,
-                                 {.name = "version",
-                                  .type = FLAG_WORD,
-                                  .value = "VERSION",
-                                  .help = "which one to take back; without it the one that most hosts run"},
-                                 PACE_ROW,
-                                 WAVE_ROW,
-                                 DRY_RUN_ROW,
-                                 {0}};
+const struct flag with_undo[] = {
+    REASON_OF_CHANGE_ROW,
+    {.name = "version",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "the version to roll back; when absent, the one that most hosts run"},
+    PACE_ROW,
+    WAVE_ROW,
+    DRY_RUN_ROW,
+    {0}};
 const struct flag with_stuck[] = {{.name = "threshold",
                                    .type = FLAG_DURATION,
                                    .value = "DURATION",
@@ -236,7 +237,7 @@ const struct flag with_recover[] = {PLAN_ROW,
                                      .type = FLAG_CHOICE,
                                      .value = "POLICY",
                                      .choices = "revert|keep",
-                                     .help = "of a rollback: whether hosts revert or keep the new version"},
+                                     .help = "for a rollback: whether hosts revert or keep the new version"},
                                     WAVE_ROW,
                                     DRY_RUN_ROW,
                                     {0}};
@@ -295,7 +296,7 @@ const struct flag with_level_raise[] = {
     {.name = "to",
      .type = FLAG_NUMBER,
      .value = "LEVEL",
-     .help = "the new level; when absent, the highest that any member understands"},
+     .help = "the new level; when absent, the highest that any member supports"},
     {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"},
     {0}};
 const struct flag with_drill[] = {REASON_ROW(true), {0}};
@@ -332,7 +333,7 @@ const struct flag with_backup_restore[] = {
     REASON_ROW(true),                                                                                        \
         {.name = "force",                                                                                    \
          .type = FLAG_SWITCH,                                                                                \
-         .help = "go on even if a voter is unreachable and no other could fail; this is recorded"},          \
+         .help = "continue even if a voter is unreachable and no other could fail; this is recorded"},       \
     {                                                                                                        \
         .name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"         \
     }
@@ -375,13 +376,13 @@ const struct flag with_flags_set[] = {
     {.name = "expected-version",
      .type = FLAG_NUMBER,
      .value = "N",
-     .help = "refuse if the flag has another version by now (one flag only)"},
+     .help = "refuse if the flag is no longer at this version (one flag only)"},
     {0}};
 const struct flag with_flags_remove[] = {REASON_ROW(true),
                                          {.name = "expected-version",
                                           .type = FLAG_NUMBER,
                                           .value = "N",
-                                          .help = "refuse if the flag has another version by now"},
+                                          .help = "refuse if the flag is no longer at this version"},
                                          {0}};
 const struct flag with_flags_import[] = {
     REASON_ROW(false),
@@ -389,7 +390,7 @@ const struct flag with_flags_import[] = {
      .type = FLAG_SENTENCE,
      .value = "VARIANT",
      .help = "the value under a kill switch for flags that have no `safe`, such as off"},
-    {.name = "dry-run", .type = FLAG_SWITCH, .help = "say what would change, and change nothing"},
+    {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would change, and change nothing"},
     {0}};
 const struct flag with_flags_evaluate[] = {
     {.name = "context",
@@ -400,7 +401,7 @@ const struct flag with_flags_evaluate[] = {
     {.name = "context-file",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "a file with all of them, as an object"},
+     .help = "a file with all the attributes, as an object"},
     {0}};
 const struct flag with_flags_define[] = {
     {.name = "type",
@@ -434,7 +435,7 @@ const struct flag with_role[] = {
      .required = true,
      .value = "ROLE",
      .choices = "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked",
-     .help = "what it permits: docs/security.md"},
+     .help = "the role; docs/security.md says what each permits"},
     REASON_ROW(true),
     {0}};
 #define FOR_ROW(how_long, what)                                                                              \
@@ -442,7 +443,7 @@ const struct flag with_role[] = {
         .name = "for", .type = FLAG_DURATION, .value = "DURATION", .fallback = (how_long), .help = (what)    \
     }
 const struct flag with_credential[] = {
-    FOR_ROW("90d", "how long it is good"),
+    FOR_ROW("90d", "how long it is valid"),
     {.name = "certificate",
      .type = FLAG_PATH,
      .value = "FILE",
@@ -454,20 +455,22 @@ const struct flag with_relay[] = {
      .type = FLAG_WORD,
      .names = NAMES_HOSTS,
      .value = "HOST",
-     .help = "only this one, with its dead letters"},
+     .help = "only this host, with its dead letters"},
     {.name = "socket",
      .type = FLAG_PATH,
      .value = "PATH",
      .help = "ask the agent on this machine instead, such as /run/edged/ctl.sock"},
     {0}};
-const struct flag with_host_add[] = {
-    {.name = "labels", .type = FLAG_WORD, .value = "KEY=VALUE,...", .help = "what plans choose hosts by"},
-    FOR_ROW("365d", "how long its token is good"),
-    {0}};
+const struct flag with_host_add[] = {{.name = "labels",
+                                      .type = FLAG_WORD,
+                                      .value = "KEY=VALUE,...",
+                                      .help = "labels that plans use to select hosts"},
+                                     FOR_ROW("365d", "how long its token is valid"),
+                                     {0}};
 #define RESTART_ROW                                                                                          \
     {                                                                                                        \
         .name = "artifact", .type = FLAG_WORD, .required = true, .value = "NAME",                            \
-        .help = "whose worker is restarted"                                                                  \
+        .help = "the artifact whose worker is restarted"                                                     \
     }
 const struct flag with_restart_only[] = {RESTART_ROW, {0}};
 const struct flag with_restart[] = {RESTART_ROW,
@@ -479,7 +482,7 @@ const struct flag with_restart[] = {RESTART_ROW,
                                      .type = FLAG_NUMBER,
                                      .value = "N",
                                      .fallback = "1",
-                                     .help = "hosts at the same time, after the first one; up to 256"},
+                                     .help = "how many hosts restart at once, after the first; up to 256"},
                                     {.name = "healthy-for",
                                      .type = FLAG_DURATION,
                                      .value = "DURATION",
@@ -488,7 +491,7 @@ const struct flag with_restart[] = {RESTART_ROW,
                                     REASON_OF_CHANGE_ROW,
                                     DRY_RUN_ROW,
                                     {0}};
-const struct flag with_break_glass[] = {FOR_ROW("30m", "when it ends by itself"), REASON_ROW(true), {0}};
+const struct flag with_break_glass[] = {FOR_ROW("30m", "how long it lasts"), REASON_ROW(true), {0}};
 const struct flag with_credential_revoke[] = {{.name = "issued-before",
                                                .type = FLAG_TIME,
                                                .value = "TIME",
@@ -499,12 +502,12 @@ const struct flag with_login[] = {
     {.name = "pin",
      .type = FLAG_WORD,
      .value = "PIN",
-     .help = "of the cluster's authority, as autonomyd prints it; asked for otherwise"},
+     .help = "the pin of the cluster's authority, as autonomyd prints it; prompted for when absent"},
     {.name = "token-file",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "the token; else AUTONOMY_TOKEN, else it is asked for, or read from a pipe"},
-    FOR_ROW("90d", "with an admin's token: how long your own is good"),
+     .help = "a file with the token; when absent, AUTONOMY_TOKEN, then a prompt or a pipe"},
+    FOR_ROW("90d", "with an admin's token: how long your own token is valid"),
     OPERATOR_ROW,
     TIMEOUT_ROW("10s"),
     {0}};
@@ -512,7 +515,7 @@ const struct flag with_switch_activate[] = {
     REASON_ROW(true),
     {.name = "local",
      .type = FLAG_SWITCH,
-     .help = "at the answering node at once, also without a quorum; it tells the others"},
+     .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
     {0}};
 const struct flag with_switch_reset[] = {
     REASON_ROW(true),
@@ -530,13 +533,13 @@ const struct flag with_switch_reset[] = {
     {.name = "asked-at",
      .type = FLAG_TIME,
      .value = "TIME",
-     .help = "when this was decided; what was activated later stays active"},
+     .help = "when this was decided; a later activation stays in effect"},
     {0}};
 const struct flag with_switch_status[] = {
     {.name = "wait",
      .type = FLAG_DURATION,
      .value = "DURATION",
-     .help = "until all nodes and their clients know it, and fail if they don't by then"},
+     .help = "wait until all nodes and their clients know it, and fail if they don't in time"},
     {0}};
 const struct flag with_switch_define[] = {
     {.name = "flags", .type = FLAG_WORD, .value = "KEY,KEY", .help = "the switch controls these flags"},
@@ -552,12 +555,12 @@ const struct flag with_monitor_simulate[] = {
     {.name = "samples",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "one JSON object a line, or a JSON or YAML list, each for one check; - reads standard input"},
+     .help = "one sample per check: a JSON object per line, or a JSON or YAML list; - reads standard input"},
     {.name = "requests",
      .unit = "/min",
      .type = FLAG_NUMBER,
      .value = "NUMBER",
-     .help = "a minute: instead of samples, play watches with this much traffic"},
+     .help = "requests per minute: simulate watches with this traffic instead of samples"},
     {.name = "errors",
      .type = FLAG_WORD,
      .value = "RATE",
@@ -565,7 +568,7 @@ const struct flag with_monitor_simulate[] = {
     {.name = "old-errors",
      .type = FLAG_WORD,
      .value = "RATE",
-     .help = "the same on the old version, which gets as many"},
+     .help = "the same for the old version, which gets as many requests"},
     {.name = "outage",
      .type = FLAG_DURATION,
      .value = "DURATION",
@@ -574,21 +577,17 @@ const struct flag with_monitor_simulate[] = {
      .type = FLAG_NUMBER,
      .value = "NUMBER",
      .fallback = "1000",
-     .help = "how many are played"},
-    PRESET_ROW("preset", "where the settings begin"),
+     .help = "how many watches to simulate"},
+    PRESET_ROW("preset", "the preset that the settings start from"),
     {0}};
 const struct flag with_alert_target[] = {
-    {.name = "url",
-     .type = FLAG_WORD,
-     .required = true,
-     .value = "URL",
-     .help = "where alerts are posted to"},
+    {.name = "url", .type = FLAG_WORD, .required = true, .value = "URL", .help = "where to post alerts"},
     {.name = "form",
      .type = FLAG_CHOICE,
      .value = "FORM",
      .choices = "cloudevents|text",
      .fallback = "cloudevents",
-     .help = "text: {\"text\": ...}, as chat systems take it"},
+     .help = "text: {\"text\": ...}, as chat systems expect"},
     {.name = "topics",
      .type = FLAG_WORD,
      .value = "TOPIC,TOPIC",
@@ -606,12 +605,12 @@ const struct flag with_alert_rule[] = {
      .required = true,
      .repeat = true,
      .value = "LABEL=VALUE",
-     .help = "a label that the alert must have; give it again for another one"},
+     .help = "a label that the alert must have"},
     {.name = "artifact",
      .type = FLAG_WORD,
      .required = true,
      .value = "ARTIFACT",
-     .help = "whose rollout is halted; {labels.NAME} stands for a label"},
+     .help = "the artifact whose rollout is halted; {labels.NAME} stands for a label"},
     REASON_ROW(true),
     {0}};
 
@@ -647,7 +646,7 @@ const struct flag with_alert_rule[] = {
          .type = FLAG_CHOICE,                                                                                \
          .value = "SOURCE",                                                                                  \
          .choices = "orchestrator|edge|cli",                                                                 \
-         .help = "only actions that came through this"},                                                     \
+         .help = "only actions from this source"},                                                           \
         {.name = "resource",                                                                                 \
          .type = FLAG_WORD,                                                                                  \
          .value = "R",                                                                                       \
@@ -668,20 +667,20 @@ const struct flag with_audit_query[] = {AUDIT_ROWS,
                                          .fallback = "100",
                                          .help = "show the newest N (0 = all)"},
                                         {0}};
-const struct flag with_audit_export[] = {AUDIT_ROWS,
-                                         {.name = "format",
-                                          .type = FLAG_CHOICE,
-                                          .value = "FORMAT",
-                                          .choices = "json|jsonl|csv|csv-raw|rollback-jsonl|kill-switch-log",
-                                          .fallback = "json",
-                                          .help = "json: an array; jsonl: one record a line; csv: for "
-                                                  "spreadsheets; csv-raw: the same, texts as recorded; the "
-                                                  "others: the runbook's files"},
-                                         {.name = "output",
-                                          .type = FLAG_PATH,
-                                          .value = "FILE",
-                                          .help = "write to this file instead of the standard output"},
-                                         {0}};
+const struct flag with_audit_export[] = {
+    AUDIT_ROWS,
+    {.name = "format",
+     .type = FLAG_CHOICE,
+     .value = "FORMAT",
+     .choices = "json|jsonl|csv|csv-raw|rollback-jsonl|kill-switch-log",
+     .fallback = "json",
+     .help = "json: an array; jsonl: one record per line; csv: for spreadsheets; csv-raw: the same, values "
+             "as recorded; the others: the runbook's files"},
+    {.name = "output",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "write to this file instead of standard output"},
+    {0}};
 const struct flag with_audit_verify[] = {AUDIT_DIR_ROW, {0}};
 const struct flag with_audit_prune[] = {
     {.name = "before", .type = FLAG_TIME, .value = "TIME", .help = "delete records older than this time"},
@@ -727,7 +726,7 @@ const struct flag with_bundle[] = {
     {.name = "output",
      .type = FLAG_PATH,
      .value = "FILE.tar.gz",
-     .help = "the file to write; when absent, a name with the time in this folder"},
+     .help = "the file to write; when absent, a timestamped file in this folder"},
     {.name = "config-file",
      .type = FLAG_PATH,
      .value = "FILE",
@@ -753,7 +752,7 @@ const struct flag with_artifact_build[] = {
      .type = FLAG_PATH,
      .value = "KEYFILE",
      .help =
-         "sign it with this key, of `autonomy artifact keygen`; the signature is also written to FILE.sig"},
+         "sign it with this key, from `autonomy artifact keygen`; the signature is also written to FILE.sig"},
     {0}};
 const struct flag with_version[] = {
     {.name = "server", .type = FLAG_SWITCH, .help = "also ask the node for its version"}, {0}};

@@ -14,8 +14,8 @@ const struct command command_table[] = {
      .summary = "Create a plan, as a draft or published at once",
      .run = run_plan_create,
      .sets = {with_plan_create, with_server_write, with_output_text},
-     .detail = "Flags add to the plan of a file and override it. Without a file and without --stage, the "
-               "plan has one stage: all:100%:manual.",
+     .detail = "Flags extend and override the plan in the file. Without a file and without --stage, the plan "
+               "has one stage: all:100%:manual.",
      .example = "autonomy rollout plan create -f checkout-2.4.1.yaml --publish"},
     {.path = "rollout plan publish",
      .summary = "Start a draft: open its first stage",
@@ -66,10 +66,10 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .needs_operator = true,
-     .detail = "It rolls back all plans of the version that most hosts run, and says first where they will "
-               "go. While hosts are on their way back, it shows the progress and changes nothing. If another "
-               "version may be meant, it asks; with --yes it prints the commands to choose from instead. "
-               "Where no host has an agent, it rolls back the newest plan.",
+     .detail = "Rolls back all plans of the version that most hosts run, after showing which version each "
+               "will return to. While hosts are still reverting, it shows the progress and changes nothing. "
+               "If you might mean another version, it asks; with --yes it prints the commands to choose from "
+               "instead. If no host has an agent, it rolls back the newest plan.",
      .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\""},
     {.path = "rollout stuck",
      .summary = "Plans that have made no progress for too long",
@@ -93,11 +93,9 @@ const struct command command_table[] = {
      .run = run_recover,
      .sets = {with_recover, with_server_write, with_confirmed, with_output_json},
      .needs_operator = true,
-     .detail = "retry reaches hosts that left the version or gave it up, also of a completed plan. rollback "
-               "ends the "
-               "plan as rolled_back; repeated, it also removes what was put back by hand. skip_failed ends "
-               "the stage. "
-               "The last two ask for confirmation.",
+     .detail = "retry reaches hosts that left the version or gave up on it, even in a completed plan. "
+               "rollback ends the plan as rolled_back; if repeated, it also removes what was put back by "
+               "hand. skip_failed ends the stage. The last two ask for confirmation.",
      .example = "autonomy rollout recover --plan-id checkout-2.4.1 --strategy rollback --reason \"INCIDENT: "
                 "errors\""},
     {.path = "rollback preview",
@@ -176,8 +174,8 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .detail = "Changes nothing. A node that you start with this configuration joins the cluster, and "
-               "becomes a voter by itself once it has caught up. Add what else the configurations of the "
-               "other nodes contain, such as paths and limits.",
+               "becomes a voter automatically once it has caught up. Add any other settings that the "
+               "existing nodes have, such as paths and limits.",
      .example = "autonomy ha members add n4 --host n4.example.net > n4.yaml"},
     {.path = "ha members promote",
      .summary = "Turn a standby into a voter",
@@ -188,7 +186,7 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .needs_operator = true,
-     .detail = "Standbys become voters by themselves, unless they were demoted or have `stay_standby: true`.",
+     .detail = "Standbys become voters automatically, unless they were demoted or have `stay_standby: true`.",
      .example = "autonomy ha members promote n4 --reason \"the new machine has proved itself\""},
     {.path = "ha members demote",
      .summary = "Turn a voter into a standby, until it is promoted",
@@ -210,7 +208,7 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .needs_operator = true,
-     .detail = "A dead voter is removed before the standby is promoted, a living one after it, so that the "
+     .detail = "A dead voter is removed before the standby is promoted, a live one after it, so that the "
                "cluster never depends on more nodes than necessary. If the leader dies in the middle, the "
                "next one finishes the change.",
      .example = "autonomy ha members replace n3 --with n4 --reason \"its machine is gone\""},
@@ -245,8 +243,8 @@ const struct command command_table[] = {
      .run = run_backup_create,
      .sets = {with_backup_create, with_server_write_long, with_output_text},
      .needs_operator = true,
-     .detail = "The command succeeds once every block of the copy was read back from the disk and its "
-               "checksums matched. The backup stays until you remove its folder: backup.keep only applies to "
+     .detail = "The command succeeds once every block of the copy has been read back from disk and its "
+               "checksums match. The backup stays until you remove its folder: backup.keep only applies to "
                "scheduled backups.",
      .example = "autonomy ha backup create --reason \"before the upgrade\""},
     {.path = "ha backup list",
@@ -280,14 +278,13 @@ const struct command command_table[] = {
                "backup-restore.md lists the steps.",
      .example = "autonomy ha backup restore 20260102T030405Z-4711 --confirm"},
     {.path = "ha backup activate",
-     .summary = "Say that a restored copy is the cluster now",
+     .summary = "Make a restored copy the live cluster",
      .run = run_backup_activate,
      .sets = {with_reason_must, with_server_write, with_output_text},
      .needs_operator = true,
-     .detail =
-         "A copy that was made with --new-cluster is there to be looked at: it sends no alerts, watches no "
-         "rollout, gives hosts nothing, and lets no node join. From this command on it does. Ask the copy "
-         "itself: --orchestrator-url.",
+     .detail = "A copy made with --new-cluster is only for inspection: it sends no alerts, watches no "
+               "rollout, gives hosts nothing, and lets no node join. This command lifts those restrictions. "
+               "Send it to the copy itself, with --orchestrator-url.",
      .example = "autonomy ha backup activate --orchestrator-url http://127.0.0.1:9101 --reason \"the site "
                 "burnt down\""},
     {.path = "migrate plan",
@@ -300,8 +297,8 @@ const struct command command_table[] = {
      .run = run_migrate_rehearse,
      .sets = {with_reason, with_server_write_long, with_output_text},
      .needs_operator = true,
-     .detail = "Runs on the leader and changes nothing but the audit trail, and works before the level is "
-               "raised. `migrate apply` requires a successful rehearsal of the last 24 hours.",
+     .detail = "Runs on the leader, changes nothing but the audit trail, and works before the level is "
+               "raised. `migrate apply` requires a successful rehearsal from the last 24 hours.",
      .example = "autonomy migrate rehearse --timeout 10m"},
     {.path = "migrate apply",
      .summary = "Migrate the stored data on every node",
@@ -309,16 +306,15 @@ const struct command command_table[] = {
      .sets = {with_reason_must, with_server_write_long, with_confirmed, with_output_text},
      .needs_operator = true,
      .detail = "The cluster keeps serving during the migration. Requires the level that the schema belongs "
-               "to, and a rehearsal and a backup of the last 24 hours. An interrupted migration continues by "
-               "itself, and repeating the command does no harm.",
+               "to, and a rehearsal and a backup from the last 24 hours. An interrupted migration resumes "
+               "automatically, and repeating the command does no harm.",
      .example = "autonomy migrate apply --reason \"release 2.0\""},
     {.path = "fleet status",
      .summary = "How many hosts run which version",
      .run = run_fleet_status,
      .sets = {with_server_read, with_watched, with_output_text},
-     .detail = "CHANGING hosts have yet to take what a plan offers them. FAILED ones gave it up, and get it "
-               "again with "
-               "autonomy rollout recover --strategy retry.",
+     .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; "
+               "offer it again with autonomy rollout recover --strategy retry.",
      .example = "autonomy fleet status --watch"},
     {.path = "fleet list",
      .summary = "Every host with what it has and should have",
@@ -326,18 +322,16 @@ const struct command command_table[] = {
      .sets = {with_server_read, with_watched, with_output_text},
      .example = "autonomy fleet list"},
     {.path = "fleet add",
-     .summary = "Print what sets up the agent of a new host",
+     .summary = "Print commands that set up a host's agent",
      .run = run_fleet_add,
      .sets = {with_host_add, with_server_write},
      .positional = "HOST",
      .positional_min = 1,
      .positional_max = 1,
-     .detail =
-         "Prints shell commands: run them as root on the host, after installing autonomy-edge there. With "
-         "security "
-         "on, they "
-         "hold a token that is good for this host only. The host is on record as soon as its agent asks. A "
-         "host that is set up already keeps its settings, and gets only the new token.",
+     .detail = "Prints shell commands: run them as root on the host, after installing autonomy-edge there. "
+               "With security on, they include a token that is valid for this host only. The host is "
+               "registered as soon as its agent connects. A host that is already set up keeps its settings, "
+               "and gets only the new token.",
      .example = "autonomy fleet add edge-17 --labels region=eu"},
     {.path = "fleet adopt",
      .summary = "Take over the hosts of a cluster that was restored",
@@ -347,10 +341,9 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .needs_operator = true,
-     .detail = "Hosts that have followed another cluster get nothing from this one until then: its plans may "
-               "be older than "
-               "what they run. Look at the plans first. An agent says which cluster it has followed: edgectl "
-               "doctor.",
+     .detail = "Hosts that followed another cluster get nothing from this one until you adopt them, because "
+               "its plans may be older than what they run. Check the plans first. On a host, edgectl doctor "
+               "shows which cluster it followed.",
      .example = "autonomy fleet adopt 0123456789abcdef0123456789abcdef --reason \"restored after the fire\""},
     {.path = "fleet describe",
      .summary = "One host with its labels and artifacts",
@@ -370,22 +363,19 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = 1,
      .needs_operator = true,
-     .detail =
-         "Plans wait for it no longer. If its agent still runs, the host is back with the next request.",
+     .detail = "Plans stop waiting for it. If its agent is still running, the host reappears with its next "
+               "request.",
      .example = "autonomy fleet remove edge-17 --reason \"scrapped\""},
     RESTART_COMMANDS,
     {.path = "relay status",
-     .summary = "Files that hosts bring elsewhere, and which got stuck",
+     .summary = "Files that hosts relay, and which are stuck",
      .run = run_relay_status,
      .sets = {with_relay, with_server_read, with_watched, with_output_text},
-     .detail =
-         "Lists hosts whose relay has something to tell, the worst first: for each peer what waits, about "
-         "how long it "
-         "will take, and why nothing moves. DENIED: a peer doesn't take the host's token. BEHIND, STALLED: "
-         "it has "
-         "taken nothing for ten minutes, or for relay.alert_seconds. Dead letters are sent again with "
-         "autonomy rollback "
-         "execute --target relay_deadletter --resource HOST/SEGMENT/PEER, HOST/all or HOST/stream=NAME.",
+     .detail = "Lists hosts whose relay has something to report, worst first. For each peer it shows the "
+               "backlog, roughly how long it will take, and why it is stuck. DENIED: a peer rejects the "
+               "host's token. BEHIND, STALLED: it has accepted nothing for ten minutes, or for "
+               "relay.alert_seconds. Resend dead letters with autonomy rollback execute --target "
+               "relay_deadletter --resource HOST/SEGMENT/PEER, HOST/all or HOST/stream=NAME.",
      .example = "autonomy relay status --host edge-17"},
     {.path = "flags list",
      .summary = "All flags and their current values",
@@ -417,7 +407,7 @@ const struct command command_table[] = {
      .positional_min = 1,
      .positional_max = CLI_POSITIONALS_MAX,
      .detail = "All of them are set, or none. One flag may also be given as KEY VALUE: flags set new_pay "
-               "off. Unless the flag holds texts, VALUE may be the name of a variant. DISABLE_NEW=1 "
+               "off. Unless the flag holds strings, VALUE may be the name of a variant. DISABLE_NEW=1 "
                "activates that kill switch.",
      .example = "autonomy flags set PROMPT_MODE=verbose RESEARCH_LAYER=0 --reason \"trial\""},
     {.path = "flags define",
@@ -438,10 +428,9 @@ const struct command command_table[] = {
      .positional = "FILE",
      .positional_min = 1,
      .positional_max = 1,
-     .detail =
-         "The whole file is checked first. Flags that are defined like that already stay as they are, and so "
-         "do flags that the file doesn't have. What somebody has set stays in effect until flags unset. - is "
-         "standard input.",
+     .detail = "The whole file is checked first. Flags whose definition is unchanged are left alone, and so "
+               "are flags that aren't in the file. A value that was set stays in effect until flags unset. "
+               "Use - for standard input.",
      .example = "autonomy flags import flags.json --reason \"ten percent\" --dry-run"},
     {.path = "flags export",
      .summary = "Print all flags as a file in the flagd format",
@@ -450,15 +439,15 @@ const struct command command_table[] = {
      .detail = "Built-in flags are left out: every cluster has them.",
      .example = "autonomy flags export > flags.json"},
     {.path = "flags evaluate",
-     .summary = "What a flag is for somebody, and why",
+     .summary = "A flag's value for a user, and why",
      .run = run_flags_evaluate,
      .sets = {with_flags_evaluate, with_server_look, with_output_text},
      .positional = "KEY",
      .names = NAMES_FLAGS,
      .positional_min = 1,
      .positional_max = 1,
-     .detail = "Gives the answer that programs get, from what the node has, even without a quorum. In "
-               "zip=99999 the value is a text if the flag's rule compares zip with texts, and a number "
+     .detail = "Gives the answer that programs get, from the node's own state, even without a quorum. In "
+               "zip=99999 the value is a string if the flag's rule compares zip with strings, and a number "
                "otherwise; zip:=99999 and zip:='\"99999\"' are JSON.",
      .example = "autonomy flags evaluate new-checkout --context targetingKey=user-17 --context plan=premium"},
     {.path = "flags unset",
@@ -511,7 +500,7 @@ const struct command command_table[] = {
                "a new watch, or leave the stage with rollout recover --strategy skip_failed.",
      .example = "autonomy monitor stop checkout-2.4.1 --reason \"its probes are broken\""},
     {.path = "monitor acknowledge",
-     .summary = "Let a stage pass whose watch expired degraded",
+     .summary = "Pass a stage whose watch expired as degraded",
      .run = run_monitor_end,
      .sets = {with_reason_must, with_server_write, with_output_text},
      .positional = "PLAN",
@@ -527,13 +516,11 @@ const struct command command_table[] = {
      .positional = "SETTING=VALUE...",
      .positional_max = CLI_POSITIONALS_MAX,
      .detail =
-         "Works offline. Each line is what one host counted since the check before: errors, requests, "
-         "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. What a line "
-         "leaves out is fine. old_errors and old_requests are what hosts on the old version counted. "
-         "The checks "
-         "come when the monitor would make them, the first at 0 s. With --requests and --errors it "
-         "says how often "
-         "such a version would be rolled back. docs/monitor.md has the settings.",
+         "Works offline. Each line is what one host counted since the previous check: errors, requests, "
+         "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. Anything a "
+         "line omits counts as healthy. old_errors and old_requests are what hosts on the old version "
+         "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors it "
+         "says how often such a version would be rolled back. docs/monitor.md has the settings.",
      .example = "autonomy monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%"},
     ALERT_COMMANDS,
     ACCESS_COMMANDS,
@@ -547,9 +534,9 @@ const struct command command_table[] = {
      .run = run_audit_export,
      .sets = {with_audit_export, with_server_read_long},
      .detail = "rollback-jsonl has a line for each decision to roll back, and kill-switch-log a line for "
-               "each activation and reset of a kill switch. In csv, an apostrophe precedes a text that "
+               "each activation and reset of a kill switch. In csv, an apostrophe precedes any value that "
                "begins with =, +, - or @, so that no spreadsheet runs it as a formula; csv-raw has every "
-               "text as it was recorded. The file appears under its name once it is complete.",
+               "value as it was recorded. The file appears under its name once it is complete.",
      .example = "autonomy audit export --format json > audit.json"},
     {.path = "audit prune",
      .summary = "Delete the oldest records on every node, for good",
@@ -566,9 +553,10 @@ const struct command command_table[] = {
      .summary = "Verify that no record was changed or removed",
      .run = run_audit_verify,
      .sets = {with_audit_verify, with_server_read_long, with_output_text},
-     .detail = "Checks the chain of hashes. If it is broken, the command names the first wrong record and "
-               "exits with 1. It can't tell that the newest records are missing from a folder: compare the "
-               "last hash with the cluster's. A million records take some seconds, hence the timeout of 30s.",
+     .detail =
+         "Checks the chain of hashes. If it is broken, the command names the first wrong record and exits "
+         "with 1. It can't tell that the newest records are missing from a folder: compare the last hash "
+         "with the cluster's. A million records take a few seconds, hence the timeout of 30s.",
      .example = "autonomy audit verify --audit-dir /var/lib/autonomy/audit"},
     {.path = "events",
      .summary = "Print audit records as they commit",
@@ -584,17 +572,17 @@ const struct command command_table[] = {
      .sets = {with_top, with_server_look, with_output_text},
      .detail = "Shows members, plans, kill switches and events, and refreshes until you press q or Ctrl-C. "
                "It asks every member directly, so a dead or unreachable one doesn't hide the others. In a "
-               "pipe, it prints once; with --output json, one object a line. LAG counts log entries, READS/S "
-               "and CHANGES/S are requests to that node, and WRITES are committed changes.",
+               "pipe, it prints once; with --output json, one object per line. LAG counts log entries, "
+               "READS/S and CHANGES/S are requests to that node, and WRITES are committed changes.",
      .example = "autonomy top --interval 2s"},
     {.path = "mcp",
-     .summary = "Let a model's program use these commands",
+     .summary = "Let an AI assistant use these commands",
      .run = run_mcp,
      .sets = {with_mcp},
      .detail =
          "Speaks the Model Context Protocol on standard input and output. Reading needs one call; a change "
-         "needs two: the first one shows what would happen and gives a token, the second one takes that "
-         "token and a reason. Roles hold as for the person whose token is used.",
+         "needs two: the first shows what would happen and returns a token, and the second takes that token "
+         "and a reason. The assistant has the roles of the person whose token it uses.",
      .example = "autonomy mcp --orchestrator-url http://127.0.0.1:7101"},
     {.path = "support-bundle generate",
      .summary = "Collect the data for an investigation in one file",
@@ -636,13 +624,13 @@ const uint32_t command_count = sizeof command_table / sizeof command_table[0];
 const struct command_group command_groups[] = {
     {"rollout", "Plans: start, approve, halt and roll back"},
     {"fleet", "Hosts with an agent, and what they run"},
-    {"relay", "Files that hosts bring elsewhere"},
+    {"relay", "Files that hosts send elsewhere"},
     {"rollback", "Preview and execute rollbacks of any kind"},
     {"ha", "Leadership, quorum, members and backups"},
     {"migrate", "Bring stored data to a new release's schema"},
     {"flags", "Settings that programs read while they run"},
     {"kill-switch", "Set flags to their safe values in an emergency"},
-    {"monitor", "Health monitors: they roll back by themselves"},
+    {"monitor", "Health monitors that roll back automatically"},
     {"alerts", "Who is told what, and what Alertmanager may halt"},
     {"rbac", "Who may do what, and how they prove who they are"},
     {"audit", "The trail of every change: query, export, verify"},

@@ -20,16 +20,17 @@
      .sets = {with_server_read, with_watched, with_output_text}, \
      .example = "autonomy fleet restarts list"}, \
     {.path = "fleet restarts describe", \
-     .summary = "How far a restart is, and which hosts wait or failed", \
+     .summary = "A restart's progress, with waiting and failed hosts", \
      .run = run_restarts_describe, \
      .sets = {with_restart_only, with_server_read, with_watched, with_output_text}, \
      .example = "autonomy fleet restarts describe --artifact checkout --watch"}, \
     {.path = "fleet restarts stop", \
-     .summary = "Let no other host begin its restart", \
+     .summary = "Keep further hosts from restarting", \
      .run = run_restarts_verb, \
      .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text}, \
      .needs_operator = true, \
-     .detail = "Hosts that have begun finish. You can resume it later, or start another restart in its place.", \
+     .detail = "Hosts that have already begun will finish. You can resume it later, or start another " \
+               "restart in its place.", \
      .example = "autonomy fleet restarts stop --artifact checkout --reason \"the password is wrong\""}, \
     {.path = "fleet restarts resume", \
      .summary = "Continue a restart that has stopped", \

@@ -19,8 +19,9 @@
      .positional_min = 1, \
      .positional_max = 1, \
      .needs_operator = true, \
-     .detail = "Without a quorum, --local still works: programs that ask that node get safe values at once. It tells the " \
-               "other nodes, and puts the activation on record as soon as there is a majority.", \
+     .detail = "Without a quorum, --local still works: programs that ask that node get safe values at " \
+               "once. The node tells the others, and records the activation as soon as there is a " \
+               "majority.", \
      .example = "autonomy kill-switch activate DISABLE_NEW --reason \"INCIDENT: errors after promotion\""}, \
     {.path = "kill-switch status", \
      .summary = "Where it is active, and how many programs know it", \
@@ -30,8 +31,8 @@
      .names = NAMES_SWITCHES, \
      .positional_min = 1, \
      .positional_max = 1, \
-     .detail = "CLIENTS are programs that keep a connection open to hear of changes. BEHIND are those that haven't taken " \
-               "the latest news yet.", \
+     .detail = "CLIENTS are programs that keep a connection open to hear of changes. BEHIND are those " \
+               "that haven't fetched the latest change yet.", \
      .example = "autonomy kill-switch status DISABLE_NEW --wait 10s"}, \
     {.path = "kill-switch reset", \
      .summary = "Restore its flags to their set values", \
@@ -45,7 +46,7 @@
      .example = "autonomy kill-switch reset DISABLE_NEW --reason \"fix is out\" --approver lead@example.com " \
                 "--root-cause \"leak in the worker\""}, \
     {.path = "kill-switch approve", \
-     .summary = "Approve the reset that somebody else has asked for", \
+     .summary = "Approve a reset that someone else requested", \
      .run = run_switch_approve, \
      .sets = {with_server_write, with_output_text}, \
      .positional = "NAME", \

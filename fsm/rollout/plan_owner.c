@@ -103,7 +103,8 @@ struct ended {
     struct reader reader;
     size_t head;
     struct store_key keys[PLAN_SIBLINGS_MAX + 1]; /* newest first */
-    uint64_t targets[PLAN_SIBLINGS_MAX + 1];      /* a hash of that of the last stage */
+    uint64_t targets[PLAN_SIBLINGS_MAX + 1];      /* a hash of those of its stages */
+    bool hides[PLAN_SIBLINGS_MAX + 1];            /* it has the last word for every host that it may have */
     uint32_t count;
 };
 
@@ -115,7 +116,7 @@ static bool gather_ended(void *context, struct span key, struct span value)
     return ++self->count <= PLAN_SIBLINGS_MAX;
 }
 
-static uint64_t last_target_hash(const struct ended *self, uint32_t place)
+static void read_ended(struct ended *self, uint32_t place)
 {
     struct arena one;
     struct bytes packed;
@@ -124,16 +125,20 @@ static uint64_t last_target_hash(const struct ended *self, uint32_t place)
     arena_init(&one, PLAN_ARENA_BYTES);
     bytes_init(&packed, 0);
     plan_time_key_read(store_key_span(&self->keys[place]), self->head, &one, &owner.order, &owner.plan_id);
-    if (plan_read_alone(self->reader, owner.plan_id, &one, &plan))
-        schema_pack(&plan_target_schema, &plan.stages[plan.stage_count - 1].spec.target, &packed);
-    const uint64_t hash = span_hash(bytes_span(&packed));
+    const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
+    self->hides[place] =
+        found && plan.phase == PLAN_COMPLETED && !stage_is_share(&plan.stages[plan.stage_count - 1]);
+    for (size_t i = 0; found && i < plan.stage_count; i++) {
+        schema_pack(&plan_target_schema, &plan.stages[i].spec.target, &packed);
+        self->hides[place] &= plan.stages[i].phase == STAGE_PROMOTED;
+    }
+    self->targets[place] = span_hash(bytes_span(&packed));
     bytes_done(&packed);
     arena_done(&one);
-    return hash;
 }
 
 /* Hosts follow the newest PLAN_SIBLINGS_MAX plans that have ended. A pipeline that deploys to staging all day would push
- * out the one that production runs, so the oldest of many with one target goes in its place. */
+ * out the one that production runs. So the oldest plan goes that many newer ones with its targets hide. */
 static void thin_ended(struct apply *apply, const char *artifact)
 {
     const struct store_key prefix = started_key(artifact, false);
@@ -144,12 +149,11 @@ static void thin_ended(struct apply *apply, const char *artifact)
     const struct store_key *surplus = NULL;
     for (uint32_t i = 0; all->count > PLAN_SIBLINGS_MAX && i < all->count; i++) {
         uint32_t newer_alike = 0;
-        all->targets[i] = last_target_hash(all, i);
+        read_ended(all, i);
         for (uint32_t j = 0; j < i; j++)
-            newer_alike += all->targets[j] == all->targets[i];
+            newer_alike += all->hides[j] && all->targets[j] == all->targets[i];
         if (newer_alike >= PLAN_WAY_BACK_MAX)
-            surplus =
-                i < PLAN_SIBLINGS_MAX ? &all->keys[i] : NULL; /* the last one is out of sight as it is */
+            surplus = &all->keys[i];
     }
     if (surplus != NULL)
         store_delete(apply->store, surplus);

@@ -42,7 +42,7 @@ struct alert_kind {
 const struct alert_kind *alert_kind_at(uint32_t position); /* NULL past the last */
 /** @return NULL: the record is no alert */
 const struct alert_kind *alert_kind_of(const struct audit_record *record);
-bool alert_topic_known(const char *topic);
+bool alert_topic_known(const char *topic, uint32_t level);
 /** The sentence about a record; in the arena. */
 const char *alert_text(const struct alert_kind *kind, const struct audit_record *record, struct arena *arena);
 

@@ -81,10 +81,10 @@ const struct alert_kind *alert_kind_of(const struct audit_record *record)
     return NULL;
 }
 
-bool alert_topic_known(const char *topic)
+bool alert_topic_known(const char *topic, uint32_t level)
 {
     for (size_t i = 0; i < KIND_COUNT; i++)
-        if (strcmp(kinds[i].topic, topic) == 0)
+        if (strcmp(kinds[i].topic, topic) == 0 && kinds[i].level <= level)
             return true;
     return false;
 }

@@ -68,6 +68,7 @@ static bool start(struct outside *self, struct outside_post *post)
     const uint64_t now = clock_monotonic_ms();
     if (!post->easy)
         post->easy = http_call_prepare(NULL, &(struct http_call){.url = post->url,
+                                                                 .agent = "autonomyd/" AUTONOMY_VERSION,
                                                                  .headers = post->headers,
                                                                  .body = bytes_span(&post->body),
                                                                  .fault = post->fault,

@@ -334,9 +334,12 @@ static bool check_jwt(struct request *request, struct login *self)
 static bool complete_claims(struct request *request, const struct login *self)
 {
     const struct issuer *issuer = &self->issuer;
-    const char *lacking = claim_of(self, issuer->name_claim) == NULL     ? issuer->name_claim
-                          : claim_of(self, issuer->groups_claim) == NULL ? issuer->groups_claim
-                                                                         : NULL;
+    const char *lacking =
+        claim_of(self, issuer->name_claim) == NULL     ? issuer->name_claim
+        : claim_of(self, issuer->groups_claim) == NULL ? issuer->groups_claim
+        : strcmp(issuer->name_claim, "email") == 0 && claim_of(self, "email_verified") == NULL
+            ? "email_verified"
+            : NULL;
     if (lacking == NULL || self->userinfo != NULL ||
         !json_is_true(json_object_get(self->published, "userinfo")))
         return true;
@@ -368,6 +371,12 @@ static bool check_person(struct request *request, const struct login *self)
     }
     if (!complete_claims(request, self))
         return false;
+    if (claim_of(self, self->issuer.groups_claim) == NULL && /* one that is left out may be blocked */
+        json_object_get(json_object_get(self->claims, "_claim_names"), self->issuer.groups_claim) != NULL) {
+        refuse_login(request, "you have more groups than fit into the JWT: have the issuer send only those "
+                              "of this application");
+        return false;
+    }
     if (!is_unverified(self->claims) && !is_unverified(self->userinfo))
         return true;
     refuse_login(request,

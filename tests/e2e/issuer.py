@@ -15,7 +15,7 @@ import urllib.parse
 import urllib.request
 from typing import Any
 
-from harness import wait_for
+from harness import Skip, wait_for
 from npm import node_modules
 
 LOOPBACK = "http://127.0.0.1:"
@@ -83,6 +83,8 @@ class Provider:
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
+        if subprocess.run(["node", "-e", "URL.parse('http://a')"], capture_output=True, check=False).returncode:
+            raise Skip("NOT CHECKED: oidc-provider needs Node.js 20.18 or later")
         with self.log.open("w") as log:
             process = self.process = subprocess.Popen(["node", self.script, str(self.port)], stdout=log, stderr=log,
                                                       env={**os.environ, "HOLD_USERINFO": str(self.hold)})

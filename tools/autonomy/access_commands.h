@@ -108,7 +108,7 @@ enum cli_exit run_issuer_remove(struct cli *cli);
          "Takes effect on each node as soon as the node has applied it, even for open connections. " \
          "Anyone may revoke their own. With --issued-before and no name, all older ones are revoked, " \
          "except those of hosts and the token you are using.", \
-     .example = "autonomy rbac token revoke bob@example.com --reason \"his laptop is lost\""}, \
+     .example = "autonomy rbac token revoke bob@example.com --reason \"lost laptop\""}, \
     {.path = "rbac issuer add", \
      .summary = "Let people or jobs log in with an issuer's JWTs", \
      .run = run_issuer_add, \

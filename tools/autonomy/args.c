@@ -590,19 +590,21 @@ const struct flag *cli_word_flag(const struct cli *cli)
 static bool continues_sentence(const struct cli *cli, uint32_t at)
 {
     const char *before = cli->arguments[at - 1];
+    if (strncmp(before, "--", 2) == 0 && strchr(before, '='))
+        before = strchr(before, '=') + 1;
     for (uint32_t i = 0; i < cli->given_count; i++) {
         const struct given *given = &cli->given[i];
-        if (given->flag->type == FLAG_SENTENCE && given->value == before && !strchr(before, ' '))
+        if (given->flag->type == FLAG_SENTENCE && strcmp(given->value, before) == 0 && !strchr(before, ' '))
             return true;
     }
     return false;
 }
 
-/* "rollout plan describe checkout". The rest of a sentence mustn't become a name that nothing checks, such as an approver. */
+/* "rollout plan describe checkout". The rest of a sentence mustn't become an approver, a role or a strategy. */
 static enum cli_exit take_word(struct cli *cli, uint32_t at)
 {
     const struct flag *flag = cli_word_flag(cli);
-    const bool unchecked = flag && flag->type == FLAG_WORD && flag->names == NAMES_NONE;
+    const bool unchecked = flag && (flag->names == NAMES_NONE || !flag->required);
     const bool in_sentence = continues_sentence(cli, at);
     if (flag && !(unchecked && in_sentence))
         return give(cli, flag, cli->arguments[at]);

@@ -591,8 +591,8 @@ const struct flag with_alert_target[] = {
     {.name = "topics",
      .type = FLAG_WORD,
      .value = "TOPIC,TOPIC",
-     .help =
-         "only these: rollback, escalation, kill-switch, quorum, split-brain, break-glass, host, delivery"},
+     .help = "only these: rollback, escalation, kill-switch, quorum, split-brain, break-glass, token, host, "
+             "delivery"},
     {.name = "secret-file",
      .type = FLAG_PATH,
      .value = "FILE",

@@ -183,10 +183,19 @@ static void print_changes(struct cli *cli, const json_t *answer)
         object_print(cli, answer);
 }
 
+/* Not in `flags set new_pay --reason turn off`. */
+static bool words_are_adjacent(const struct cli *cli)
+{
+    for (uint32_t i = 1; i < cli->argument_count; i++)
+        if (cli->arguments[i] == cli->positional[1])
+            return cli->arguments[i - 1] == cli->positional[0];
+    return false;
+}
+
 enum cli_exit run_flags_set(struct cli *cli)
 {
     json_t *changes = json_array(), *answer = NULL;
-    if (cli->positional_count == 2 && !strchr(cli->positional[0], '=') &&
+    if (cli->positional_count == 2 && words_are_adjacent(cli) && !strchr(cli->positional[0], '=') &&
         !strchr(cli->positional[1], '=')) { /* KEY VALUE */
         cli->positional[0] = arena_printf(&cli->arena, "%s=%s", cli->positional[0], cli->positional[1]);
         cli->positional_count = 1;

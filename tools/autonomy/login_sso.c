@@ -164,6 +164,15 @@ static const char *make_secret(struct cli *cli)
     return encode_secret(cli, secret);
 }
 
+/** The arguments that bind a code to its verifier. Providers that require PKCE do so for a device code, too. */
+static const char *challenge_of(struct cli *cli, const char *verifier)
+{
+    uint8_t digest[DIGEST_BYTES];
+    hash_once(verifier, strlen(verifier), digest);
+    return arena_printf(&cli->arena, "code_challenge=%s&code_challenge_method=S256",
+                        encode_secret(cli, digest));
+}
+
 static enum cli_exit redeem_code(struct sign_in *self, const char *target, const char *redirect,
                                  const char *verifier)
 {
@@ -188,18 +197,15 @@ static enum cli_exit sign_in_by_browser(struct sign_in *self)
     const char *start = find_url(self, self->discovery, "authorization_endpoint"), *target = NULL;
     const char *state = make_secret(cli), *verifier = make_secret(cli);
     uint16_t port = (uint16_t)cli_number(cli, "callback-port");
-    uint8_t challenge[DIGEST_BYTES];
     const int listener = start ? browser_listen(cli, &port) : -1;
     if (listener < 0)
         return CLI_FAILED;
-    hash_once(verifier, strlen(verifier), challenge);
     const char *redirect =
         cli_escape(cli, arena_printf(&cli->arena, "http://127.0.0.1:%u" SSO_CALLBACK_PATH, (unsigned)port));
-    const char *url = arena_printf(&cli->arena,
-                                   "%s%cresponse_type=code&client_id=%s&scope=%s&redirect_uri=%s&state=%s"
-                                   "&code_challenge=%s&code_challenge_method=S256",
-                                   start, strchr(start, '?') ? '&' : '?', cli_escape(cli, self->client_id),
-                                   choose_scopes(self), redirect, state, encode_secret(cli, challenge));
+    const char *url =
+        arena_printf(&cli->arena, "%s%cresponse_type=code&client_id=%s&scope=%s&redirect_uri=%s&state=%s&%s",
+                     start, strchr(start, '?') ? '&' : '?', cli_escape(cli, self->client_id),
+                     choose_scopes(self), redirect, state, challenge_of(cli, verifier));
     fprintf(cli->err, "Sign in with %s in your browser. If it doesn't open, go to:\n  %s\n", self->name, url);
     (void)fflush(cli->err);
     browser_open(url);
@@ -216,10 +222,10 @@ static uint64_t answered_seconds(const struct sign_in *self, const char *member,
     return given > 0 && given <= DEVICE_WAIT_MAX_S ? (uint64_t)given : otherwise;
 }
 
-static enum cli_exit poll_device(struct sign_in *self)
+static enum cli_exit poll_device(struct sign_in *self, const char *verifier)
 {
-    const char *fields = arena_printf(&self->cli->arena, "device_code=%s&grant_type=%s",
-                                      cli_escape(self->cli, answered(self, "device_code")),
+    const char *fields = arena_printf(&self->cli->arena, "code_verifier=%s&device_code=%s&grant_type=%s",
+                                      verifier, cli_escape(self->cli, answered(self, "device_code")),
                                       cli_escape(self->cli, "urn:ietf:params:oauth:grant-type:device_code"));
     const uint64_t until_ms =
         clock_monotonic_ms() + answered_seconds(self, "expires_in", DEVICE_WAIT_MAX_S) * 1000;
@@ -239,10 +245,12 @@ static enum cli_exit poll_device(struct sign_in *self)
 static enum cli_exit sign_in_by_device(struct sign_in *self)
 {
     struct cli *cli = self->cli;
-    const char *start = find_url(self, self->discovery, "device_authorization_endpoint");
-    enum cli_exit exit =
-        start ? post_form(self, start, arena_printf(&cli->arena, "scope=%s", choose_scopes(self)))
-              : CLI_FAILED;
+    const char *start = find_url(self, self->discovery, "device_authorization_endpoint"),
+               *verifier = make_secret(cli);
+    enum cli_exit exit = start ? post_form(self, start,
+                                           arena_printf(&cli->arena, "scope=%s&%s", choose_scopes(self),
+                                                        challenge_of(cli, verifier)))
+                               : CLI_FAILED;
     if (exit != CLI_DONE || (exit = expect(self, "device_code")) != CLI_DONE ||
         (exit = expect(self, "user_code")) != CLI_DONE)
         return exit;
@@ -254,7 +262,7 @@ static enum cli_exit sign_in_by_device(struct sign_in *self)
     fprintf(cli->err, "Sign in with %s in a browser on any device. Your code is %s:\n  %s\n", self->name,
             printable(cli, answered(self, "user_code")), page);
     (void)fflush(cli->err);
-    return poll_device(self);
+    return poll_device(self, verifier);
 }
 
 /* --- choosing --- */

@@ -20,6 +20,8 @@ static const char *value_for(struct cli *cli, const struct flag *flag)
 {
     if (flag->type == FLAG_CHOICE)
         return arena_text(&cli->arena, flag->choices, strcspn(flag->choices, "|"));
+    if (flag->type == FLAG_SENTENCE)
+        return "a whole text";
     return flag->type == FLAG_WORD ? arena_printf(&cli->arena, "my-%s", flag->name) : "1";
 }
 
@@ -129,6 +131,9 @@ static void words_take_what_flags_leave(void **state)
     struct ran ran =
         run("--parse", "rollout", "gate", "approve", "canary", "--plan-id", "p", "--reason=r", NULL);
     assert_int_equal(ran.exit, CLI_DONE);
+    ran_done(&ran);
+    ran = run("--parse", "rbac", "assign", "bob", "--reason=not", "admin", NULL);
+    assert_non_null(strstr(ran.err, "needs quotes"));
     ran_done(&ran);
     ran = run("--parse", "kill-switch", "reset", "cart", "--reason", "fix", "applied", "--root-cause", "leak",
               NULL);

@@ -226,12 +226,6 @@ static void publish_to(struct fixture *fixture, const char *plan_id, const char 
                         "'publish': true, 'stages': [{'target': {'labels': {'env': '%s'}}}]}",
                         plan_id, version, env, env)),
         RESULT_CREATED);
-    assert_result(
-        access_run(fixture, "rollout.recover", "ann", 0,
-                   access_json(fixture,
-                               "{'plan_id': '%s', 'strategy': 'rollback', 'policy': 'keep', 'reason': 'r'}",
-                               plan_id)),
-        RESULT_OK);
 }
 
 /* Goal: plans for staging choose no file for production, and don't push its plan out of sight however many there are. */

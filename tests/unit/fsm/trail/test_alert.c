@@ -84,6 +84,8 @@ static void target_gets_what_it_asked_for(void **state)
     struct fixture *self = *state;
     assert_result(fixture_run(self, "alert.target.set", TARGET("q", ", \"topics\": [\"quorum\"]")),
                   RESULT_CREATED);
+    assert_result(fixture_run(self, "alert.target.set", TARGET("w", ", \"topics\": [\"token\"]")),
+                  RESULT_INVALID); /* of level 3 */
     assert_result(fixture_run(self, "alert.target.set", TARGET("w", ", \"topics\": [\"weather\"]")),
                   RESULT_INVALID);
     uint64_t after = target(self, "q").delivered;

@@ -384,8 +384,8 @@ def check_hints(env, stderr):
         if shape in PARSED or "COMMAND" in words:
             continue
         PARSED.add(shape)
-        run = subprocess.run([str(BIN / "autonomy"), "--parse", *words], env={**env, "ASAN_OPTIONS": "detect_leaks=0"}, capture_output=True,
-                             text=True, errors="replace", timeout=PATIENCE_S, check=False)
+        run = subprocess.run([str(BIN / "autonomy"), "--parse", *words], env={**env, "ASAN_OPTIONS": "detect_leaks=0", "LD_PRELOAD": ""},
+                             capture_output=True, text=True, errors="replace", timeout=PATIENCE_S, check=False)
         assert run.returncode == 0 or re.search(r', not "[A-Z_]+"\n', run.stderr), f"a hint that doesn't work:\n{stderr}\n{run.stderr}"
 
 

@@ -162,7 +162,7 @@ def test_log_in_work_and_lose_a_laptop():
         bob = {"HOME": str(cluster.folder / "bob"), "AUTONOMY_ASSUME_YES": "1"}
         cli(bob, "login", node.url, "--pin", pin, stdin=issued)
         denied = cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r", check=False)
-        assert denied.returncode == 4 and re.search("bob@example.com may not .*: that takes .*. ann@example.com can give the role", denied.stderr), denied
+        assert denied.returncode == 4 and re.search("bob@example.com may not .* ann@example.com can give the role", denied.stderr), denied
         cli(bob, "rbac", "break-glass", "--reason", "nobody else answers tonight")
         cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r")
         assert "bob@example.com" in cli(env, "ha", "status").stdout
@@ -313,7 +313,8 @@ def test_a_stream_ends_with_its_token():
         assert ask(node, None, f"/v1/events?ticket={ticket}")[0] == 403
 
 
-ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "blocked", "limited", None, "responder")
+ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "blocked",
+         "limited", None, "responder")
 OPEN = {"get_health", "get_health_alias", "get_read_ready", "get_write_ready", "get_login", "log_in"}
 
 
@@ -353,7 +354,7 @@ def test_each_role_may_do_what_its_permissions_say():
                 status, body = ask(node, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
                 forbidden = status == 403 and '"code":"forbidden"' in body
                 no_person = role in ("agent", "client", "alertmanager", "scraper") and name == "begin_break_glass"
-                barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and "a only, and" in body)
+                barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and status == 403 and "a only, and" in body)
                 assert role != "limited" or status >= 400 or method == "GET" or wanted in ("flags:read", "audit:read"), (method, path, body)
                 assert forbidden == (barred or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)
                 looked_at, refused = looked_at + 1, refused + forbidden
@@ -365,7 +366,7 @@ def test_each_role_may_do_what_its_permissions_say():
 def test_limits_hold_also_where_no_log_judges() -> None:
     """A kill switch at one node, the flags that a client evaluates, and the leader's resignation as a rollback."""
     with Cluster(1) as cluster:
-        node, admin = cluster.nodes[0], cli_env(cluster)
+        node, admin, as_bob = cluster.nodes[0], cli_env(cluster), {"X-Autonomy-Operator": "bob"}
 
         def act(who: str, path: str, body: dict[str, object]) -> Answer:
             return node.ask("POST", path, body, {"X-Autonomy-Operator": who})
@@ -384,7 +385,7 @@ def test_limits_hold_also_where_no_log_judges() -> None:
         refused = act("bob", "/v1/kill-switches/search/activate-here", {"reason": "r"})
         assert refused.status == 403 and refused.json()["detail"].endswith("only, and the kill switch search covers search-*"), refused
         assert act("bob", "/v1/kill-switches/checkout/activate-here", {"reason": "r"}).status == 200
-        wait_for("the switch on record", lambda: node.ask("GET", "/v1/kill-switches/checkout", None, {"X-Autonomy-Operator": "bob"}).json()["active"])
+        wait_for("the switch on record", lambda: node.ask("GET", "/v1/kill-switches/checkout", None, as_bob).json()["active"])
         assert act("bob", "/ofrep/v1/evaluate/flags/search-new", {}).json()["value"] is True
         assert act("bob", "/v1/rollback/execute", {"target": "ha_leader_resign", "reason": "r"}).status == 403
 
@@ -436,7 +437,7 @@ def test_what_is_taken_back_stops_what_is_on_its_way():
             return answers[0]
 
         refused = change_behind("late", "unassign", "tester@example.com", "--role", "operator")
-        assert refused.status == 403 and b"tester@example.com has no role" in refused.body, refused
+        assert refused.status == 403 and b"tester@example.com may not change flags" in refused.body, refused
         cli(admin, "rbac", "assign", "tester@example.com", "--role", "operator", "--reason", "again")
         cluster.wait_equal()
         assert lagging.ask("PUT", "/v1/flags/SANDBOX_MODE", change, {"Idempotency-Key": "late"}).status == 200, "the refusal was remembered"

@@ -1,7 +1,7 @@
 /* A cluster of level 3 whose admin is ann, and commands that carry the credential of their sender. */
 #pragma once
 
-#include "support/fsm_fixture.h"
+#include "tests/support/fsm_fixture.h"
 
 #include "fsm/access/roles.h"
 

@@ -99,7 +99,8 @@ void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum c
     case CONTACT_BROKEN:
         state->reached = state->workers > 0; /* another connection goes on */
         state->waits = 0;
-        state->not_before_ms = now_ms + BROKEN_MS;
+        state->not_before_ms =
+            now_ms + BROKEN_MS > state->asked_until_ms ? now_ms + BROKEN_MS : state->asked_until_ms;
         snprintf(state->why, sizeof state->why, "%s", why);
         break;
     case CONTACT_NONE:
@@ -119,7 +120,7 @@ void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool den
     pthread_mutex_lock(&self->lock);
     state->denied = denied;
     if (retry_after_ms > 0 && state->not_before_ms < now_ms + retry_after_ms)
-        state->not_before_ms = now_ms + retry_after_ms;
+        state->not_before_ms = state->asked_until_ms = now_ms + retry_after_ms;
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -145,7 +146,7 @@ void dispatch_wake(struct dispatch *self, bool now)
     for (size_t i = 0; i < self->settings->peer_count; i++) {
         self->peers[i].idle_until_ms = 0;
         if (now)
-            self->peers[i].not_before_ms = 0;
+            self->peers[i].not_before_ms = self->peers[i].asked_until_ms = 0;
     }
     pthread_mutex_unlock(&self->lock);
 }

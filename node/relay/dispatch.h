@@ -32,6 +32,7 @@ struct peer_state {
     uint64_t idle_until_ms;        /* there was nothing for it */
     uint32_t workers;              /* that are busy with it */
     uint64_t not_before_ms, waits; /* in a row */
+    uint64_t asked_until_ms;       /* the end of a pause that the peer has asked for */
     uint32_t patience;             /* times the acknowledgement's timeout: slow peers get more */
     bool denied;                   /* it didn't take this host's proof last time */
     char why[200];                 /* it takes nothing; "": it does */

@@ -159,6 +159,16 @@ static void acquit_endpoint(struct relay *self, size_t peer)
         dispatch_acquit(&self->dispatch, peer);
 }
 
+static void give_back(struct relay *self, struct parcels *parcels, size_t peer)
+{
+    for (size_t i = 0; i < parcels->count; i++) {
+        parcels->items[i].fate = PARCEL_BROKEN_OFF;
+        parcels->items[i].why = "the peer has asked for a pause";
+    }
+    settle(self, parcels);
+    dispatch_idle(&self->dispatch, ledger_now_ms(self->ledger), peer);
+}
+
 static void send_some(struct relay *self, struct courier *courier, struct parcels *parcels, size_t peer)
 {
     const struct relay_peer *to = &self->settings->peers[peer];
@@ -181,9 +191,14 @@ static void send_some(struct relay *self, struct courier *courier, struct parcel
         return;
     }
     dispatch_look(&self->dispatch, peer, &state);
+    if (ledger_now_ms(self->ledger) < state.asked_until_ms) { /* another worker has heard that meanwhile */
+        give_back(self, parcels, peer);
+        return;
+    }
     courier_send(courier, peer, state.patience, parcels, &result);
-    settle(self, parcels);
+    /* First: once they are settled, other workers can take them. */
     dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied, result.retry_after_ms);
+    settle(self, parcels);
     dispatch_report(&self->dispatch, ledger_now_ms(self->ledger), peer, result.contact, result.timed_out,
                     result.why);
 }

@@ -3,6 +3,16 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/hash.h"
+
+void access_token_make(char out[ACCESS_TOKEN_BYTES])
+{
+    uint8_t secret[DIGEST_BYTES];
+    random_bytes(secret, sizeof secret);
+    memcpy(out, CREDENTIAL_TOKEN_START, sizeof CREDENTIAL_TOKEN_START);
+    hex_encode(secret, sizeof secret, out + strlen(CREDENTIAL_TOKEN_START));
+    explicit_bzero(secret, sizeof secret);
+}
 
 void access_token_split(char *text, struct access_token *out)
 {

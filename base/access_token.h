@@ -5,12 +5,17 @@
 #pragma once
 
 #include "base/bytes.h"
+#include "base/credential_id.h"
 #include "base/error.h"
+
+#define ACCESS_TOKEN_BYTES (sizeof CREDENTIAL_TOKEN_START + 2 * DIGEST_BYTES) /* with its NUL */
 
 struct access_token {
     const char *text, *pin, *url; /* NULL: it isn't there */
 };
 
+/** A new one, of 256 random bits. */
+void access_token_make(char out[ACCESS_TOKEN_BYTES]);
 /** @param text  is cut into its words, which `out` borrows */
 void access_token_split(char *text, struct access_token *out);
 /** From a file, which may be written anew at any time. @param content  has the words: bytes_forget() it

@@ -84,7 +84,7 @@ bool credential_put(struct apply *apply, const uint8_t digest[DIGEST_BYTES], con
 void credential_delete(struct apply *apply, const struct credential_found *found);
 /** @return how many sessions of the issuer there were */
 uint64_t credentials_end_sessions(struct apply *apply, const char *issuer);
-/** Good ones of the room that end within CREDENTIAL_NOTICE_MS, counted up to 1,000. */
+/** Good ones of the room whose end is due to be announced, among the 1,000 that end first. */
 uint64_t credentials_ending(struct reader reader, enum credential_room room);
 /** Tells the trail of those that end soon, once each. */
 void credential_tick(struct apply *apply);

@@ -125,7 +125,10 @@ static void set_record(struct apply *apply, const uint8_t *digest, const struct 
         store_delete(apply->store, &key);
     if (!reader_get_record(apply_reader(apply), &of_counts, &credential_counts_schema, apply->arena, &counts))
         return;
-    counts.of[room_of(self)] += there ? 1 : UINT64_MAX;
+    if (there)
+        counts.of[room_of(self)]++;
+    else
+        counts.of[room_of(self)]--;
     store_put_record(apply->store, &of_counts, &credential_counts_schema, &counts);
     set_index(apply, owner_key(self->principal), digest, there);
     set_index(apply, end_key(room_of(self), self->expires_ms), digest, there);
@@ -337,21 +340,20 @@ uint64_t credentials_end_sessions(struct apply *apply, const char *issuer)
 
 /* --- what ends soon --- */
 
-static bool count_visit(void *context, struct span key, struct span value)
-{
-    uint64_t *count = context;
-    (void)key, (void)value;
-    return ++*count < ENDING_COUNTED;
-}
-
 uint64_t credentials_ending(struct reader reader, enum credential_room room)
 {
     const struct store_meta *meta = reader_meta(reader);
     const uint64_t now_ms = store_wall_ms(meta, meta->time_ms);
     const struct store_key first = end_key(room, now_ms + 1),
-                           limit = end_key(room, now_ms + CREDENTIAL_NOTICE_MS);
+                           limit = end_key(room, now_ms + CREDENTIAL_NOTICE_MS + 1);
+    struct arena arena;
+    struct search search = {.reader = reader, .arena = &arena, .count_max = ENDING_COUNTED};
     uint64_t count = 0;
-    reader_scan_range(reader, &first, &limit, count_visit, &count);
+    arena_init(&arena, ENDING_COUNTED * ONE_ARENA_BYTES);
+    reader_scan_range(reader, &first, &limit, search_visit, &search);
+    for (const struct credential_found *found = search.found; found; found = found->next)
+        count += notice_ms(&found->credential) != 0 && notice_ms(&found->credential) <= now_ms;
+    arena_done(&arena);
     return count;
 }
 
@@ -401,15 +403,20 @@ static void tell_ending(struct apply *apply, const struct credential_found *all)
                                                .field_count = 2});
 }
 
+static bool note_found(void *found, struct span key, struct span value)
+{
+    (void)key, (void)value;
+    *(bool *)found = true;
+    return false;
+}
+
 /** A cluster without credentials needs no indexes. */
-static bool awaits_indexes(struct reader reader)
+static bool has_credentials(struct reader reader)
 {
     const struct store_key all = store_key1('C', span_of(NULL, 0));
-    uint64_t count = ENDING_COUNTED - 1; /* the first one ends the scan */
-    if (reader_meta(reader)->level < LEVEL_IDENTITY || credentials_are_indexed(reader))
-        return false;
-    reader_scan(reader, &all, false, count_visit, &count);
-    return count == ENDING_COUNTED;
+    bool found = false;
+    reader_scan(reader, &all, false, note_found, &found);
+    return found;
 }
 
 void credential_tick(struct apply *apply)
@@ -419,7 +426,7 @@ void credential_tick(struct apply *apply)
                            limit = store_key_u64('F', apply_wall_ms(apply) + 1);
     if (apply->level < LEVEL_IDENTITY)
         return;
-    if (awaits_indexes(search.reader))
+    if (has_credentials(search.reader))
         credentials_prepare(apply);
     search.count_max = NOTICES_A_TICK;
     struct search early = search;
@@ -445,8 +452,10 @@ uint64_t credential_next_deadline_ms(struct view *view)
     uint64_t wall_ms = 0;
     if (reader_meta(reader)->level < LEVEL_IDENTITY)
         return 0;
+    if (!credentials_are_indexed(reader))
+        return has_credentials(reader) ? FSM_DEADLINE_SWEEP : 0;
     scan_told_early(reader, first_notice_visit, &wall_ms);
-    if (wall_ms != 0 || awaits_indexes(reader))
+    if (wall_ms != 0)
         return FSM_DEADLINE_SWEEP;
     reader_scan_range(reader, &first, &limit, first_notice_visit, &wall_ms);
     return store_time_ms(reader_meta(reader), wall_ms);

@@ -106,8 +106,7 @@ static const char *fault_of(const struct issuer *self)
 {
     if (strlen(self->name) > ISSUER_NAME_BYTES_MAX)
         return "name: at most 32 bytes";
-    if (strncasecmp(PRINCIPAL_HOST, self->name, strlen(self->name)) == 0 &&
-        PRINCIPAL_HOST[strlen(self->name)] == ':')
+    if (strcasecmp(self->name, "host") == 0)
         return "name: hosts have that one";
     if (!is_safe_url(self->url))
         return "url: it begins with https://, and has no user, query or fragment";

@@ -253,7 +253,7 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
     if (fault != NULL)
         apply_refuse_with(apply, RESULT_INVALID, "path", "url", "url: %s", fault);
     for (size_t i = 0; i < body->topic_count && !apply_refused(apply); i++)
-        if (!alert_topic_known(body->topics[i], apply->level < 2 ? 2 : apply->level))
+        if (!alert_topic_known(body->topics[i], apply->level))
             apply_refuse_with(apply, RESULT_INVALID, "path", "topics",
                               "topics[%zu]: there are no alerts about \"%.64s\"; there are: rollback, "
                               "escalation, kill-switch, quorum, split-brain, break-glass, host, delivery%s",

@@ -44,8 +44,8 @@ static void parse_renewed(struct host_token *self, char *line)
     if (!word || strcmp(word, digest) != 0)
         return;
     while (self->renewed_count < HOST_TOKEN_RENEWED_MAX && (word = strtok_r(NULL, " \n", &rest)))
-        if (strlen(word) == HOST_TOKEN_BYTES - 1)
-            memcpy(self->renewed[self->renewed_count++], word, HOST_TOKEN_BYTES);
+        if (strlen(word) == ACCESS_TOKEN_BYTES - 1)
+            memcpy(self->renewed[self->renewed_count++], word, ACCESS_TOKEN_BYTES);
 }
 
 /** @return false: the file is there, and can't be read now */
@@ -112,13 +112,8 @@ void host_token_rotate(struct host_token *self)
 
 void host_token_propose(struct host_token *self, char digest[HOST_TOKEN_DIGEST_BYTES])
 {
-    if (!self->next[0]) {
-        uint8_t secret[DIGEST_BYTES];
-        char hex[2 * sizeof secret + 1];
-        random_bytes(secret, sizeof secret);
-        hex_encode(secret, sizeof secret, hex);
-        snprintf(self->next, sizeof self->next, CREDENTIAL_TOKEN_START "%s", hex);
-    }
+    if (!self->next[0])
+        access_token_make(self->next);
     digest_text(self->next, digest);
 }
 
@@ -136,8 +131,8 @@ enum error_code host_token_adopt(struct host_token *self, struct error *error)
     if (code != ERROR_OK)
         return code;
     if (has_previous)
-        memmove(self->renewed[1], host_token_text(self), HOST_TOKEN_BYTES);
-    memcpy(self->renewed[0], self->next, HOST_TOKEN_BYTES);
+        memmove(self->renewed[1], host_token_text(self), ACCESS_TOKEN_BYTES);
+    memcpy(self->renewed[0], self->next, ACCESS_TOKEN_BYTES);
     self->renewed_count = has_previous ? 2 : 1;
     self->in_use = 0;
     self->unread = false;

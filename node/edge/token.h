@@ -16,20 +16,19 @@
 #include "node/edge/settings.h"
 
 #define HOST_TOKEN_DIGEST_BYTES (2 * DIGEST_BYTES + 1)
-#define HOST_TOKEN_BYTES        (sizeof CREDENTIAL_TOKEN_START + 2 * DIGEST_BYTES)
 #define HOST_TOKEN_RENEWED_MAX  2u
 
 struct host_token {
     const char *configured_path; /* NULL: there is none */
     char path[PATH_TEXT_BYTES];
-    struct bytes content;                                   /* of `configured_path` */
-    struct access_token configured;                         /* borrows from `content` */
-    char renewed[HOST_TOKEN_RENEWED_MAX][HOST_TOKEN_BYTES]; /* newest first */
+    struct bytes content;                                     /* of `configured_path` */
+    struct access_token configured;                           /* borrows from `content` */
+    char renewed[HOST_TOKEN_RENEWED_MAX][ACCESS_TOKEN_BYTES]; /* newest first */
     uint32_t renewed_count;
-    bool unread;                 /* `path` is there, and could not be read: each reload tries again */
-    uint32_t in_use;             /* an index into `renewed`; `renewed_count`: the configured one */
-    char next[HOST_TOKEN_BYTES]; /* made for a renewal that hasn't succeeded yet; "": none */
-    uint64_t changes;            /* goes up with each other token in use, and whenever `configured` moves */
+    bool unread;                   /* `path` is there, and could not be read: each reload tries again */
+    uint32_t in_use;               /* an index into `renewed`; `renewed_count`: the configured one */
+    char next[ACCESS_TOKEN_BYTES]; /* made for a renewal that hasn't succeeded yet; "": none */
+    uint64_t changes;              /* goes up with each other token in use, and whenever `configured` moves */
 };
 
 void host_token_init(struct host_token *self, const struct edge_settings *settings);

@@ -190,7 +190,7 @@ static bool speaks_for_another_host(const struct request *request)
 {
     static const char *const names[] = {"host_id", "node_id"};
     const char *value = NULL;
-    if (strncmp(request->prover, PRINCIPAL_HOST, strlen(PRINCIPAL_HOST)) != 0)
+    if (!principal_is_host(request->prover))
         return false;
     for (size_t i = 0; i < sizeof names / sizeof names[0] && value == NULL; i++)
         value = route_parameter(request->route, names[i], request->parts, request->part_count);

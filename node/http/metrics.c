@@ -462,7 +462,8 @@ static const struct metric table[] = {
     GAUGE("break_glass", "", "", "Uses of break-glass that nobody has acknowledged yet.",
           FIELD(READ_U64, node.break_glass)),
     GAUGE("tokens_ending", "", "of",
-          "Tokens and certificates that end within 14 days, of hosts and of others; counted up to 1,000.",
+          "Tokens and certificates that end within 14 days and have been due for an alert, of hosts and of "
+          "others; counted up to 1,000.",
           BY(write_tokens_ending)),
     GAUGE("fenced", "", "", "1 while this node is fenced off, because the cluster continues without it.",
           BY(write_fenced)),

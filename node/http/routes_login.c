@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/access_token.h"
 #include "base/hash.h"
 #include "base/jwt.h"
 #include "base/logger.h"
@@ -22,7 +23,6 @@
 #define PERSON_JWT_AGE_MAX_S 600u
 #define CONFIRM_MS           5000u /* however long a stranger offers to wait */
 #define ROUNDS_MAX           3u    /* when the issuer's record keeps changing */
-#define SECRET_BYTES         32u
 #define EMERGENCY            "sudo autonomyd admin-token"
 
 struct login_body {
@@ -57,7 +57,7 @@ struct login {
     struct issuer issuer;
     bool doubted; /* the keys, once */
     uint32_t rounds;
-    const char *token;
+    char token[ACCESS_TOKEN_BYTES];
 };
 
 static struct login *login_of(const struct request *request)
@@ -458,12 +458,10 @@ static void answer_session(struct request *request)
 /* Under an id of the node's own. Under the client's, a repeat would get the first answer, for a token that is gone. */
 static void propose_session(struct request *request, struct login *self, struct session_begin *session)
 {
-    uint8_t secret[SECRET_BYTES], *digest = arena_new(&request->arena, DIGEST_BYTES);
-    char hex[2 * SECRET_BYTES + 1], id[REQUEST_ID_BYTES_MAX + 1] = {REQUEST_ID_NODE};
+    uint8_t *digest = arena_new(&request->arena, DIGEST_BYTES);
+    char id[REQUEST_ID_BYTES_MAX + 1] = {REQUEST_ID_NODE};
     struct error error = {0};
-    random_bytes(secret, sizeof secret);
-    hex_encode(secret, sizeof secret, hex);
-    self->token = arena_printf(&request->arena, CREDENTIAL_TOKEN_START "%s", hex);
+    access_token_make(self->token);
     hash_once(self->token, strlen(self->token), digest);
     session->digest = span_of(digest, DIGEST_BYTES);
     random_id(id + 1);

@@ -65,17 +65,22 @@ static bool sees_flag(const void *limits, const char *key)
     return limits_cover_flag(limits, key);
 }
 
-/** Limits narrow what a client evaluates, and nothing that other roles read. */
-static void narrow(struct request *request, struct view *view, struct ofrep_question *question)
+/** Limits narrow what a client evaluates, and nothing that other roles read. A token or role that has gone since it was
+ * checked is an error: an empty list would send the client to the defaults in its code. */
+static enum error_code narrow(struct request *request, struct view *view, struct ofrep_question *question,
+                              struct error *error)
 {
     struct limits *limits = arena_new(&request->arena, sizeof *limits);
     struct rights rights;
     (void)rights_read(view_reader(view), &request->arena, request->principal, request->credential, &rights);
+    if (!roles_have(rights.roles | rights.limited, PERMISSION_READ_FLAGS))
+        return error_set(error, ERROR_DENIED, "your token or role was taken back a moment ago");
     if (!roles_have(rights.limited, PERMISSION_READ) &&
         rights_limit(&request->arena, &rights, PERMISSION_READ_FLAGS, limits)) {
         question->sees = sees_flag;
         question->viewer = limits;
     }
+    return view_result(view, error);
 }
 
 static void refuse(struct request *request, const char *key, const char *why)
@@ -96,9 +101,8 @@ static bool take_flags(struct request *request, struct ofrep_question *question,
         (void)error_set(&error, ERROR_UNAVAILABLE, "this node has started and is still catching up");
     else if (service_view(request->service, &view, &error) == ERROR_OK) {
         request->answer.index = view_index(view);
-        if (request->limited)
-            narrow(request, view, question);
-        (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
+        if (!request->limited || narrow(request, view, question, &error) == ERROR_OK)
+            (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
         service_view_close(request->service, view);
     }
     if (error.code != ERROR_OK)

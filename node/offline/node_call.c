@@ -21,10 +21,10 @@ struct question {
 
 static enum error_code code_of(uint32_t status)
 {
-    return status == 404   ? ERROR_NOT_FOUND
-           : status == 409 ? ERROR_CONFLICT
-           : status >= 500 ? ERROR_UNAVAILABLE
-                           : ERROR_DENIED;
+    return status == 404                    ? ERROR_NOT_FOUND
+           : status == 409                  ? ERROR_CONFLICT
+           : status == 429 || status >= 500 ? ERROR_UNAVAILABLE
+                                            : ERROR_DENIED;
 }
 
 static void on_answer(void *context, const struct client_answer *answer)

@@ -166,9 +166,7 @@ int rejoin_command_main(int argc, char **argv)
     else
         fprintf(stderr, "autonomyd recover rejoin: %s\n", error.message);
     config_done(&config);
-    return result == ERROR_OK ? EXIT_CLEAN
-           : result == ERROR_LOCKED || result == ERROR_IO || result == ERROR_NO_SPACE ||
-                   result == ERROR_UNKNOWN || result == ERROR_UNAVAILABLE || result == ERROR_TIMEOUT
-               ? EXIT_ENVIRONMENT
-               : EXIT_REFUSED;
+    return result == ERROR_OK        ? EXIT_CLEAN
+           : result == ERROR_TIMEOUT ? EXIT_ENVIRONMENT
+                                     : exit_code_of(result);
 }

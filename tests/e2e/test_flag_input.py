@@ -87,6 +87,7 @@ flags:
   half: {variants: {low: .25, high: .5}, defaultVariant: high}
   hex: {variants: {a: 0x1F, b: +5}, defaultVariant: a}
   named: {variants: {True: a, False: b}, defaultVariant: False, safe: False, targeting: {if: [{"==": [{var: beta}, True]}, True, False]}}
+  sim: {<<: *usual, targeting: {if: [{in: [{var: sim}, [89490200001234567890]]}, on, off]}}
   newer:
     <<: *usual
     targeting: {if: [{and: [{sem_ver: [{var: version}, ">=", 1.10]}, {starts_with: [{var: phone}, +49]}]}, on, off]}
@@ -104,6 +105,7 @@ def test_files_mean_what_they_say() -> None:
         assert [evaluate(node, key)["value"] for key in ("caps", "half", "hex", "named")] == [False, 0.5, 31, "b"]
         assert evaluate(node, "named", {"beta": True})["value"] == "a"
         assert [evaluate(node, "newer", {"version": v, "phone": "+4930"})["value"] for v in ("1.9.0", "1.10.0")] == [False, True]
+        assert evaluate(node, "sim", {"sim": "89490200001234567890"})["value"] is True
         caps = ask(env, "flags", "get", "caps")["definition"]
         assert (caps["description"], caps["owner"], caps["tags"]) == ("1.10", "0x1F", ["True", "+5"]), caps
 

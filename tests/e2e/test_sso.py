@@ -279,6 +279,8 @@ def keys_on_record(world: World) -> None:
                       ({"email_verified": "false"}, "hasn't verified"), ({"azp": "other"}, "another client"),
                       ({"email": None}, "no claim email")):
         refused(node, {"jwt": signer.sign(**{**ann, **more})}, why)
+    overage = {**{name: value for name, value in ann.items() if name != "groups"}, "_claim_names": {"groups": "src1"}}
+    refused(node, {"jwt": signer.sign(**overage)}, "more groups than fit")
     refused(node, {"jwt": Signer().sign(**ann)}, "add it again with --keys")
     run = cli(world.home("ann"), *world.login_words("--sso"), check=False)
     assert run.returncode == 2 and "--issuer: com (example.com), org (example.org)" in run.stderr, run

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/access_token.h"
 #include "base/certificate.h"
 #include "base/clock.h"
 #include "base/credential_id.h"
@@ -15,7 +16,6 @@
 #include "tools/autonomy/table.h"
 #include "tools/autonomy/user_identity.h"
 
-#define SECRET_BYTES 32u
 #define ENDS_SOON_MS (14ull * 86400 * 1000)
 
 static uint64_t valid_s(const struct cli *cli)
@@ -38,12 +38,10 @@ static enum cli_exit put_on_record(struct cli *cli, const char *who, const char 
 enum cli_exit credential_issue(struct cli *cli, const char *who, const char *reason, char *out,
                                size_t out_bytes)
 {
-    uint8_t secret[SECRET_BYTES], digest[DIGEST_BYTES];
-    char hex[2 * SECRET_BYTES + 1], token[sizeof hex + sizeof CREDENTIAL_TOKEN_START];
+    uint8_t digest[DIGEST_BYTES];
+    char token[ACCESS_TOKEN_BYTES];
     json_t *answer = NULL;
-    random_bytes(secret, sizeof secret);
-    hex_encode(secret, sizeof secret, hex);
-    snprintf(token, sizeof token, CREDENTIAL_TOKEN_START "%s", hex);
+    access_token_make(token);
     hash_once(token, strlen(token), digest);
     const enum cli_exit exit = put_on_record(cli, who, "token", digest, reason, &answer);
     if (exit == CLI_DONE)
@@ -81,7 +79,7 @@ static enum cli_exit issue_certificate(struct cli *cli, const char *who, const c
 enum cli_exit run_credential_issue(struct cli *cli)
 {
     const char *who = cli->positional[0], *path = cli_value(cli, "certificate");
-    char token[2 * SECRET_BYTES + sizeof CREDENTIAL_TOKEN_START + 1];
+    char token[ACCESS_TOKEN_BYTES];
     if (path)
         return issue_certificate(cli, who, path);
     const enum cli_exit exit = credential_issue(cli, who, cli_value(cli, "reason"), token, sizeof token);

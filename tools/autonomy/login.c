@@ -285,7 +285,7 @@ static void print_session(struct cli *cli, const json_t *who)
     }
     fputc('\n', cli->out);
     if (cli_from_environment("AUTONOMY_TOKEN"))
-        fputs("autonomy: warning: AUTONOMY_TOKEN is set, and later commands use it instead of this session\n",
+        fputs("autonomy: warning: AUTONOMY_TOKEN is set, and later commands use it instead of this login\n",
               cli->err);
 }
 

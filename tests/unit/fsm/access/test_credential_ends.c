@@ -52,6 +52,27 @@ static void an_end_is_told_once_and_fourteen_days_ahead(void **state)
     assert_int_equal(next_deadline_ms(fixture), 0);
 }
 
+static uint64_t ending(struct fixture *fixture, enum credential_room room)
+{
+    struct view *view = view_open(fixture->fsm);
+    const uint64_t count = credentials_ending(view_reader(view), room);
+    view_close(view);
+    return count;
+}
+
+static void the_metric_counts_what_is_announced(void **state)
+{
+    struct fixture *fixture = *state;
+    access_issue(fixture, "bob", 1, 30);
+    access_issue(fixture, HOST, 2, 30);
+    tick_after(fixture, 19); /* the host isn't even to renew yet */
+    access_issue(fixture, "for-a-week", 3, 7);
+    assert_int_equal(ending(fixture, ROOM_TOKENS), 1);
+    assert_int_equal(ending(fixture, ROOM_HOSTS), 0);
+    tick_after(fixture, 4);
+    assert_int_equal(ending(fixture, ROOM_HOSTS), 1);
+}
+
 static struct result renew(struct fixture *fixture, const char *who, uint32_t with, uint32_t number)
 {
     return access_run(fixture, "credential.renew", who, with,
@@ -170,6 +191,7 @@ int main(void)
         ACCESS_TEST(a_thief_cannot_outrun_a_new_token_by_renewing),
         cmocka_unit_test_setup_teardown(a_restore_brings_the_level_that_todays_tokens_need, fixture_set_up,
                                         fixture_tear_down),
+        ACCESS_TEST(the_metric_counts_what_is_announced),
         ACCESS_TEST(hosts_have_a_room_of_their_own),
         cmocka_unit_test_setup_teardown(tokens_of_level_2_are_taken_over, fixture_set_up, fixture_tear_down),
     };

@@ -46,7 +46,9 @@ def damage(node: Node) -> str:
     runs = {path: longest_run(data) for path, data in tables.items() if len(data) >= LARGE}
     run = [key for key, _ in max(runs.values(), key=len) if key.encode() not in recent]
     assert len(run) > 50, "the flags are in a table after a graceful stop"
-    victim = run[len(run) // 2]
+    # Far from where any table's run ends: opening reads that block, and a few flags beyond it may be in the table unseen.
+    ends = [int(key[-3:]) for places in runs.values() for key, _ in places[:1] + places[-1:]]
+    victim = max(run, key=lambda key: min(abs(int(key[-3:]) - end) for end in ends))
     for path, places in runs.items():
         for key, at in places:
             if key == victim:

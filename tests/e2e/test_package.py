@@ -370,7 +370,10 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
         block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
         assert count == 1, block
         follow(hosts, [(on, before, block, until)] + page[join_at + 1:removal_at], at_once=True)
+        pin = hosts["n1"].run("autonomyd", "pin").stdout
         follow(hosts, security)
+        for host in hosts.values():  # the page ends with a renewal, which ends an admin token that is made before a node has switched
+            wait_for(f"{host.name} to use the new authority", lambda host=host: host.run("autonomyd", "pin").stdout != pin)
         ids = {name: prop(host, "MainPID") for name, host in hosts.items()}
         with Writer(hosts["n1"]) as writer:
             follow(hosts, upgrade)

@@ -53,7 +53,9 @@ struct command_entry {
     X(approval)     /* switch_reset.c: 55, 56 */ \
     X(restart)      /* restart.c: 160 .. 162 */ \
     X(issuer)       /* issuer.c: 140 .. 142 */ \
-    X(invitation)   /* invitation.c: 170, 171 */
+    X(invitation)   /* invitation.c: 170, 171 */ \
+    X(incident)     /* incident.c: 180 .. 183 */ \
+    X(label)        /* label.c: 190 */
 /* clang-format on */
 #define COMMAND_MODULE_EXTERN(name)                                                                          \
     extern const struct command_entry name##_commands[];                                                     \

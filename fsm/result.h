@@ -64,7 +64,9 @@
     X(RESULT_NOT_ASKED, "no_reset_asked", 409)                                                               \
     X(RESULT_RESTART_NOT_FOUND, "restart_not_found", 404)                                                    \
     X(RESULT_RESTART_PHASE, "restart_phase", 409)                                                            \
-    X(RESULT_ISSUER_NOT_FOUND, "issuer_not_found", 404)
+    X(RESULT_ISSUER_NOT_FOUND, "issuer_not_found", 404)                                                      \
+    X(RESULT_INCIDENT_NOT_FOUND, "incident_not_found", 404)                                                  \
+    X(RESULT_INCIDENT_CLOSED, "incident_closed", 409)
 
 #define RESULT_ENUM(code, name, status) code,
 enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };

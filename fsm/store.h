@@ -2,7 +2,7 @@
 /* Keys and records of the state over base/kv: one column of sorted keys, one prefix a record type.
  *
  *   'm' name                             meta: applied (index, term, time, digest, audit seq and hash, counts),
- *                                        level, cluster, configuration
+ *                                        level, cluster, configuration, label
  *   'p' plan_id                          plan
  *   'P' phase(1) plan_id                 - (index by phase)
  *   'n' plan_id \0 node_id               a node's progress in a plan
@@ -39,6 +39,7 @@
  *   'M' "credentials"                    how many there are in each room
  *   'M' "responders"                     - (an admin has named one)
  *   'O' name                             issuer
+ *   'j' kind(1) ...                      incidents, their notes, and which are open: incident/incident.h
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'l' term(8)                          leadership epoch

@@ -48,17 +48,19 @@ def rank(calls: list[Call]) -> dict[Call, int]:
     return ranks
 
 
-def draw(calls: list[Call], modes: tuple[str, ...], most: int, rng: random.Random) -> list[tuple[Call, str]]:
-    """Of each name the first call, the last one and one more, in every mode that it takes. When that is too much, the most important ones."""
+def draw(calls: list[Call], modes: tuple[str, ...], ranked: bool, rng: random.Random) -> list[tuple[Call, str]]:
+    """Of each name the first call, the last one and one more, in every mode that it takes.
+
+    @param ranked  the most important ones come first"""
     ranks, names = rank(calls), dict[str, list[Call]]()
     for call in calls:
         names.setdefault(call.kind, []).append(call)
     chosen = [call for same in names.values() for call in dict.fromkeys((same[0], same[-1], rng.choice(same)))]
     rng.shuffle(chosen)
     plays = [(ranks[call] + 2 * turn, call, mode) for call in chosen for turn, mode in enumerate(m for m in modes if call.takes(m))]
-    if most:
+    if ranked:
         plays.sort(key=lambda play: play[0])
-    return [(call, mode) for _, call, mode in plays[:most or None]]
+    return [(call, mode) for _, call, mode in plays]
 
 
 class Session:
@@ -86,11 +88,12 @@ class Session:
             calls = [call for call in calls if wanted in call.name]
         elif not scenario.reads:
             calls = [call for call in calls if call.call != "read"]
-        return draw(calls, modes, self.arguments.plays, random.Random(f"{self.arguments.seed} {self.name}"))
+        return draw(calls, modes, self.arguments.plays > 0, random.Random(f"{self.arguments.seed} {self.name}"))
 
     def run(self) -> Iterator[Play]:
-        """Until a violation, with --keep."""
-        said, wrong = time.monotonic(), 0
+        """Until a violation, with --keep. What another thread called in the run without faults may not come again: such a play counts for
+        nothing, and the next call takes its place."""
+        said, wrong, met, missed = time.monotonic(), 0, 0, set[Call]()
         if time.monotonic() > self.arguments.deadline:
             return
         try:
@@ -99,14 +102,20 @@ class Session:
             if clean.violations:
                 yield clean
             plays = self.draw()
-            for number, (call, mode) in enumerate(plays, 1):
-                if time.monotonic() > self.arguments.deadline:
+            most = min(self.arguments.plays or len(plays), len(plays))
+            for call, mode in plays:
+                if met == most or time.monotonic() > self.arguments.deadline:
                     return
+                if self.arguments.plays and call in missed:
+                    continue
                 if time.monotonic() > said + SAY_EVERY_S:
                     said = time.monotonic()
-                    print(f"{self.name}: {number} of {len(plays)} calls, {wrong} with a violation", file=sys.stderr, flush=True)
+                    print(f"{self.name}: {met} of {most} calls, {wrong} with a violation", file=sys.stderr, flush=True)
                 play = self.play(call, mode)
                 wrong += bool(play.violations)
+                met += bool(play.failed)
+                if not play.failed:
+                    missed.add(call)
                 yield play
                 if play.violations and self.arguments.keep:
                     return

@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import pathlib
+import random
 import re
 import shlex
 import shutil
@@ -29,6 +30,7 @@ PATIENCE_S = 60  # for anything that must happen; only a hang takes that long
 UNHURRIED = {"election_timeout_ms": 1500}
 LEAD = "lead@example.com"  # who approves
 PEOPLE = ("tester@example.com", "oncall@example.com", LEAD)  # who asks in tests
+SEED = int(os.environ.get("AUTONOMY_SEED") or random.randrange(10**6))  # of what tests draw; tools/test takes it from the tree
 SECURE = os.environ.get("AUTONOMY_SECURITY") == "on"  # the same tests with encryption and proven identities
 
 

@@ -2,7 +2,7 @@
 """kill -9 of the agent and of keepers, anywhere: a whole version runs, in one worker, and every offer comes to an end.
 
   test_edge_kills.py                   a short slice
-  EDGE_KILLS=500 test_edge_kills.py    as many kills as you like; EDGE_SEED=N plays a run again
+  EDGE_KILLS=500 test_edge_kills.py    as many kills as you like; AUTONOMY_SEED=N plays a run again
 """
 import contextlib
 import os
@@ -11,10 +11,9 @@ import signal
 import time
 
 from edge import Archive, ControlPlane, Host, Json, fleet, free_port, get, manifest
-from harness import main, wait_for
+from harness import SEED, main, wait_for
 
 KILLS = int(os.environ.get("EDGE_KILLS", "25"))
-SEED = int(os.environ.get("EDGE_SEED", str(random.randrange(1 << 30))))
 
 
 def kill_somebody(host: Host, chance: random.Random) -> str:
@@ -69,7 +68,7 @@ def play(plane: ControlPlane, host: Host, chance: random.Random) -> None:
 
 
 def test_kills_leave_one_whole_version_in_one_worker() -> None:
-    print(f"# EDGE_SEED={SEED} EDGE_KILLS={KILLS}", flush=True)
+    print(f"# AUTONOMY_SEED={SEED} EDGE_KILLS={KILLS}", flush=True)
     with fleet(limits={"start_seconds": 2}) as (plane, host):
         play(plane, host, random.Random(SEED))
 

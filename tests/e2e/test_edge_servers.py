@@ -3,7 +3,7 @@
 never two starts of one worker at once, and never a process left.
 
   test_edge_servers.py                   a short slice
-  EDGE_KILLS=300 test_edge_servers.py    as many moments as you like; EDGE_SEED=N plays a run again
+  EDGE_KILLS=300 test_edge_servers.py    as many moments as you like; AUTONOMY_SEED=N plays a run again
 
 The test doesn't find processes as the agent does: a worker's are those whose working folder is a version, and its session tells the start.
 """
@@ -18,12 +18,11 @@ import time
 from collections.abc import Iterator
 
 from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, free_port, get, manifest, ready
-from harness import BIN, Skip, main, wait_for
+from harness import BIN, SEED, Skip, main, wait_for
 from test_edge_processes import group_for
 from unpacked import unpacked
 
 KILLS = int(os.environ.get("EDGE_KILLS", "6"))
-SEED = int(os.environ.get("EDGE_SEED", str(random.randrange(1 << 30))))
 NAMES = ("nginx", "gunicorn", "sudo")
 
 NGINX = """daemon off; worker_processes 2; pid {data}/pid; events {{}}
@@ -129,7 +128,7 @@ def test_servers_run_once_and_leave_nothing() -> None:
     for program in ("/usr/bin/gunicorn", "/usr/bin/sudo"):
         if not os.path.exists(program):
             raise Skip(f"NOT CHECKED: {program} is not installed")
-    print(f"# EDGE_SEED={SEED} EDGE_KILLS={KILLS}", flush=True)
+    print(f"# AUTONOMY_SEED={SEED} EDGE_KILLS={KILLS}", flush=True)
     with fleet() as (plane, host), group_for(host) as group, watched(host) as starts:
         host.folder.chmod(0o755)
         shutil.copy(BIN / "sample-worker", host.folder / "worker")

@@ -8,7 +8,7 @@ import random
 import subprocess
 import sys
 
-from harness import BIN, ROOT, main
+from harness import BIN, ROOT, SEED, main
 
 # What decides something at the next start is played each time; of the others some, as long as there is time.
 ALWAYS = ["backup-offline", "force-quorum", "activate-here", "relay-receiver", "agent-activate"]
@@ -30,10 +30,9 @@ def chosen(names: list[str]) -> list[str]:
 
 
 def test_what_was_told_holds_when_a_call_fails() -> None:
-    seed = random.SystemRandom().randrange(10**6)
-    drawn = random.Random(seed).sample(SOMETIMES, 3)
-    run = play(*chosen(ALWAYS + drawn), "--plays", "3", "--jobs", "3", "--minutes", "0.8", "--seed", str(seed), "--verbose")
-    assert run.returncode == 0, run.stderr
+    drawn = random.Random(SEED).sample(SOMETIMES, 3)
+    run = play(*chosen(ALWAYS + drawn), "--plays", "3", "--jobs", "3", "--minutes", "0.8", "--seed", str(SEED), "--verbose")
+    assert run.returncode == 0, run.stdout.splitlines()[-1:] + [run.stderr]
 
 
 def test_names_that_a_refusal_leaves_behind_are_found() -> None:

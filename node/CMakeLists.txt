@@ -6,7 +6,10 @@ add_library(autonomy_evaluation STATIC ${evaluation_sources})
 target_link_libraries(autonomy_evaluation PUBLIC autonomy_base m)
 
 file(GLOB http_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http/*.c ${CMAKE_CURRENT_SOURCE_DIR}/flags/*.c)
-add_library(autonomy_http STATIC ${http_sources} requests/outcome.c fleet/sync.c)
+file(GLOB console_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/*)
+add_custom_command(OUTPUT console_files.c DEPENDS ${console_files} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
+  COMMAND ${CMAKE_COMMAND} -DOUTPUT=console_files.c -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
+add_library(autonomy_http STATIC ${http_sources} console_files.c requests/outcome.c fleet/sync.c)
 target_link_libraries(autonomy_http PUBLIC autonomy_evaluation autonomy_fsm autonomy_kv autonomy_detect PkgConfig::MHD)
 
 file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)

@@ -22,6 +22,7 @@ packages() {
             python3-jsonschema libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib \
+            chromium chromium-driver python3-selenium fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi

@@ -281,7 +281,8 @@ static bool may_answer(const struct route *route, uint32_t status)
     case 415:
         return body;
     case 416:
-        return route->content != NULL && strchr(route->path, '{') != NULL;
+        return route->content != NULL && !has_prefix(route->content, "text/") &&
+               strchr(route->path, '{') != NULL;
     case 504:
         return route->kind != ROUTE_LOCAL;
     case 507:
@@ -465,7 +466,7 @@ static json_t *success(struct document *self, const struct route *route, uint32_
         set(about, "X-Autonomy-Repeated", reference("headers", "X-Autonomy-Repeated"));
     if (route->kind == ROUTE_READ || route->kind == ROUTE_SCAN || route->kind == ROUTE_WALK)
         set(about, "X-Autonomy-Age-Ms", reference("headers", "X-Autonomy-Age-Ms"));
-    if (route->contents != NULL)
+    if (route->contents != NULL && route->kind == ROUTE_SCAN)
         set(about, "X-Autonomy-Next-Cursor", reference("headers", "X-Autonomy-Next-Cursor"));
     if (status == 201 && route->location[0] != '\0')
         set(about, "Location", reference("headers", "Location"));

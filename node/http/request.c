@@ -370,7 +370,6 @@ static void add_headers(struct request *self, struct MHD_Response *response)
     }
     if (answer->content_type != NULL)
         MHD_add_response_header(response, "Content-Type", answer->content_type);
-    MHD_add_response_header(response, "Cache-Control", "no-store");
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
     if (!self->stranger) {
         add_number(response, "X-Autonomy-Index", answer->index);
@@ -380,6 +379,8 @@ static void add_headers(struct request *self, struct MHD_Response *response)
         MHD_add_response_header(response, "X-Request-Id", self->request_id);
     for (uint32_t i = 0; i < answer->header_count; i++)
         MHD_add_response_header(response, answer->headers[i].name, answer->headers[i].value);
+    if (MHD_get_response_header(response, "Cache-Control") == NULL)
+        MHD_add_response_header(response, "Cache-Control", "no-store");
     if (server_quiesced(self->server) || self->body_dropped)
         MHD_add_response_header(response, "Connection", "close");
 }
@@ -391,8 +392,10 @@ enum MHD_Result answer_send(struct request *self)
     if (response == NULL)
         return MHD_NO;
     add_headers(self, response);
-    /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. */
-    if (self->answer.status == 304 || (self->answer.endless && strcmp(self->method, "HEAD") == 0))
+    /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. A 304
+     * that has its file at hand says that file's length, and needs none of this. */
+    if ((self->answer.status == 304 && self->answer.fixed.data == NULL) ||
+        (self->answer.endless && strcmp(self->method, "HEAD") == 0))
         MHD_set_response_options(response, MHD_RF_HTTP_1_0_COMPATIBLE_STRICT, MHD_RO_END);
     enum MHD_Result result = MHD_queue_response(self->connection, self->answer.status, response);
     MHD_destroy_response(response);

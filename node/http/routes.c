@@ -11,6 +11,7 @@
 #include "fsm/trail/audit.h"
 #include "node/http/answers.h"
 #include "node/http/body.h"
+#include "node/http/console.h"
 #include "node/http/flow.h"
 #include "node/http/metrics.h"
 #include "node/http/openapi.h"
@@ -78,6 +79,13 @@ static const struct route routes[] = {
           .about = "This node's metrics, as Prometheus text.", .content = METRICS_CONTENT_TYPE),
     LOCAL("/openapi.json", openapi_show, .id = "get_openapi", .about = "This interface, as OpenAPI 3.0.3.",
           ANSWERS(&openapi_shape)),
+    LOCAL("/console/", console_page, .open = true, .id = "get_console", .about = "The console, for browsers.",
+          .content = "text/html; charset=utf-8"),
+    LOCAL("/console/{file}", console_part, .open = true, .id = "get_console_file",
+          .about = "A file of the console. With If-None-Match it answers 304 when that is unchanged.",
+          .content = "text/html; charset=utf-8", .contents = console_content_type),
+    LOCAL("/console", console_way, .open = true, .id = "find_console",
+          .about = "Sends browsers on to /console/.", .content = "text/html; charset=utf-8"),
 
     LOCAL("/v1/ha/status", ha_status, .id = "get_ha_status",
           .about = "This node and the cluster as it sees it; never waits for another node.",

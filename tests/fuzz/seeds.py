@@ -71,6 +71,7 @@ ROUTES = [
     ("GET /v1/health/read-ready", "", ""), ("GET /v1/health/write-ready", "", ""), ("GET /v1/health/quorum", "", ""),
     ("GET /v1/health/leader", "", ""), ("GET /v1/health/audit", "", ""), ("GET /v1/version", "", ""),
     ("GET /v1/support/configuration", "", ""), ("GET /metrics", "", ""), ("GET /v1/ha/status?timeout=1s", "", ""),
+    ("GET /console", "", ""), ("GET /console/", "", ""), ("GET /console/icon.svg", 'If-None-Match: "1"\n', ""),
     ("GET /v1/ha/quorum", "", ""), ("GET /v1/ha/members?limit=10", "", ""), ("GET /v1/ha/epochs?limit=5", "", ""),
     ("POST /v1/ha/failover", OPERATOR, '{"reason":"r","target_node":"n2"}'),
     ("POST /v1/ha/members", OPERATOR, '{"node_id":9,"name":"n9","address":"h:1","url":"http://h:2","version":"1","level":1}'),

@@ -1,0 +1,12 @@
+# cmake -DOUTPUT=files.c -DFOLDER=node/console -P embed.cmake: the console's files as the table that node/http/console.h declares.
+file(GLOB names RELATIVE ${FOLDER} ${FOLDER}/*.html ${FOLDER}/*.css ${FOLDER}/*.js ${FOLDER}/*.svg)
+set(text "#include \"node/http/console.h\"\n\nconst struct console_file console_files[] = {\n")
+foreach(name IN LISTS names)
+  file(READ ${FOLDER}/${name} digits HEX)
+  file(SIZE ${FOLDER}/${name} bytes)
+  file(SHA256 ${FOLDER}/${name} digest)
+  string(SUBSTRING ${digest} 0 20 tag)
+  string(REGEX REPLACE "(..)" "0x\\1," numbers ${digits})
+  string(APPEND text "    {\"${name}\", \"\\\"${tag}\\\"\", (const uint8_t[]){${numbers}}, ${bytes}},\n")
+endforeach()
+file(WRITE ${OUTPUT} "${text}    {0},\n};\n")

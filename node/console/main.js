@@ -1,0 +1,130 @@
+// Which screen is read when, and whether what it shows still holds.
+import { SILENCE_MS, listen, now, pause, silence, status } from "./api.js";
+import { incident, incidents } from "./incident.js";
+import { logIn } from "./login.js";
+import { machines } from "./machines.js";
+import { overview } from "./now.js";
+import { place, soft, title } from "./parts.js";
+import { record } from "./record.js";
+import { release } from "./release.js";
+import { releases } from "./releases.js";
+import { killSwitch, switches } from "./switches.js";
+import { h, show, update } from "./view.js";
+import { clock } from "./words.js";
+
+const REST_MS = 300; // between two readings at least
+const AGAIN_MS = 5000; // and at most: time alone changes what is so
+
+// By name: the function that reads it, and the tab under which it stands. The function gives the screen's children, of which the first is its heading.
+const SCREENS = new Map(Object.entries({
+  "": [overview, ""], releases: [releases, "releases"], release: [release, "releases"], switches: [switches, "switches"],
+  switch: [killSwitch, "switches"], machines: [machines, "machines"], record: [record, "record"], incidents: [incidents, "record"],
+  incident: [incident, "record"],
+}));
+const nowhere = async () => [title("There is no such screen"), h("a", { href: "#/" }, "Go to Now")];
+
+const element = selector => document.querySelector(selector);
+const screen = element("#screen");
+let shown = null; // the place whose screen stands there
+let whole = false; // it is that, and not an error in its place
+let doubt = null; // {since, why}, while that may be out of date
+let knownAt = now(); // when it was last known to hold
+let due = false; // the node has told of a change
+let reading = false, readFor = null, readAt = 0, restUntil = 0;
+let spoken = "";
+
+/** Why the node's word can't be relied on. Without a majority it can: the screens say that themselves. */
+function lost() {
+  if (silence() > SILENCE_MS) return `${status.node ?? "The node"} doesn't answer.`;
+  return status.quorum && status.age_ms > SILENCE_MS && `${status.node} has fallen behind.`;
+}
+
+function showDoubt() {
+  const others = status.others.filter(other => /^https?:\/\//.test(other.url))
+    .map(other => [h("a", { href: `${other.url}/console/${location.hash}` }, other.name), ", "]);
+  document.documentElement.classList.toggle("doubt", Boolean(doubt));
+  show(element("#doubt"), doubt ? [title(`Unknown since ${clock(doubt.since)}`, "harm"),
+    h("p", null, `${doubt.why} Try `, others, others.length > 0 && "or ", "the command line. Below is what was known then.")] : []);
+}
+
+/** The tab's title and screen readers get the heading; the latter only when more than a figure in it has changed. */
+function announce() {
+  const heading = element("main h1"), words = heading.textContent.replace(/[\d,.]+ (%|of|hosts?)/g, "");
+  const tab = `${heading.className === "harm" ? "▲ " : ""}${heading.textContent} - ${status.cluster ?? "autonomy"}`;
+  if (tab !== document.title) document.title = tab;
+  if (words !== spoken) element("#spoken").textContent = heading.textContent;
+  spoken = words;
+}
+
+function showFrame() {
+  if (lost()) doubt = { since: knownAt, why: lost() };
+  if (!doubt) knownAt = now() - silence() - (status.age_ms ?? 0);
+  showDoubt();
+  announce();
+  if (!status.node) return;
+  document.documentElement.dataset.colour = status.colour;
+  show(element("#cluster"), [new Text(status.cluster)]);
+  show(element("#age"), [new Text(`As of ${clock(knownAt)}, from ${status.node}`)]);
+}
+
+/** Another screen begins at its top, and with the focus there. */
+function enter(children, tab) {
+  screen.replaceChildren();
+  show(screen, children);
+  for (const link of document.querySelectorAll("nav a")) link.ariaCurrent = link.hash === `#/${tab}` ? "page" : null;
+  scrollTo(0, 0);
+  if (shown !== null) screen.querySelector("h1").focus();
+}
+
+async function readScreen() {
+  const address = location.hash, here = address.split("?")[0] + (/[?&]cursor=[^&]*/.exec(address) ?? ""), sound = !lost();
+  let children, failure, tab;
+  try {
+    const { screen: name, id, values } = place(), [read, under] = SCREENS.get(name) ?? [nowhere];
+    tab = under;
+    children = await read(values, id);
+  } catch (error) {
+    failure = error;
+  }
+  if (failure?.status === 401) return location.reload(); // the login says why
+  if (address !== location.hash) return;
+  if (failure && here === shown && whole) {
+    doubt = { since: knownAt, why: `This screen can't be read: ${failure.message}` };
+    return;
+  }
+  children ??= [title(failure.status === 404 ? "That isn't here" : "This can't be shown"), soft(failure.message)];
+  if (here === shown) update(screen, children);
+  else enter(children, tab);
+  [shown, whole] = [here, !failure];
+  if (sound) doubt = null;
+}
+
+/** One reading at a time, then a rest that grows with what it has cost the node. Nothing puts a reading off, and going elsewhere ends the rest. */
+async function tend() {
+  const began = performance.now(), moved = location.hash !== readFor;
+  const wanted = due || (doubt && !lost()) || began - readAt > AGAIN_MS;
+  if (!reading && !document.hidden && (moved || (wanted && began >= restUntil))) {
+    [reading, due, readFor] = [true, false, location.hash];
+    await readScreen();
+    [reading, readAt] = [false, performance.now()];
+    restUntil = readAt + Math.min(Math.max(REST_MS, 2 * (readAt - began)), AGAIN_MS / 2);
+  }
+  showFrame();
+}
+
+async function start() {
+  try {
+    if (!await logIn()) return;
+  } catch (error) {
+    show(screen, [title("Unknown", "harm"), soft(error.message)]);
+    await pause(1000);
+    return start();
+  }
+  listen(() => { due = true; });
+  addEventListener("hashchange", tend);
+  document.addEventListener("visibilitychange", tend);
+  setInterval(tend, 100);
+  tend();
+}
+
+start();

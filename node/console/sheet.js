@@ -1,0 +1,138 @@
+// One change: what it will do, why, and how far it has got.
+//
+// A deed is {path, body}, to be POSTed, and may have:
+//   fields     what is asked for, [{name, label, value, optional, long, list}]; without them a reason, which begins as `why`
+//   told       {title, text, deed}: its own words, where the node isn't asked for a preview
+//   alone      another deed, for when no leader answers
+//   instead    {code, label, deed}: what is offered when the node refuses with that code
+//   guard      the name that has to be typed, since the deed skips a guard
+//   exposes    it may expose users
+//   follow     async () => {title, value, max, by}: how far it has got, as the state says; null: it hasn't happened
+//   done       its heading afterwards; or answer => the place to go to
+import { ask, optional, pause, status } from "./api.js";
+import { actions, button, soft } from "./parts.js";
+import { h, show } from "./view.js";
+import { capital, who } from "./words.js";
+
+const ANSWER_MS = 3000;
+const AGAIN_MS = 700;
+
+const dialog = document.querySelector("dialog");
+const closer = text => button(text, () => dialog.close());
+const certain = error => error.status < 500 && ![408, 429].includes(error.status); // false without any answer, too
+const newKey = () => `console-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
+
+let current = null;
+
+class Sheet {
+  constructor(deed) {
+    this.deed = deed;
+    this.fields = deed.fields ?? [{ name: "reason", label: "Why? It goes on record.", value: deed.why }];
+    this.values = Object.fromEntries(this.fields.map(field => [field.name, field.value ?? ""]));
+    this.step = null;
+  }
+
+  /** False once it was closed: what it still waits for must not draw into the next one. */
+  get lives() { return current === this && dialog.open; }
+
+  show(step, title, children, submit) {
+    if (!this.lives) return;
+    const begins = step !== this.step;
+    if (begins) dialog.replaceChildren();
+    show(dialog, [h("form", { on: { submit } }, h("h1", { id: "sheet-title", tabindex: -1, "aria-live": "polite" }, title), children)]);
+    if (begins) dialog.querySelector("h1").focus();
+    this.step = step;
+  }
+
+  /** @param blank  stands in for what hasn't been typed yet */
+  body(blank) {
+    const value = ({ name, optional: free }) => this.values[name] || (free ? undefined : blank);
+    const typed = this.fields.map(field => [field.name, field.list ? [value(field)] : value(field)]);
+    return { ...Object.fromEntries(typed), ...this.deed.body };
+  }
+
+  /** @param agreed  the preview that somebody has agreed to, and that has gone stale */
+  async preview(agreed) {
+    const { path, told, alone } = this.deed;
+    if (told) return this.confirm(told);
+    if (alone && !status.quorum) return sheet(alone);
+    this.show("preview", "Looking up what would happen", actions(closer("Do nothing")));
+    const preview = await optional(ask("POST", "/v1/preview", { body: { method: "POST", path, body: this.body("not typed yet") } }));
+    if (!this.lives) return;
+    if (preview.error && alone && !certain(preview.error)) return sheet(alone);
+    if (preview.error) return this.refuse(preview.error, button("Try again", () => this.preview()));
+    const already = await this.deed.follow?.().catch(() => null);
+    if (already) return this.follow(`${capital(who(already.by))} was faster.`);
+    if (!preview.allowed) return this.refuse({ message: preview.refusal, code: preview.code });
+    if (agreed && ["title", "text", "deed"].every(part => agreed[part] === preview[part])) return this.send(preview);
+    this.confirm(preview, agreed && "Something has changed meanwhile, and nothing was done. This is how it is now:");
+  }
+
+  confirm(preview, note) {
+    const { guard, exposes } = this.deed;
+    const submit = ({ target: { elements } }) => {
+      for (const { name } of this.fields) this.values[name] = elements[name].value.trim();
+      this.send(preview);
+    };
+    const compare = ({ target }) => target.setCustomValidity(target.value.trim() === guard ? "" : `Type ${guard}`);
+    const field = ({ name, label, optional: free, long }) => h("label", null, label, long
+      ? h("textarea", { name, required: !free, rows: 3 }, this.values[name])
+      : h("input", { name, required: !free, autocomplete: "off", value: this.values[name] }));
+    this.show("confirm", preview.title, [
+      note && h("p", null, note), h("p", null, preview.text), preview.reversible === false && soft("This can't be undone."),
+      this.fields.map(field),
+      guard && h("label", null, `This skips a guard. To go on, type ${guard}`,
+        h("input", { name: "guard", required: true, autocomplete: "off", autocapitalize: "none", on: { input: compare } })),
+      actions(h("button", { class: exposes ? "exposes" : "safer" }, `${preview.deed} in ${status.cluster ?? location.host}`), closer("Do nothing")),
+    ], submit);
+  }
+
+  /** Sends it until the outcome is known. Under one key it happens once, however often it arrives. */
+  async send(preview) {
+    const headers = { "Idempotency-Key": newKey(), ...preview.token && { "X-Autonomy-Preview": preview.token } };
+    this.show("send", "Asking the cluster");
+    for (let tries = 0; this.lives; tries++) {
+      const answer = await optional(ask("POST", this.deed.path, { body: this.body(), headers, ms: ANSWER_MS })), { error } = answer;
+      if (!error) return this.finish(answer);
+      if (error.code === "approval_pending") return this.show("end", "It waits for a second person", [h("p", null, error.message), actions(closer("Close"))]);
+      if (error.code === "preview_stale") return this.preview(preview);
+      const keptOut = tries > 0 && [401, 403].includes(error.status); // that says nothing of the tries before
+      if (certain(error) && !keptOut) return this.refuse(error, button("Back", () => this.preview()));
+      this.show("unknown", "Not known yet whether it happened",
+        [h("p", null, "Asking again. It can't happen twice, and it may still happen if you close this."), soft(error.message), actions(closer("Close"))]);
+      await pause(AGAIN_MS);
+    }
+  }
+
+  refuse({ message, code }, again) {
+    const { instead } = this.deed, other = instead && instead.code === code && button(instead.label, () => sheet(instead.deed), "exposes");
+    this.show("refused", "Nothing has changed", [h("p", null, capital(message)), actions(closer("Close"), again, other)]);
+  }
+
+  finish(answer) {
+    const { done = "Done", follow } = this.deed, note = answer.audit_seq ? `On record as number ${answer.audit_seq}.` : "";
+    if (typeof done === "function") {
+      if (this.lives) location.hash = done(answer);
+      return;
+    }
+    this.show("end", done, [soft(note), actions(closer("Close"))]);
+    if (follow) this.follow(note);
+  }
+
+  async follow(note) {
+    while (this.lives) {
+      const progress = await optional(this.deed.follow()), { title, value, max, error } = progress ?? {};
+      const bar = max > 0 && h("progress", { value, max, "aria-labelledby": "sheet-title" });
+      if (progress) this.show("end", error ? "It is on record. How far it has got is not known" : title, [soft(note), bar, actions(closer("Close"))]);
+      await pause(AGAIN_MS);
+    }
+  }
+}
+
+export function sheet(deed) {
+  current = new Sheet(deed);
+  if (!dialog.open) dialog.showModal();
+  current.preview();
+}
+
+addEventListener("hashchange", () => dialog.close());

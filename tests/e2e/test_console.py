@@ -1,0 +1,280 @@
+#!/usr/bin/env python3
+"""The console in a real browser, against real nodes.
+
+  CONSOLE_PICTURES=DIR test_console.py    also saves a picture of each screen
+"""
+import re
+import signal
+from typing import Any
+
+from browser import Browser
+from harness import ROOT, Cluster, Node, in_parallel, main, wait_for
+from hosts import Fleet, Host
+from test_monitor import Host as Counter
+
+MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
+CANARY = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "manual"}]}, {"stage_id": "all"}]
+PATIENT = {"interval_ms": 900, "watch_ms": 3600000, "error_rate_bps": 6000, "degraded_bps": 500, "consecutive_failures": 100, "switch": "none"}
+
+
+def change(cluster: Cluster, method: str, path: str, **body: Any) -> Any:
+    answer = cluster.client().change(method, path, body)
+    assert answer.status in (200, 201), answer
+    return answer.json()
+
+
+def publish(cluster: Cluster, version: str, artifact: str = "web", reason: str = "faster baskets", **more: Any) -> None:
+    about = {"name": artifact, "version": version, "previous_version": "1", "url": "https://files.example.com/a.tar", "sha256": "5e" * 32}
+    change(cluster, "POST", "/v1/rollouts", plan_id=f"{artifact}-{version}", artifact=about, publish=True, reason=reason, **{"stages": CANARY, **more})
+
+
+def get(cluster: Cluster, path: str) -> Any:
+    return cluster.wait_leader().ask("GET", path).json()
+
+
+def records(cluster: Cluster, name: str) -> list[Any]:
+    return list(get(cluster, f"/v1/audit?event_type={name}&outcome=success")["items"])
+
+
+def enter(browser: Browser, node: Node, place: str = "") -> None:
+    browser.enter(node.url, node.security.tokens["oncall@example.com"] if node.security else "oncall@example.com", place)
+
+
+def test_files_are_few_and_strictly_served() -> None:
+    files = [path for path in (ROOT / "node/console").iterdir() if path.suffix != ".md"]
+    assert sum(path.stat().st_size for path in files) < 100_000
+    with Cluster(1) as cluster:
+        connection = cluster.nodes[0].connect()
+
+        def fetch(path: str, **headers: str) -> tuple[Any, bytes]:
+            connection.request("GET", path, headers=headers)
+            response = connection.getresponse()
+            return response, response.read()
+
+        page, text = fetch("/console/")
+        assert "default-src 'none'" in page.getheader("Content-Security-Policy") and "trusted-types 'none'" in page.getheader("Content-Security-Policy")
+        assert set(re.findall(r'(?:href|src)="([\w.]+)"', text.decode())) == {path.name for path in files} - {"index.html"}, "each is asked for at once"
+        socket = connection.sock
+        for path in files:
+            response, body = fetch(f"/console/{path.name}")
+            assert body == path.read_bytes() and response.getheader("Cache-Control") == "no-cache", path
+            again, body = fetch(f"/console/{path.name}", **{"If-None-Match": response.getheader("ETag")})
+            assert (again.status, body) == (304, b""), path
+        assert connection.sock is socket, "one connection serves all"
+        assert fetch("/console/..%2Fconfig.yaml")[0].status == 404
+        assert b'href="console/"' in fetch("/console")[1]
+
+
+def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
+    publish(cluster, "2", monitor=PATIENT)
+    wait_for("the canary", lambda: fleet.on("2") == 2)
+    counter = Counter(cluster, "web-2", "h0", error_percent=15)
+    browser.verdict("1 problem")
+    browser.sees("web 2 answers 15 % of its requests with errors")
+    assert browser.driver.title == "▲ 1 problem - shop-eu" and browser.text("#spoken") == "1 problem"
+    browser.look("now")
+    browser.go("release/web-2", "Somebody approves it")
+    browser.look("release")
+    browser.go("", "Recent changes")
+
+    counter.error_percent = 0  # the last checks are good ones, and the verdict doesn't flip
+    wait_for("a good check", lambda: get(cluster, "/v1/monitors/web-2")["recent_checks"][-1]["errors"] == 0)
+    assert get(cluster, "/v1/attention")["verdict"] == "1 problem"
+    counter.error_percent = 15
+
+    browser.press("Roll back…")
+    browser.sheet("h0, h1")
+    assert browser.run("return document.activeElement.id") == "sheet-title"
+    browser.look("sheet")
+    browser.press("Roll back 2 hosts in shop-eu")
+    browser.sheet("2 of 2 hosts are back on 1")
+    counter.stop()
+    (record,) = records(cluster, "rollout.recovered")
+    assert fleet.on("1") == 4 and record["actor"] == "oncall@example.com" and record["reason"].startswith("web 2 answers"), record
+    browser.sheet("On record as number")
+    browser.press("Close")
+    browser.verdict("No ")
+
+
+def an_incident_is_opened_and_closed(browser: Browser, cluster: Cluster) -> None:
+    browser.go("release/web-2", "was rolled back")
+    browser.tap("Open an incident…")
+    browser.tap("Open it in shop-eu")
+    browser.verdict("Incident 1: web 2 was rolled back")
+    for button, field, text, deed in (("Note…", "text", MARKUP, "Note it"), ("Attach…", "attach", "review=https://wiki.example.com/7", "Attach it")):
+        browser.tap(button)
+        browser.type(field, text)
+        browser.tap(deed)
+        browser.sheet("It is ")
+        browser.tap("Close")
+        browser.sees(text.removeprefix("review="))
+    assert "Met" in browser.text("[data-id=stopped]") and "Met" in browser.text("[data-id=review]") and "Open" in browser.text("[data-id=fixed]")
+    browser.look("incident")
+    browser.tap("Close…")
+    browser.sheet("fixed")
+    browser.type("cause", "a leak")
+    browser.type("reason", "the fix comes on Monday\n")
+    browser.sheet("Incident 1 is closed")
+    assert get(cluster, "/v1/incidents/1")["cause"] == "a leak"
+    browser.go("incidents", "Closed. a leak")
+
+
+def a_switch_is_turned_on_and_reset(browser: Browser, cluster: Cluster) -> None:
+    change(cluster, "PUT", "/v1/flags/limit/definition", type="integer", default=2**53 + 1, safe=0, reason="r")
+    change(cluster, "PUT", "/v1/kill-switches/checkout", flags=["limit"], reason="r")
+    browser.go("switches", f"limit is {2**53 + 1}: its default")
+    browser.tap("Turn on…", "checkout")
+    browser.type("reason", MARKUP + "\n")
+    browser.sheet("Kill switch checkout is on")
+    browser.tap("Close")
+    browser.sees("limit is 0: held by kill switch checkout")
+    assert not browser.find("Reset"), "a list offers only what makes things safer"
+    browser.look("switches")
+    browser.type("find", "LIMI")
+    browser.sees("No kill switch has")
+    assert "limit is 0" in browser.text() and "SANDBOX_MODE" not in browser.text()
+    browser.go("switch/checkout", MARKUP)
+    browser.look("switch")
+    browser.tap("Reset…")
+    browser.type("reason", "mended")
+    browser.type("root_cause", "a leak")
+    if not cluster.security:
+        browser.type("approver", "lead@example.com")
+    browser.run("document.querySelector('dialog form').requestSubmit()")
+    browser.sheet("It waits for a second person" if cluster.security else "Kill switch checkout is reset")
+
+
+def failures_and_the_record_are_shown(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
+    class Failing(Host):
+        def body(self) -> dict[str, Any]:
+            said = super().body()
+            if self.failed:
+                said["artifacts"][0]["detail"] = f"it ended with 1; last lines:\n{MARKUP}"
+            return said
+
+    for host in fleet.hosts:
+        host.__class__, host.broken = Failing, {"3"}
+    publish(cluster, "3", reason=MARKUP)
+    browser.go("release/web-3", "2 hosts: h0, h1")
+    assert MARKUP in browser.text("pre") and MARKUP in browser.text("dl") and not browser.run("return document.querySelector('main img, main b')")
+    browser.look("failed")
+    browser.tap("Skip…")
+    browser.type("reason", "let's see\n")
+    browser.sheet("This skips a guard")
+    assert get(cluster, "/v1/rollouts/web-3")["current_stage_id"] == "canary", "not without the name"
+    browser.go("releases", "1 on 4 hosts")
+    browser.look("releases")
+    browser.go("machines", "autonomy fleet describe h1")
+    assert "h2" not in browser.text() and "n1 leads" in browser.text()
+    browser.look("machines")
+    browser.type("find", "h2")
+    browser.sees("h2\n")
+    browser.go("record?category=flags", "the filter hides")
+    newest, shown = get(cluster, "/v1/audit?limit=1")["items"][0]["seq"], len(get(cluster, "/v1/audit?category=flags")["items"])
+    browser.sees(f"to {newest} the filter hides {newest - shown}.")
+    browser.tap("Verify the chain")
+    browser.sees("The chain is whole")
+    browser.look("record")
+    browser.tap("Export this page")
+    wait_for("the file", lambda: (file := browser.folder / "audit.csv").exists() and "killswitch.activated" in file.read_text())
+    browser.go("release/none", "That isn't here")
+
+
+def test_a_day_with_a_bad_release() -> None:
+    with Cluster(1) as cluster, Fleet(cluster, 4) as fleet, Browser() as browser:
+        change(cluster, "PUT", "/v1/cluster", name="shop-eu", colour="blue", reason="a name")
+        enter(browser, cluster.nodes[0])
+        browser.sees("4 hosts")
+        assert browser.text("main h1") == "No known problems", "so soon after an election nobody knows which hosts are silent"
+        browser.look("calm")
+        keys_end_a_bad_release(browser, cluster, fleet)
+        an_incident_is_opened_and_closed(browser, cluster)
+        a_switch_is_turned_on_and_reset(browser, cluster)
+        failures_and_the_record_are_shown(browser, cluster, fleet)
+        assert browser.faults() == []
+
+
+def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
+    """The click comes in the very turn in which the row does, so no speed matters."""
+    browser.go("releases", "web")
+    browser.run("""new MutationObserver((_, observer) => {
+        const link = document.querySelector("[data-id^=new-] a");
+        if (!link) return;
+        observer.disconnect();
+        window.taken = link.dispatchEvent(new MouseEvent("click", {bubbles: true, cancelable: true, detail: 1}));
+    }).observe(document.body, {childList: true, subtree: true})""")
+    in_parallel(4, lambda i: [publish(cluster, "2", f"new-{i}-{k}", stages=[{"stage_id": "all", "target": {"nodes": ["x"]}}]) for k in range(25)])
+    wait_for("100 rows", lambda: browser.run("return document.querySelectorAll('[data-id^=new-]').length") == 100)
+    assert browser.run("return [window.taken, location.hash]") == [False, "#/releases"]
+    browser.tap("new-0-0 2")
+    browser.sees("Stages")
+
+
+def what_has_moved_is_shown_first(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
+    browser.go("release/web-2", "waits for approval")
+    browser.tap("Roll back to 1…")
+    browser.sheet("Roll back 2 hosts")
+    change(cluster, "POST", "/v1/rollouts/web-2/stages/canary/gates/approve", reason="fine")
+    wait_for("all hosts", lambda: fleet.on("2") == 4 and get(cluster, "/v1/rollouts/web-2")["phase"] == "completed")
+    browser.tap("Roll back 2 hosts")
+    browser.sheet("Something has changed meanwhile")
+    browser.sheet("Roll back 4 hosts")
+    assert get(cluster, "/v1/rollouts/web-2")["phase"] == "completed"
+
+
+def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
+    with Cluster(3) as cluster, Fleet(cluster, 4) as fleet, Browser() as browser:
+        leader = cluster.wait_leader()
+        enter(browser, next(node for node in cluster.nodes if node is not leader))
+        wait_for("the hosts", lambda: len(get(cluster, "/v1/hosts")["items"]) == 4)
+        publish(cluster, "2")
+        what_has_moved_is_shown_first(browser, cluster, fleet)
+        others = [node for node in cluster.nodes if node.url not in browser.driver.current_url]
+        for node in others:  # nothing can be decided until the page has said so
+            node.kill(signal.SIGSTOP)
+        browser.tap("Roll back 4 hosts")
+        browser.sheet("Not known yet whether it happened")
+        leader.kill()
+        for node in others:
+            node.kill(signal.SIGCONT)
+        browser.sheet("4 of 4 hosts are back on 1")
+        assert len(records(cluster, "rollout.recovered")) == 1
+        browser.tap("Close")
+        rows_that_arrive_take_no_click(browser, cluster)
+        assert browser.faults() == []
+
+
+def test_it_is_never_calm_when_it_does_not_know() -> None:
+    with Cluster(3) as cluster, Browser() as browser:
+        here, *others = cluster.nodes
+        enter(browser, here)
+        browser.verdict("No ")
+        browser.run("window.notReloaded = true")
+        here.kill(signal.SIGSTOP)
+        browser.verdict("Unknown since")
+        assert "Unknown since" in browser.driver.title and "Recent changes" in browser.text("#screen"), "nothing is wiped"
+        assert browser.find("n2").get_attribute("href") == f"{others[0].url}/console/#/"
+        browser.look("unknown")
+        here.kill(signal.SIGCONT)
+        browser.verdict("No ")
+        assert browser.run("return window.notReloaded")
+
+        for node in others:
+            node.kill()
+        browser.driver.refresh()
+        browser.verdict("problem")
+        browser.sees("no majority")
+        assert "n2" in browser.text(".harm .what") and "n3" in browser.text(".harm .what")
+        browser.look("no-majority")
+        browser.go("switches", "Kill switch DISABLE_NEW is not on")
+        browser.tap("Turn on…", "DISABLE_NEW")
+        browser.sheet("without a majority")
+        browser.type("reason", "errors\n")
+        browser.sheet("Kill switch DISABLE_NEW is on")
+        assert here.ask("GET", "/v1/kill-switches/DISABLE_NEW/reach").json()["active"]
+        browser.go("", "Kill switch DISABLE_NEW is on")
+        assert browser.faults() == []
+
+
+if __name__ == "__main__":
+    main(globals())

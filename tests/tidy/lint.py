@@ -4,6 +4,8 @@
   tests/tidy/lint.py [FILE...]     only these files, new or not
   tests/tidy/lint.py --all         also what passed before: once for each release
 
+Without arguments clang's analyzer follows fewer paths through each function, in a third of the time.
+
 A C file that passed isn't looked at again until it, a header of the tree that it includes, the linter or its settings change.
 What passed is noted in ~/.cache/autonomy/lint, so that a fresh clone knows it, too.
 
@@ -34,6 +36,7 @@ PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / 
 NO_SOURCE = {"build", "run"}  # folders at the top that git ignores; names with a dot are left out everywhere
 SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell"}
 SKETCH_LINES = 12
+FEWER_PATHS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000")]  # of 225,000
 
 
 class Linter(NamedTuple):
@@ -46,7 +49,7 @@ class Linter(NamedTuple):
 
 
 LINTERS = [
-    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}"],
+    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if sys.argv[1:] else FEWER_PATHS)],
            '#include <string.h>\nint f(const char *a);\nint f(const char *a)\n{\n    return strcmp(a, "b") == -1;\n}\n',
            "bugprone-suspicious-string-compare"),
     # It reads no headers from outside the tree, and must be told which of their macros are loops.

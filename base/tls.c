@@ -202,6 +202,21 @@ enum error_code tls_renew(struct tls *self, struct span pem, struct error *error
     return ERROR_OK;
 }
 
+uint64_t tls_end_s(struct tls *self)
+{
+    gnutls_x509_crt_t certificate;
+    gnutls_datum_t raw;
+    time_t end = 0;
+    tls_must(gnutls_x509_crt_init(&certificate), "a certificate");
+    pthread_mutex_lock(&self->lock);
+    if (gnutls_certificate_get_crt_raw(self->now->credentials, 0, 0, &raw) == 0 &&
+        gnutls_x509_crt_import(certificate, &raw, GNUTLS_X509_FMT_DER) == 0)
+        end = gnutls_x509_crt_get_expiration_time(certificate);
+    pthread_mutex_unlock(&self->lock);
+    gnutls_x509_crt_deinit(certificate);
+    return end > 0 ? (uint64_t)end : 0;
+}
+
 void tls_set_members(struct tls *self, const struct tls_member *members, uint32_t count)
 {
     CHECK(count <= TLS_MEMBERS_MAX, "%u members", count);

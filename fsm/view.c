@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -168,13 +169,24 @@ enum error_code view_digest(struct view *self, uint64_t index, uint8_t out[DIGES
 
 #define CURSOR_CHECK_BYTES 4u
 
+bool page_finds(const struct page *self, struct span name)
+{
+    const size_t length = self->find != NULL ? strlen(self->find) : 0;
+    for (size_t at = 0; length > 0 && at + length <= name.bytes; at++)
+        if (strncasecmp((const char *)name.data + at, self->find, length) == 0)
+            return true;
+    return length == 0;
+}
+
 struct page_walk {
     struct view *view;
+    const struct page *page;
+    size_t prefix_bytes;
     view_item_fn *item;
     void *context;
     struct arena arena; /* one row's */
     json_t *items;
-    uint32_t limit, rows;
+    uint32_t rows;
     size_t room;           /* that `items` take */
     struct store_key last; /* looked at */
     bool more;             /* rows follow `last` */
@@ -212,7 +224,7 @@ static bool cursor_parse(const char *cursor, const struct store_key *prefix, str
 static bool page_visit(void *context, struct span key, struct span value)
 {
     struct page_walk *walk = context;
-    if (json_array_size(walk->items) >= walk->limit || walk->rows >= VIEW_PAGE_ROWS_MAX ||
+    if (json_array_size(walk->items) >= walk->page->limit || walk->rows >= VIEW_PAGE_ROWS_MAX ||
         walk->room >= VIEW_PAGE_ROOM_MAX) {
         walk->more = true;
         return false;
@@ -220,6 +232,8 @@ static bool page_visit(void *context, struct span key, struct span value)
     walk->rows++;
     walk->last.length = 0;
     store_key_append(&walk->last, key);
+    if (!page_finds(walk->page, span_of(key.data + walk->prefix_bytes, key.bytes - walk->prefix_bytes)))
+        return true;
     json_t *item = walk->item(walk->context, walk->view, key, value, &walk->arena);
     if (item) {
         walk->room += json_room(item);
@@ -242,8 +256,12 @@ enum error_code view_page(struct view *self, const struct store_key *prefix, con
     if (page->cursor)
         store_key_append_u8(&first, 0); /* the first key after the one looked at last */
 
-    struct page_walk walk = {
-        .view = self, .item = item, .context = context, .items = json_array(), .limit = page->limit};
+    struct page_walk walk = {.view = self,
+                             .page = page,
+                             .prefix_bytes = prefix->length,
+                             .item = item,
+                             .context = context,
+                             .items = json_array()};
     arena_init(&walk.arena, ITEM_ARENA_BYTES);
     view_scan_range(self, &first, &limit, false, page_visit, &walk);
     arena_done(&walk.arena);

@@ -33,6 +33,8 @@ struct json_t *view_shown(struct view *self, struct json_t *json, const char *wh
 /** ERROR_OK, or the first error met since view_open(). */
 enum error_code view_result(const struct view *self, struct error *error) MUST_USE;
 
+/** Is a row of this name among those that the page is to find? */
+bool page_finds(const struct page *self, struct span name);
 /** Makes one item of a list. @return a new reference, or NULL to leave the row out */
 typedef struct json_t *view_item_fn(void *context, struct view *view, struct span key, struct span value,
                                     struct arena *arena);

@@ -121,6 +121,7 @@ json_t *flag_changes_json(const struct flag *flags, size_t count)
 typedef const char *built_in_fn(size_t position); /* NULL past the last */
 
 struct name_list {
+    const struct page *page;
     struct arena arena;
     const char **names; /* stored ones, in order */
     uint32_t count, count_max;
@@ -130,6 +131,8 @@ static bool gather_name(void *context, struct span key, struct span value)
 {
     struct name_list *list = context;
     (void)value;
+    if (!page_finds(list->page, span_of(key.data + 1, key.bytes - 1)))
+        return true;
     list->names[list->count++] = arena_text(&list->arena, (const char *)key.data + 1, key.bytes - 1);
     return list->count < list->count_max;
 }
@@ -157,7 +160,7 @@ static const char *next_name(const struct name_list *list, built_in_fn *built_in
 {
     const char *stored = *at < list->count ? list->names[*at] : NULL, *own = NULL;
     for (size_t i = 0; (own = built_in(i)) != NULL; i++)
-        if (strcmp(own, last) > 0 && !stored_too(list, own))
+        if (strcmp(own, last) > 0 && page_finds(list->page, span_text(own)) && !stored_too(list, own))
             break;
     if (own != NULL && (stored == NULL || strcmp(own, stored) < 0))
         return own;
@@ -203,7 +206,7 @@ static enum error_code list_names(struct view *self, char prefix, built_in_fn *b
                          PAGE_LIMIT_MAX);
     if (page->cursor != NULL && !cursor_read(page->cursor, last))
         return error_set(error, ERROR_INVALID, "cursor: not one that this list gave");
-    struct name_list list = {.count_max = page->limit + 1};
+    struct name_list list = {.page = page, .count_max = page->limit + 1};
     arena_init(&list.arena, VIEW_ARENA_BYTES);
     list.names = arena_new(&list.arena, list.count_max * sizeof *list.names);
     const struct store_key all = store_key1(prefix, span_of(NULL, 0));

@@ -247,5 +247,6 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
                                  struct error *error) MUST_USE;
 enum error_code view_host(struct view *self, const char *host_id, struct json_t **out,
                           struct error *error) MUST_USE;
-enum error_code view_hosts(struct view *self, const struct page *page, struct json_t **out,
-                           struct error *error) MUST_USE;
+/** @param troubled_only  those that are silent, or on which something has failed, keeps ending or has changed files */
+enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
+                           struct json_t **out, struct error *error) MUST_USE;

@@ -224,6 +224,8 @@ static json_t *artifact_json(struct reader reader, const struct host_artifact *r
                              json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
     if (host_waits(row) != NULL)
         json_object_set_new(json, "waits", json_string(host_waits(row)));
+    if (row->told.changed_ms != 0)
+        json_object_set_new(json, "files_changed_at", json_of_time(row->told.changed_ms));
     return view_shown(reader.view, json, "artifact", row->told.name);
 }
 
@@ -274,20 +276,34 @@ static json_t *host_json(struct reader reader, const struct host *host, struct a
     return view_shown(reader.view, json, "host", host->host_id);
 }
 
+static bool is_troubled(const struct host *host)
+{
+    bool troubled = host->silent_ms != 0;
+    for (size_t i = 0; !troubled && i < host->artifact_count; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const enum host_end end = row->version != NULL ? host_end_of(row, &row->told) : HOST_DONE;
+        troubled =
+            end == HOST_GAVE_UP || end == HOST_UNWELL || row->told.restarts != 0 || row->told.changed_ms != 0;
+    }
+    return troubled;
+}
+
 static json_t *host_item(void *context, struct view *view, struct span key, struct span value,
                          struct arena *arena)
 {
+    const bool *troubled_only = context;
     struct host host;
-    (void)context, (void)key;
-    return view_unpack(view, &host_schema, value, arena, &host) ? host_json(view_reader(view), &host, arena)
-                                                                : NULL;
+    (void)key;
+    if (!view_unpack(view, &host_schema, value, arena, &host) || (*troubled_only && !is_troubled(&host)))
+        return NULL;
+    return host_json(view_reader(view), &host, arena);
 }
 
-enum error_code view_hosts(struct view *self, const struct page *page, struct json_t **out,
-                           struct error *error)
+enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
+                           struct json_t **out, struct error *error)
 {
     const struct store_key all = host_key("");
-    return view_page(self, &all, page, host_item, NULL, out, error);
+    return view_page(self, &all, page, host_item, &troubled_only, out, error);
 }
 
 enum error_code view_host(struct view *self, const char *host_id, struct json_t **out, struct error *error)
@@ -322,6 +338,8 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
+    SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",
+               OR_LEFT_OUT),
     SHAPE_TEXT("why", .help = "it has this version, when one host is asked for", OR_LEFT_OUT),
 };
 static const struct schema artifact_shape = SHAPE("host artifact shown", artifact_fields);

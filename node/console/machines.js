@@ -22,16 +22,18 @@ function backup({ error, items }) {
   return items.length > 0 ? `${when(items[0].created_at)}, on ${items[0].node}: ${items[0].status}` : "There is none";
 }
 
-const TROUBLES = { failed: "failed", unwell: "is unwell", by_hand: "was changed by hand" };
+const STATES = { failed: "failed", unwell: "is unwell" };
+
+const troubles = ({ state, detail, files_changed_at: changed }) =>
+  [STATES[state], detail, changed && `its files were changed ${when(changed)}`].filter(Boolean).join(": ");
 
 function hostRow({ host_id: name, silent_since: silent, artifacts }) {
-  const troubled = artifacts.filter(one => TROUBLES[one.state] || one.detail);
+  const troubled = artifacts.filter(troubles);
   const runs = artifacts.filter(one => one.version).map(one => `${one.name} ${one.version}`).join(", ") || "nothing";
   return row({
     id: name, rank: silent ? "harm" : troubled.length > 0 && "waits", text: silent ? `${name} is silent` : name, at: silent,
     detail: `It ${silent ? "last ran" : "runs"} ${runs}.`,
-    more: [troubled.map(one => soft(`${one.name}: ${[TROUBLES[one.state], one.detail].filter(Boolean).join(": ")}`)),
-      (silent || troubled.length > 0) && command(`autonomy fleet describe ${name}`)],
+    more: [troubled.map(one => soft(`${one.name}: ${troubles(one)}`)), (silent || troubled.length > 0) && command(`autonomy fleet describe ${name}`)],
   });
 }
 

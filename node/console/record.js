@@ -55,6 +55,6 @@ export async function record({ category, outcome: result, actor, resource, curso
     h("div", { class: "filters", "data-id": "filters" }, filter("category", "Category", CATEGORIES),
       filter("outcome", "Outcome", ["success", "failure", "denied", "pending"]), filter("actor", "Who, exactly"), filter("resource", "What, exactly")),
     filtered && soft(await hidden(page, cursor)), lines(page.items.map(one => recordLine(one))), next(page, "Older records"),
-    section("All of it", command("autonomy audit export --output audit.json")),
+    section("All of it", command("autonomy audit export --format json > audit.json")),
   ];
 }

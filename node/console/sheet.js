@@ -63,7 +63,7 @@ class Sheet {
     if (preview.error) return this.refuse(preview.error, button("Try again", () => this.preview()));
     const already = await this.deed.follow?.().catch(() => null);
     if (already) return this.follow(`${capital(who(already.by))} was faster.`);
-    if (!preview.allowed) return this.refuse({ message: preview.refusal, code: preview.code });
+    if (preview.allowed === false) return this.refuse({ message: preview.refusal, code: preview.code });
     if (agreed && ["title", "text", "deed"].every(part => agreed[part] === preview[part])) return this.send(preview);
     this.confirm(preview, agreed && "Something has changed meanwhile, and nothing was done. This is how it is now:");
   }

@@ -73,6 +73,11 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_TEXT,
      .max = 1024,
      .help = "next_cursor of the page before, of the same query"},
+    {.name = "troubled",
+     .type = ARGUMENT_YES_NO,
+     .otherwise = "false",
+     .help =
+         "only hosts that are silent, or on which something has failed, keeps ending or has changed files"},
     {.name = "phase", .type = ARGUMENT_WORD, .of = &plan_schema, .field = "phase"},
     {.name = "state", .type = ARGUMENT_WORD, .of = &plan_node_schema, .field = "state"},
 

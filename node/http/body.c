@@ -301,6 +301,7 @@ enum error_code query_page(struct request *request, struct error *error)
     struct page *page = arena_new(&request->arena, sizeof(*page));
     page->limit = (uint32_t)limit;
     page->cursor = request_query(request, "cursor");
+    page->find = request_query(request, "find");
     CHECK(cursor != NULL, "%s has pages and takes no cursor", request->route->path);
     if (page->cursor != NULL && strlen(page->cursor) > cursor->max)
         return error_set(error, ERROR_INVALID, "cursor: longer than %" PRIu64 " bytes", cursor->max);

@@ -174,6 +174,8 @@ void server_call_end(struct http_server *self);
 bool server_is_secure(const struct http_server *self);
 /** While the cluster is turned over, or where nobody has to prove anything. */
 bool server_allows_plain(const struct http_server *self);
+/** When the certificate at tls.listen ends, or else the node's own, which it renews; 0: there is none. */
+uint64_t server_certificate_end_ms(const struct http_server *self);
 /** Did it come with TLS? */
 bool server_is_encrypted(struct MHD_Connection *connection);
 /** Who is at the other end. @return NULL: no certificate was shown, or that of a removed node; see `error` */

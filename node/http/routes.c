@@ -242,7 +242,7 @@ static const struct route routes[] = {
            .about = "Reports a host's progress in the plan.", ANSWERS(&plan_report_shape),
            EXAMPLE("{\"state\": \"activated\", \"version\": \"2.4.1\"}")),
 
-    LIST("/v1/hosts", host_list, "limit cursor", .id = "list_hosts",
+    LIST("/v1/hosts", host_list, "limit cursor find troubled", .id = "list_hosts",
          .about = "The hosts that run an agent, with what each has and should have.",
          ANSWERS(&host_page_shape)),
     READ("/v1/hosts/{host_id}", host_get, "host_not_found", .id = "get_host",
@@ -301,7 +301,7 @@ static const struct route routes[] = {
         EXAMPLE("{\"target\": \"rollout_plan\", \"resource\": \"checkout-2.4.1\", \"reason\": \"error rate "
                 "is up\"}")),
 
-    LIST("/v1/flags", flag_list, "limit cursor", .id = "list_flags",
+    LIST("/v1/flags", flag_list, "limit cursor find", .id = "list_flags",
          .about = "Flags and their current values, ordered by key.", ANSWERS(&flag_page_shape)),
     CHANGE("POST", "/v1/flags", "flags.set", .id = "set_flags",
            .about = "Sets several flags: all or nothing.", ANSWERS(&flag_changes_shape),
@@ -449,7 +449,7 @@ static const struct route routes[] = {
            .id = "remove_issuer", .about = "Removes an issuer, and ends its sessions.",
            ANSWERS(&issuer_changed_shape), EXAMPLE("{\"reason\": \"moved to another provider\"}")),
 
-    LIST("/v1/kill-switches", switch_list, "limit cursor", .id = "list_kill_switches",
+    LIST("/v1/kill-switches", switch_list, "limit cursor find", .id = "list_kill_switches",
          .about = "Kill switches, ordered by name.", ANSWERS(&kill_switch_page_shape)),
     READ("/v1/kill-switches/{name}", switch_get, "kill_switch_not_found", .id = "get_kill_switch",
          .about = "One kill switch.", ANSWERS(&kill_switch_shape)),

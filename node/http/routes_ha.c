@@ -143,6 +143,9 @@ static json_t *members(struct request *request, const struct service_status *nod
         .help = "set for a copy that was made to be looked at: what that means, and what ends it")           \
     ROW(COUNT, "break_glass", status_u64(node->break_glass),                                                 \
         .help = "how many took a role for a while, and nobody else has looked at it yet")                    \
+    ROW(YES_NO, "disk_full", json_boolean(status->disk_full), .help = "so that it refuses changes")          \
+    ROW(TIME, "certificate_ends_at", status_time(server_certificate_end_ms(request->server)), OR_NULL,       \
+        .help = "of tls.certificate; without one, of the node's own, which it renews")                       \
     ROW(STRUCT, "leader", holder(node), holder_shape)                                                        \
     ROW(STRUCT, "quorum", authority(node), authority_shape)                                                  \
     ROW(STRUCT, "replication", replication(node), replication_shape)                                         \

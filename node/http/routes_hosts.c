@@ -98,7 +98,10 @@ void host_sync(struct request *request)
 
 enum error_code host_list(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    return view_hosts(view, request->parsed, out, error);
+    bool troubled = false;
+    if (query_bool(request, "troubled", &troubled, error) != ERROR_OK)
+        return error->code;
+    return view_hosts(view, request->parsed, troubled, out, error);
 }
 
 enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)

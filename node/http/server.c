@@ -192,6 +192,12 @@ bool server_allows_plain(const struct http_server *self)
     return tls_allows_plain(self->options.tls);
 }
 
+uint64_t server_certificate_end_ms(const struct http_server *self)
+{
+    struct tls *shown = self->options.own_tls != NULL ? self->options.own_tls : self->options.tls;
+    return shown != NULL ? tls_end_s(shown) * 1000 : 0;
+}
+
 bool server_is_encrypted(struct MHD_Connection *connection)
 {
     return connection_of(connection)->tls != NULL;

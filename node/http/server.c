@@ -378,10 +378,11 @@ static enum MHD_Result begin_request(struct http_server *self, struct MHD_Connec
         refuse_surplus(self, request);
     if (!request->answer.ready)
         target_find_route(request, http_target_path(url));
-    if (is_secure && !request->answer.ready)
-        access_check(request);
     if (!request->answer.ready)
         target_read_query(request);
+    /* Last, since access_settle() may have to wait, which a request that has its answer can't. */
+    if (is_secure && !request->answer.ready)
+        access_check(request);
     if (refuse_unread(self, request)) {
         refuse_body(self, request);
         return answer_send(request);

@@ -243,8 +243,9 @@ enum error_code view_migration(struct view *self, struct json_t **out, struct er
 struct member_info {
     uint64_t node_id;
     const char *name, *url, *address, *version;
-    uint32_t role;  /* as last recorded: enum member_role's numbers */
-    uint32_t level; /* the highest that its build understands, by its last report */
+    const char *browser_url; /* NULL: `url` */
+    uint32_t role;           /* as last recorded: enum member_role's numbers */
+    uint32_t level;          /* the highest that its build understands, by its last report */
     bool removed;
     bool stays_standby; /* it isn't promoted unless somebody asks for it */
     struct span key;    /* SHA-256 of its public key; empty: it has told none */

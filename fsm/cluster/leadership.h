@@ -33,6 +33,7 @@ struct member { /* key 'b' */
     struct span key;    /* SHA-256 of the public key by which it is known with `security: on` */
     bool lost; /* removed by a forced quorum, and not because somebody wanted it: it may come back, and has
                            to be told */
+    const char *browser_url; /* how browsers reach it; NULL: at `url` */
 };
 /* libraft's numbers, and one of our own: a removed member's row stays, since its id never comes back. */
 enum { MEMBER_ROLE_STANDBY, MEMBER_ROLE_VOTER, MEMBER_ROLE_SPARE, MEMBER_ROLE_REMOVED, MEMBER_ROLE_COUNT };
@@ -118,6 +119,7 @@ struct member_add {
     uint64_t level, incarnation;
     bool stays_standby;
     struct span key;
+    const char *browser_url;
 };
 struct member_sync {
     uint64_t node_id;

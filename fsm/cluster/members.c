@@ -29,6 +29,7 @@ static const struct field member_fields[] = {
     ROW(member, stays_standby, FIELD_BOOL),
     ROW(member, key, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES, .level = 2),
     ROW(member, lost, FIELD_BOOL, .level = 2),
+    ROW(member, browser_url, FIELD_TEXT, .max = URL_BYTES_MAX, .level = 3),
 };
 const struct schema member_schema = SCHEMA("member", struct member, member_fields);
 
@@ -46,6 +47,8 @@ static const struct field member_add_fields[] = {
         .help = "it isn't promoted unless somebody asks for it; only for a new member"),
     ROW(member_add, key, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES, .level = 2,
         .help = "SHA-256 of its public key, by which it is known with `security: on`"),
+    ROW(member_add, browser_url, FIELD_TEXT, .max = URL_BYTES_MAX, .level = 3,
+        .help = "its tls.advertise_url"),
 };
 const struct schema member_add_schema = SCHEMA("member.add", struct member_add, member_add_fields);
 
@@ -188,7 +191,7 @@ static bool member_same(const struct member *member, const struct member_add *bo
     return text_same(member->name, body->name) && text_same(member->address, body->address) &&
            text_same(member->url, body->url) && text_same(member->version, body->version) &&
            member->level == body->level && member->incarnation == body->incarnation &&
-           span_equal(member->key, body->key);
+           span_equal(member->key, body->key) && text_same(member->browser_url, body->browser_url);
 }
 
 /* May this node be a member under this name? Says why not. */
@@ -240,6 +243,7 @@ void member_add_apply(struct apply *apply, const void *data)
     member.level = body->level;
     member.incarnation = body->incarnation;
     member.key = body->key;
+    member.browser_url = body->browser_url;
     member_put(apply, &member);
     member_record(apply, &member, "ha.member.added", known ? "update" : "add", NULL);
     member_answer(apply, &member);

@@ -43,6 +43,7 @@ static struct member_info info_of(const struct member *member)
     return (struct member_info){
         .node_id = member->node_id,
         .name = member->name,
+        .browser_url = member->browser_url,
         .url = member->url ? member->url : "",
         .address = member->address ? member->address : "",
         .version = member->version ? member->version : "",

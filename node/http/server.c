@@ -581,15 +581,16 @@ static void copy_texts(struct http_server *self, const struct http_options *opti
     (void)!gethostname(hostname, sizeof(hostname) - 1);
     while (options->names != NULL && options->names[count] != NULL)
         count++;
-    self->names = memory_zero(count + 4, sizeof *self->names);
+    self->names = memory_zero(count + 5, sizeof *self->names);
     for (size_t i = 0; i < count; i++)
         self->names[i] = text_copy(options->names[i]);
     self->names[count] = text_copy(options->listen_address);
     self->names[count + 1] = text_copy(hostname);
     self->names[count + 2] = options->advertise_url != NULL ? text_copy(options->advertise_url) : NULL;
+    self->names[count + 3] = options->browser_url != NULL ? text_copy(options->browser_url) : NULL;
     self->origins = options->origins != NULL ? text_copy(options->origins) : NULL;
     self->ofrep_url = options->ofrep_url != NULL ? text_copy(options->ofrep_url) : NULL;
-    self->options.origins = self->options.ofrep_url = NULL;
+    self->options.origins = self->options.ofrep_url = self->options.browser_url = NULL;
     self->options.names = self->options.proxies = NULL;
     self->options.listen_address = self->options.advertise_url = self->options.own_listen_address = NULL;
 }

@@ -27,7 +27,8 @@ struct http_options {
     const struct authority_office *authority; /* given to whom an invitation admits; with `tls` */
     const char *listen_address;               /* "127.0.0.1:7101"; port 0: any, see http_server_port() */
     const char *advertise_url;                /* under which others know it; NULL: none */
-    const char *origins;                      /* of web pages that may evaluate flags: see origin.h */
+    const char *browser_url;    /* under which browsers do, if there is an `advertise_url`; NULL: the same */
+    const char *origins;        /* of web pages that may evaluate flags: see origin.h */
     const char *ofrep_url;      /* base URL under which programs reach flags; NULL: where they ask */
     const char *const *names;   /* of load balancers in front of it; NULL after the last, or NULL */
     const char *const *proxies; /* addresses without a bound of their own; likewise */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/logger.h"
+#include "fsm/view.h"
 #include "node/state/state.h"
 
 #define ROWS_MAX    (sizeof((struct members *)0)->rows / sizeof((struct members *)0)->rows[0])
@@ -31,6 +32,7 @@ static void keep(struct members *self, const struct member_info *member)
         memcpy(row->key, member->key.data, DIGEST_BYTES);
     copy_text(row->name, sizeof row->name, member->name);
     copy_text(row->url, sizeof row->url, member->url);
+    copy_text(row->browser_url, sizeof row->browser_url, member->browser_url);
     copy_text(row->address, sizeof row->address, member->address);
     copy_text(row->version, sizeof row->version, member->version);
 }
@@ -43,7 +45,9 @@ void members_read(struct members *self, struct state *state)
     struct error error = {0};
     uint32_t count = 0;
     arena_init(&arena, ARENA_BYTES);
+    const struct cluster_label label = label_read(view_reader(view));
     if (view_member_list(view, &arena, &members, &count, &error) == ERROR_OK) {
+        self->label = label;
         self->count = 0;
         for (int removed = 0; removed <= 1; removed++)
             for (uint32_t i = 0; i < count; i++)

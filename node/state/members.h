@@ -1,4 +1,5 @@
-/* The members that are on record in the state, copied so that the loop finds one without reading the store.
+/* The members that are on record in the state, and the cluster's label, copied so that the loop finds them without
+ * reading the store.
  *
  * It owns the copy. The loop reads it again when something was applied (status_refresh()). Raft's own
  * configuration is another thing: consensus_status() has that.
@@ -14,6 +15,7 @@
 #include <stdint.h>
 
 #include "base/limits.h"
+#include "fsm/cluster/label.h"
 
 struct state;
 
@@ -24,12 +26,14 @@ struct member_row {
     bool lost;                 /* removed by a forced quorum: it may come back, and has to be told */
     uint8_t key[DIGEST_BYTES]; /* SHA-256 of its public key */
     char name[NAME_BYTES_MAX + 1], url[ADDRESS_BYTES_MAX], address[ADDRESS_BYTES_MAX], version[32];
+    char browser_url[ADDRESS_BYTES_MAX]; /* "": `url` */
 };
 
 struct members {
     uint64_t index; /* of the state that it was read from */
     uint32_t count;
     struct member_row rows[4 * NODES_MAX];
+    struct cluster_label label;
 };
 
 /** Reads all living members, and as many of the removed ones as there is room for. */

@@ -257,7 +257,7 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
             apply_refuse_with(apply, RESULT_INVALID, "path", "topics",
                               "topics[%zu]: there are no alerts about \"%.64s\"; there are: rollback, "
                               "escalation, kill-switch, quorum, split-brain, break-glass, host, delivery%s",
-                              i, body->topics[i], apply->level >= 3 ? ", token" : "");
+                              i, body->topics[i], apply->level >= 3 ? ", token, incident" : "");
     if (!apply_refused(apply) && is_new &&
         alert_targets(apply_reader(apply), apply->arena, all) >= ALERT_TARGETS_MAX)
         apply_refuse(apply, RESULT_TOO_MANY, "there are %u alert targets, and no more may be added",

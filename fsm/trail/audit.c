@@ -10,6 +10,8 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "base/schema/shape.h"
+#include "fsm/trail/record_text.h"
 
 #define AUDIT_FIELDS_MAX   64u
 #define AUDIT_RESOURCE_MAX (2u * NAME_BYTES_MAX + 1u) /* "plan/stage" */
@@ -57,30 +59,36 @@ const char *audit_field(const struct audit_record *record, const char *key)
     return NULL;
 }
 
-static const struct field audit_fields[] = {
-    ROW(audit_record, seq, FIELD_U64, .required = true, .min = 1, .help = "from 1, without gaps"),
-    ROW(audit_record, index, FIELD_U64, .help = "of the log entry"),
-    ROW(audit_record, term, FIELD_U64),
-    ROW(audit_record, timestamp, FIELD_TIME, .help = "by the wall clock"),
-    ROW(audit_record, category, FIELD_ENUM, .names = category_names, .names_count = AUDIT_CATEGORY_COUNT),
-    ROW(audit_record, event_name, FIELD_NAME, .required = true, .max = NAME_BYTES_MAX),
-    ROW(audit_record, action, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "the verb"),
-    ROW(audit_record, outcome, FIELD_ENUM, .names = outcome_names, .names_count = AUDIT_OUTCOME_COUNT),
-    ROW(audit_record, source, FIELD_ENUM, .names = source_names, .names_count = AUDIT_SOURCE_COUNT),
-    ROW(audit_record, actor, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
-    ROW(audit_record, approver, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
-    ROW(audit_record, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
-    ROW(audit_record, resource_type, FIELD_TEXT, .max = NAME_BYTES_MAX),
-    ROW(audit_record, resource, FIELD_TEXT, .max = AUDIT_RESOURCE_MAX),
-    ROW(audit_record, request_id, FIELD_TEXT, .max = REQUEST_ID_BYTES_MAX),
-    ROW(audit_record, fields, FIELD_MAP, .count_offset = offsetof(struct audit_record, field_count),
-        .max = AUDIT_FIELDS_MAX),
-    ROW(audit_record, prev_hash, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
-    ROW(audit_record, hash, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
-};
+/* clang-format off */
+#define RECORD_ROWS \
+    ROW(audit_record, seq, FIELD_U64, .required = true, .min = 1, .help = "from 1, without gaps"), \
+    ROW(audit_record, index, FIELD_U64, .help = "of the log entry"), \
+    ROW(audit_record, term, FIELD_U64), \
+    ROW(audit_record, timestamp, FIELD_TIME, .help = "by the wall clock"), \
+    ROW(audit_record, category, FIELD_ENUM, .names = category_names, .names_count = AUDIT_CATEGORY_COUNT), \
+    ROW(audit_record, event_name, FIELD_NAME, .required = true, .max = NAME_BYTES_MAX), \
+    ROW(audit_record, action, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "the verb"), \
+    ROW(audit_record, outcome, FIELD_ENUM, .names = outcome_names, .names_count = AUDIT_OUTCOME_COUNT), \
+    ROW(audit_record, source, FIELD_ENUM, .names = source_names, .names_count = AUDIT_SOURCE_COUNT), \
+    ROW(audit_record, actor, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX), \
+    ROW(audit_record, approver, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX), \
+    ROW(audit_record, reason, FIELD_TEXT, .max = REASON_BYTES_MAX), \
+    ROW(audit_record, resource_type, FIELD_TEXT, .max = NAME_BYTES_MAX), \
+    ROW(audit_record, resource, FIELD_TEXT, .max = AUDIT_RESOURCE_MAX), \
+    ROW(audit_record, request_id, FIELD_TEXT, .max = REQUEST_ID_BYTES_MAX), \
+    ROW(audit_record, fields, FIELD_MAP, .count_offset = offsetof(struct audit_record, field_count), \
+        .max = AUDIT_FIELDS_MAX), \
+    ROW(audit_record, prev_hash, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES), \
+    ROW(audit_record, hash, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES)
+/* clang-format on */
+static const struct field audit_fields[] = {RECORD_ROWS};
 const struct schema audit_schema = SCHEMA("audit", struct audit_record, audit_fields);
 
-/* The same table without its last row: what the hash covers. */
+static const struct field shown_fields[] = {
+    RECORD_ROWS, SHAPE_TEXT("text", .help = "a sentence for people, with ?text=true", OR_LEFT_OUT)};
+const struct schema record_shape = SHAPE("audit", shown_fields);
+
+/* The first table without its last row: what the hash covers. */
 static const struct schema hashed_schema = {
     .name = "audit",
     .bytes = sizeof(struct audit_record),
@@ -246,6 +254,6 @@ bool audit_filter_match(const struct audit_filter *filter, const struct audit_re
            name_match(filter->category, category_names, AUDIT_CATEGORY_COUNT, record->category) &&
            name_match(filter->outcome, outcome_names, AUDIT_OUTCOME_COUNT, record->outcome) &&
            name_match(filter->source, source_names, AUDIT_SOURCE_COUNT, record->source) &&
-           text_match(filter->event_type, record->event_name) && text_match(filter->actor, record->actor) &&
-           resource_match(filter->resource, record->resource);
+           (!filter->event_type || record_names_have(filter->event_type, record->event_name)) &&
+           text_match(filter->actor, record->actor) && resource_match(filter->resource, record->resource);
 }

@@ -5,13 +5,14 @@
  * filter names and looks at each record found there. Along the trail time runs backwards only where the wall
  * clock was set, and the records that say so part it into stretches: in each of them a time is found by
  * halving. A resource stands for what belongs to it ("plan" for "plan/stage"):
- * the index has each of them by itself, and their seqs are merged. */
+ * the index has each of them by itself, and their seqs are merged. So are those of several event names. */
 #include "fsm/trail/audit_store.h"
 
 #include <string.h>
 
 #include "base/check.h"
 #include "fsm/request.h"
+#include "fsm/trail/record_text.h"
 #include "fsm/view.h"
 
 /* The numbers stand in keys. */
@@ -190,7 +191,8 @@ static struct store_key query_prefix(const struct audit_filter *filter, bool *in
     *indexed = true;
     if (filter->actor && strlen(filter->actor) <= PRINCIPAL_BYTES_MAX)
         return index_prefix(INDEX_ACTOR, filter->actor);
-    if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX)
+    if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX &&
+        !record_names_next(filter->event_type))
         return index_prefix(INDEX_EVENT, filter->event_type);
     if (filter->category)
         return index_prefix(INDEX_CATEGORY, filter->category);
@@ -320,7 +322,7 @@ static struct seq_range query_range(struct query *query, bool oldest_first, uint
     return range;
 }
 
-/* --- a resource and what belongs to it --- */
+/* --- a resource and what belongs to it, or several event names --- */
 
 struct relative { /* one resource's rows in the index, a few seqs ahead */
     struct store_key prefix;
@@ -434,15 +436,34 @@ static void family_visit(struct query *query, const struct family *family, bool 
     }
 }
 
-static bool query_resource(struct query *query, struct seq_range range, bool oldest_first)
+static void family_of_names(struct arena *arena, const char *names, struct seq_range range,
+                            struct family *out)
 {
-    const char *resource = query->filter->resource;
+    for (const char *at = names; at != NULL && !out->more; at = record_names_next(at)) {
+        const size_t length = strcspn(at, ",");
+        if (length > NAME_BYTES_MAX)
+            continue;
+        const char *name = arena_text(arena, at, length);
+        const struct store_key prefix = index_prefix(INDEX_EVENT, name);
+        if (!record_names_have(record_names_next(at), name)) /* one that is named twice counts once */
+            family_add(out, arena, &prefix, range);
+    }
+}
+
+/* @return false: the filter names no family, or too large a one; nothing was visited */
+static bool query_family(struct query *query, struct seq_range range, bool oldest_first)
+{
+    const char *resource = query->filter->resource, *names = query->filter->event_type;
+    const bool by_resource = resource && resource[0] != '\0' && strlen(resource) <= PRINCIPAL_BYTES_MAX;
     struct arena arena;
     struct family family = {.count = 0};
-    if (!resource || resource[0] == '\0' || strlen(resource) > PRINCIPAL_BYTES_MAX)
+    if (!by_resource && !(names && record_names_next(names)))
         return false;
     arena_init(&arena, FAMILY_ARENA_BYTES);
-    family_find(query->view, &arena, resource, range, &family);
+    if (by_resource)
+        family_find(query->view, &arena, resource, range, &family);
+    else
+        family_of_names(&arena, names, range, &family);
     if (!family.more)
         family_visit(query, &family, oldest_first);
     arena_done(&arena);
@@ -461,7 +482,7 @@ enum error_code view_audit(struct view *self, const struct audit_filter *filter,
 
     arena_init(&query.arena, QUERY_ARENA_BYTES);
     const struct seq_range range = query_range(&query, oldest_first, from_seq);
-    if (range.first < range.limit && !query_resource(&query, range, oldest_first)) {
+    if (range.first < range.limit && !query_family(&query, range, oldest_first)) {
         struct store_key first = query_prefix(query.filter, &query.indexed);
         struct store_key limit = first;
         store_key_append_u64(&first, range.first);

@@ -179,7 +179,7 @@ static void answer_tested(struct operation *operation)
         operation_answer(operation, 200, json_incref(test->answer));
 }
 
-static void send_test(struct operation *operation, const struct alert_target *target)
+static void send_test(struct operation *operation, const struct alert_target *target, const char *link)
 {
     struct alerts *self = operation_room(operation);
     const struct service *service = self->service;
@@ -193,6 +193,7 @@ static void send_test(struct operation *operation, const struct alert_target *ta
                                 .severity = "info",
                                 .subject = target->name,
                                 .text = "This is a test. Alerts of the cluster arrive here.",
+                                .link = link,
                                 .time_ms = clock_wall_ms(&service->clock)};
     bytes_init(&body, 0);
     event_write(&event, target->form, service->now.cluster_id, &body);
@@ -227,12 +228,13 @@ void alert_test_run(struct operation *operation)
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets), *found = NULL;
     struct view *view = state_view(self->service->state);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
+    const char *link = event_link(view, NULL, &arena);
     state_view_close(self->service->state, view);
     for (uint32_t i = 0; i < count; i++)
         if (strcmp(targets[i].name, name) == 0)
             found = &targets[i];
     if (found)
-        send_test(operation, found);
+        send_test(operation, found, link);
     else
         operation_refuse(operation, 404, "alert_target_not_found", "there is no alert target \"%.128s\"",
                          name);

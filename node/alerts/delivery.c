@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "fsm/trail/record_text.h"
 #include "node/alerts/event.h"
 
 #define ARENA_BYTES   (64u << 20) /* the targets, and what one search looks at */
@@ -170,11 +171,11 @@ static struct courier *courier_of(struct delivery *self, const struct alert_targ
 /* --- sending --- */
 
 /** What happened, for whoever hears of it now. */
-static const char *text_of(const struct delivery *self, const struct alert_kind *kind,
-                           const struct audit_record *record, struct arena *arena)
+static const char *text_of(const struct delivery *self, const struct audit_record *record,
+                           struct arena *arena)
 {
     char time[TIME_TEXT_BYTES];
-    const char *text = alert_text(kind, record, arena);
+    const char *text = record_text(record, arena);
     time_format(record->timestamp, time);
     return self->wall_ms < record->timestamp + LATE_MS
                ? text
@@ -182,7 +183,7 @@ static const char *text_of(const struct delivery *self, const struct alert_kind 
 }
 
 static void hand_over(struct delivery *self, struct courier *courier, const struct alert_target *target,
-                      const struct alert_kind *kind, const struct audit_record *record,
+                      const struct alert_kind *kind, const struct audit_record *record, struct view *view,
                       const char *cluster_id, struct arena *arena)
 {
     struct bytes body;
@@ -192,7 +193,8 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .type = kind->type,
                                 .severity = kind->severity,
                                 .subject = record->resource,
-                                .text = text_of(self, kind, record, arena),
+                                .text = text_of(self, record, arena),
+                                .link = event_link(view, record, arena),
                                 .time_ms = record->timestamp,
                                 .record = record};
     bytes_init(&body, 0);
@@ -242,7 +244,7 @@ static void visit(struct delivery *self, struct view *view, const struct alert_t
     const bool more = kind || courier->looked < view_audit_last(view);
     courier->next_ms = more ? now_ms + LOOK_AGAIN_MS : 0;
     if (kind)
-        hand_over(self, courier, target, kind, &record, cluster_id, arena);
+        hand_over(self, courier, target, kind, &record, view, cluster_id, arena);
 }
 
 /* --- progress --- */

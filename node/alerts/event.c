@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "fsm/cluster/label.h"
 
 void event_lost_id(const char *term, char out[EVENT_ID_BYTES])
 {
@@ -27,12 +28,40 @@ void event_id(const struct audit_record *record, char out[EVENT_ID_BYTES])
     snprintf(out, EVENT_ID_BYTES, "%" PRIu64 "-%s", record->seq, hash);
 }
 
+/* By the beginning of an event's name. Resources of these are names, which need no escapes. */
+static const struct {
+    const char *events, *screen;
+    bool of_resource;
+} screens[] = {
+    {"monitor.", "release/", true}, {"killswitch.", "switch/", true}, {"incident.", "incident/", true},
+    {"ha.", "machines", false},     {"host.", "machines", false},     {"fleet.", "machines", false},
+    {"relay.", "machines", false},
+};
+
+const char *event_link(struct view *view, const struct audit_record *record, struct arena *arena)
+{
+    const struct cluster_label label = label_read(view_reader(view));
+    const char *screen = "", *resource = "";
+    if (label.url[0] == '\0')
+        return NULL;
+    for (size_t i = 0; record && i < sizeof screens / sizeof screens[0]; i++) {
+        if (strncmp(record->event_name, screens[i].events, strlen(screens[i].events)) != 0)
+            continue;
+        screen = screens[i].screen;
+        resource = screens[i].of_resource && record->resource ? record->resource : "";
+    }
+    return arena_printf(arena, "%s/console/#/%s%.*s", label.url, screen, (int)strcspn(resource, "/"),
+                        resource);
+}
+
 static json_t *cloud_event(const struct event *event, const char *cluster_id)
 {
     char time[TIME_TEXT_BYTES], source[CLUSTER_ID_BYTES + 16];
     time_format(event->time_ms, time);
     snprintf(source, sizeof source, "/clusters/%s", cluster_id);
     json_t *data = json_pack("{s:s, s:s}", "severity", event->severity, "text", event->text);
+    if (event->link)
+        json_object_set_new(data, "link", json_string(event->link));
     if (event->record)
         json_object_set_new(data, "record", schema_to_json(&audit_schema, event->record));
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "specversion", "1.0", "id", event->id,
@@ -45,7 +74,9 @@ static json_t *cloud_event(const struct event *event, const char *cluster_id)
 
 static json_t *text_only(const struct event *event)
 {
-    json_t *text = json_sprintf("[%s] %s", event->severity, event->text), *json = json_object();
+    json_t *text = json_sprintf("[%s] %s%s%s", event->severity, event->text, event->link ? "\n" : "",
+                                event->link ? event->link : "");
+    json_t *json = json_object();
     json_object_set_new(json, "text", text);
     return json;
 }

@@ -12,6 +12,7 @@
 
 struct event {
     const char *id, *type, *severity, *subject, *text;
+    const char *link; /* NULL: it has none */
     uint64_t time_ms;
     const struct audit_record *record; /* NULL: it isn't about one */
 };
@@ -19,6 +20,9 @@ struct event {
 void event_id(const struct audit_record *record, char out[EVENT_ID_BYTES]);
 /** Of the quorum that was lost in this term: the same from each node that tells of it. */
 void event_lost_id(const char *term, char out[EVENT_ID_BYTES]);
+/** Where the console shows what a record is about; in the arena.
+ * @param record  NULL: its first screen @return NULL: the cluster has no URL */
+const char *event_link(struct view *view, const struct audit_record *record, struct arena *arena);
 /** @param cluster_id  what its source is */
 void event_write(const struct event *event, uint32_t form, const char *cluster_id, struct bytes *out);
 /** "X-Autonomy-Signature: sha256=..." */

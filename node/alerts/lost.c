@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/logger.h"
 #include "fsm/trail/alert.h"
+#include "fsm/trail/record_text.h"
 #include "node/alerts/delivery.h"
 #include "node/alerts/event.h"
 #include "node/client/outside.h"
@@ -46,8 +47,8 @@ static void on_answer(void *context, const struct outside_answer *answer)
         log_info("alerts", "the loss of the quorum was told", "target=%s", told->name);
 }
 
-static void tell(struct lost *self, struct told *told, const struct alert_target *target,
-                 const char *cluster_id, struct arena *arena)
+static void tell(struct lost *self, struct told *told, const struct alert_target *target, struct view *view,
+                 struct arena *arena)
 {
     char id[EVENT_ID_BYTES];
     struct field_pair fields[] = {{"reported_by", self->service->config->name}, {"term", self->term}};
@@ -63,11 +64,12 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
                                 .type = kind->type,
                                 .severity = kind->severity,
                                 .subject = seen.resource,
-                                .text = alert_text(kind, &seen, arena),
+                                .text = record_text(&seen, arena),
+                                .link = event_link(view, &seen, arena),
                                 .time_ms = self->service->quorum.last_lost_ms};
     struct bytes body;
     bytes_init(&body, 0);
-    event_write(&event, target->form, cluster_id, &body);
+    event_write(&event, target->form, self->service->now.cluster_id, &body);
     told->under_way = event_post(self->outside, target, id, bytes_span(&body),
                                  &(struct event_wait){TIMEOUT_MS, on_answer, told}) != NULL;
     told->loss = self->losses;
@@ -93,7 +95,7 @@ static void tell_all(struct lost *self, uint64_t now_ms)
             continue;
         told->next_ms = now_ms + backoff_ms(FIRST_MS, DELIVERY_LAST_MS, told->tries);
         snprintf(told->name, sizeof told->name, "%s", targets[i].name);
-        tell(self, told, &targets[i], service->now.cluster_id, &arena);
+        tell(self, told, &targets[i], view, &arena);
     }
     state_view_close(service->state, view);
     arena_done(&arena);

@@ -1,5 +1,5 @@
-/* The audit trail: pages of records, the chain checked from its first record to its last (both in the slow
- * lanes), and what a prune would take. */
+/* The audit trail: pages of records, recent changes, the chain checked from its first record to its last (all in
+ * the slow lanes), and what a prune would take. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/schema/schema.h"
 #include "fsm/trail/audit_view.h"
+#include "fsm/trail/changes_view.h"
+#include "fsm/trail/record_text.h"
 #include "fsm/view.h"
 #include "node/http/answers.h"
 #include "node/http/body.h"
@@ -16,7 +18,7 @@
 
 struct audit_page {
     struct audit_filter filter;
-    bool oldest_first;
+    bool oldest_first, with_text;
     uint64_t limit;
     uint64_t from_seq; /* 0: from the end that comes first */
     enum audit_format format;
@@ -57,6 +59,8 @@ static enum error_code read_filter(struct request *request, struct audit_filter 
         code = query_time_last(request, "end_time", &filter->end_ms, error);
     if (code == ERROR_OK)
         code = audit_filter_check(filter, error);
+    if (code == ERROR_OK)
+        code = record_names_check(filter->event_type, error);
     return code;
 }
 
@@ -87,10 +91,28 @@ enum error_code audit_query_check(struct request *request, struct error *error)
         code = read_filter(request, &page->filter, error);
     if (code == ERROR_OK)
         code = read_format(request, &page->format, error);
+    if (code == ERROR_OK)
+        code = query_bool(request, "text", &page->with_text, error);
+    if (code == ERROR_OK && page->with_text && page->format != AUDIT_FORMAT_JSON)
+        code =
+            error_set(error, ERROR_INVALID, "text: only the format json has it; exports hold what is hashed");
     if (page->limit == 0)
         page->limit = PAGE_LIMIT_MAX; /* the largest page, and the cursor for the next one */
     request->parsed = page;
     return code;
+}
+
+/* Only on request: released command lines refuse a record with a member that they don't know. */
+static json_t *record_json(const struct audit_record *record, bool with_text)
+{
+    json_t *json = schema_to_json(&audit_schema, record);
+    if (with_text) {
+        struct arena arena;
+        arena_init(&arena, RECORD_TEXT_ARENA_BYTES);
+        json_object_set_new(json, "text", status_text(record_text(record, &arena)));
+        arena_done(&arena);
+    }
+    return json;
 }
 
 static bool take_record(void *context, const struct audit_record *record)
@@ -102,7 +124,7 @@ static bool take_record(void *context, const struct audit_record *record)
     }
     page->count++;
     if (page->format == AUDIT_FORMAT_JSON)
-        json_array_append_new(page->items, schema_to_json(&audit_schema, record));
+        json_array_append_new(page->items, record_json(record, page->with_text));
     else
         (void)audit_format_record(page->format, record, &page->lines);
     return true;
@@ -158,6 +180,21 @@ enum error_code audit_query(struct request *request, struct view *view, json_t *
     json_decref(page.items);
     bytes_done(&page.lines);
     return code;
+}
+
+/* --- recent changes --- */
+
+enum error_code audit_changes_check(struct request *request, struct error *error)
+{
+    uint64_t *limit = arena_new(&request->arena, sizeof *limit);
+    request->parsed = limit;
+    return query_u64(request, "limit", limit, error);
+}
+
+enum error_code audit_changes(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    const uint64_t *limit = request->parsed;
+    return view_changes(view, (uint32_t)*limit, out, error);
 }
 
 /* --- verify --- */

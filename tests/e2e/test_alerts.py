@@ -18,6 +18,7 @@ from harness import Cluster, Security, Skip, cli, cli_env, main, wait_for
 
 SECRET = "a secret that nobody may see again"
 HIDDEN = "T0KEN-in-the-path"
+CONSOLE = "https://autonomy.example.com/console/"
 
 
 class Receiver(http.server.ThreadingHTTPServer):
@@ -114,6 +115,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
         file.write(SECRET + "\n")
         file.flush()
         alerts.add("signed", "--secret-file", file.name, "--topics", "kill-switch")
+    alerts.run("cluster", "set", "--url", "https://autonomy.example.com", "--reason", "a test")
     began = alerts.target("signed")["delivered"]
     told = alerts.run("alerts", "targets", "test", "signed")
     assert "signed took it: it answered 204" in told.stdout, told
@@ -125,6 +127,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
     event = events[1]
     assert event["specversion"] == "1.0" and event["source"].startswith("/clusters/") and event["subject"] == "DISABLE_NEW", event
     assert event["data"]["severity"] == "critical" and "round 2" in event["data"]["text"], event
+    assert [one["data"]["link"] for one in events[:2]] == [f"{CONSOLE}#/", f"{CONSOLE}#/switch/DISABLE_NEW"], events
     assert event["data"]["record"]["reason"] == "round 2" and event["time"] == event["data"]["record"]["timestamp"], event
     for headers, body in alerts.receiver.heard["/signed"]:
         signature = hmac.new(SECRET.encode(), body, hashlib.sha256).hexdigest()

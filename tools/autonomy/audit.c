@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/trail/record_text.h"
 #include "tools/autonomy/audit_internal.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
@@ -42,7 +43,8 @@ enum cli_exit audit_open_folder(struct cli *cli, const char *path, const struct 
                                 struct audit_folder **out)
 {
     struct error error = {0};
-    if (audit_filter_check(filter, &error) != ERROR_OK)
+    if (audit_filter_check(filter, &error) != ERROR_OK ||
+        record_names_check(filter->event_type, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
     if (audit_folder_open(path, out, &error) != ERROR_OK)
         return audit_folder_failed(cli, &error);

@@ -197,10 +197,18 @@ static bool speaks_for_another_host(const struct request *request)
     return value != NULL && strcmp(value, request->prover + strlen(PRINCIPAL_HOST)) != 0;
 }
 
+/** A stream that has only `status` shows nothing of the audit trail. */
+static const char *permission_needed(struct request *request)
+{
+    const char *status =
+        strcmp(request->route->path, "/v1/events") == 0 ? request_query(request, "status") : NULL;
+    return status != NULL && strcmp(status, "only") == 0 ? "read" : route_permission(request->route);
+}
+
 /** May they, by their roles? Otherwise this was answered, unless the node isn't sure. @param credential  as below */
 static bool is_permitted(struct request *request, struct view *view, const char *credential)
 {
-    const char *permission = route_permission(request->route);
+    const char *permission = permission_needed(request);
     const struct access_question question = {
         .principal = request->principal,
         .credential = credential,
@@ -356,10 +364,10 @@ bool access_covers(struct request *request, const char *command_name, const void
 
 /* --- what goes on for long --- */
 
-struct access_claim access_claim(const struct request *request)
+struct access_claim access_claim(struct request *request)
 {
     struct access_claim claim = {.anybody = request->anybody,
-                                 .permission = request->prover[0] ? route_permission(request->route) : ""};
+                                 .permission = request->prover[0] ? permission_needed(request) : ""};
     snprintf(claim.principal, sizeof claim.principal, "%s", request->principal);
     snprintf(claim.credential, sizeof claim.credential, "%s", request->credential);
     return claim;

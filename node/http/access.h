@@ -31,7 +31,7 @@ struct access_claim {
 };
 /** A ticket for event streams, in the name of whoever asks; only where names are proven. */
 void access_ticket(const struct request *request, uint64_t seconds, char out[AUTHORITY_PERMIT_BYTES]);
-struct access_claim access_claim(const struct request *request);
+struct access_claim access_claim(struct request *request);
 /** For a request that has waited: is it still allowed? Otherwise it is answered. */
 bool access_goes_on(struct request *request);
 /** Would it still be allowed? */

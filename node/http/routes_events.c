@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "fsm/trail/record_text.h"
 #include "node/http/body.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
@@ -36,6 +37,8 @@ static enum error_code read_filter(struct request *request, struct stream_filter
         (out->event_types != NULL && strlen(out->event_types) > STREAM_EVENT_TYPE_BYTES))
         return error_set(error, ERROR_INVALID, "event_type: at most %u names, %u bytes", STREAM_TYPES_MAX,
                          STREAM_EVENT_TYPE_BYTES);
+    if (record_names_check(out->event_types, error) != ERROR_OK)
+        return ERROR_INVALID;
     if (categories == NULL || categories[0] == '\0')
         return ERROR_OK;
     if (strlen(categories) > STREAM_CATEGORY_TEXT_MAX)
@@ -106,9 +109,13 @@ void events_stream(struct request *request)
     struct events_question *question = arena_new(&request->arena, sizeof *question);
     *question = (struct events_question){0};
     (void)request_query(request, "ticket"); /* access_check() has read it */
-    if (read_after(request, &question->after, &error) == ERROR_OK &&
-        read_filter(request, &question->filter, &error) == ERROR_OK)
-        open_events(request, question);
-    else
+    if (read_after(request, &question->after, &error) != ERROR_OK ||
+        read_filter(request, &question->filter, &error) != ERROR_OK ||
+        query_word(request, "status", &question->filter.status, &error) != ERROR_OK) {
         problem_error(request, &error);
+        return;
+    }
+    if (question->filter.status == STREAM_STATUS_ONLY)
+        question->after = UINT64_MAX; /* it has no records to resume */
+    open_events(request, question);
 }

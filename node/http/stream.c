@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/schema.h"
+#include "fsm/trail/record_text.h"
 #include "node/http/stream_internal.h"
 
 #define STATE_UNREADABLE "this node's state can't be read now; continue at another node"
@@ -35,22 +36,13 @@ static const struct field *category_field(void)
     CHECK(false, "the audit table has no category");
 }
 
-static bool list_has(const char *list, const char *word)
-{
-    size_t length = strlen(word);
-    for (const char *at = list; at != NULL; at = strchr(at, ',')) {
-        at += *at == ',' ? 1 : 0;
-        if (strcspn(at, ",") == length && memcmp(at, word, length) == 0)
-            return true;
-    }
-    return false;
-}
-
 bool stream_filter_match(const struct stream_filter *filter, uint32_t category, const char *event_name)
 {
+    if (filter->status == STREAM_STATUS_ONLY)
+        return false;
     if (filter->categories != 0 && (filter->categories & (1u << category)) == 0)
         return false;
-    return filter->event_types == NULL || list_has(filter->event_types, event_name);
+    return filter->event_types == NULL || record_names_have(filter->event_types, event_name);
 }
 
 static enum error_code unknown_category(const struct field *field, struct span name, struct error *error)
@@ -106,12 +98,10 @@ static bool take_record(void *context, const struct audit_record *record)
     return !work->stopped;
 }
 
-/* One event name, or else one category, has an index: what doesn't match isn't even looked at. */
+/* Event names, or else one category, have an index: what doesn't match isn't even looked at. */
 static struct audit_filter index_filter(const struct stream_filter *filter)
 {
-    struct audit_filter out = {0};
-    if (filter->event_types != NULL && strchr(filter->event_types, ',') == NULL)
-        out.event_type = filter->event_types;
+    struct audit_filter out = {.event_type = filter->event_types};
     if (filter->categories != 0 && (filter->categories & (filter->categories - 1)) == 0)
         out.category = category_field()->names[__builtin_ctz(filter->categories)];
     return out;
@@ -265,6 +255,8 @@ static enum next next_of(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
     self->asked_seq = hub->ring_last;
+    if (self->filter.status == STREAM_STATUS_ONLY)
+        self->seq = hub->ring_last;
     if (self->end_reason == NULL)
         self->end_reason = hub->end_reason;
     if (self->overflow)
@@ -275,19 +267,25 @@ static enum next next_of(struct stream *self)
         return NEXT_READ_STATE;
     else
         copy_ring(self);
+    if (!self->over && status_is_due(self))
+        status_say(self);
     if (self->out.length == 0 && self->beat)
         bytes_printf(&self->out, ": heartbeat\nid: %" PRIu64 "\n\n", self->seq);
     self->beat = false;
     return self->out.length > 0 ? NEXT_SEND : NEXT_PARK;
 }
 
-/* Tokens are revoked and roles taken back while a stream is open. */
+/* Tokens are revoked and roles taken back while a stream is open. They also expire, and a busy stream has no
+ * heartbeat to ask at. */
 static void judge_again(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
+    const uint64_t now_ms = clock_monotonic_ms();
     pthread_mutex_lock(&hub->lock);
-    const bool due = self->beat || self->judged_seq < hub->auth_seq;
+    const bool due =
+        now_ms >= self->judged_ms + hub->options.heartbeat_ms || self->judged_seq < hub->auth_seq;
     self->judged_seq = hub->auth_seq;
+    self->judged_ms = due ? now_ms : self->judged_ms;
     pthread_mutex_unlock(&hub->lock);
     if (!due || access_holds(hub->server, hub->service, &self->claim))
         return;
@@ -364,6 +362,8 @@ static void stream_free(void *context)
     if (self->next != NULL)
         self->next->previous = self->previous;
     hub->count--;
+    if (self->filter.status != STREAM_STATUS_NONE)
+        hub->status.readers--;
     if (self->filter.refetch)
         notices_end(self);
     pthread_mutex_unlock(&hub->lock);
@@ -385,6 +385,8 @@ static bool enter(struct stream_hub *hub, struct stream *self)
         hub->count++;
         if (self->filter.refetch)
             notices_begin(self);
+        if (self->filter.status != STREAM_STATUS_NONE)
+            status_reader_begin(self);
     }
     pthread_mutex_unlock(&hub->lock);
     return room;
@@ -432,7 +434,8 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
     self->strayed = filter->strayed;
     bytes_init(&self->out, 0);
     bytes_printf(&self->out, ": events\nretry: %d\nid: %" PRIu64 "\n\n", EVENTS_RETRY_MS, self->seq);
-    self->beat_at_ms = clock_monotonic_ms() + hub->options.heartbeat_ms;
+    self->judged_ms = clock_monotonic_ms();
+    self->beat_at_ms = self->judged_ms + hub->options.heartbeat_ms;
     stream_hub_learn(hub, last); /* first: what passed without streams isn't what this one lags behind */
     if (!enter(hub, self)) {
         bytes_done(&self->out);

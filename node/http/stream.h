@@ -32,6 +32,8 @@
 #define STREAM_RING_RECORDS      512u
 #define STREAM_RING_BYTES        (4u * 1024u * 1024u) /* of its frames; one larger record stands alone */
 #define STREAM_HEARTBEAT_MS      15000u
+#define STREAM_STATUS_MS         2000u /* between two `status` events while nothing changes */
+#define STREAM_STATUS_GAP_MS     250u  /* ... and at least */
 #define STREAM_BEHIND_MAX        16384u
 #define STREAM_TAKE_S            30u           /* for a block to leave */
 #define STREAM_SOCKET_BYTES      (64u * 1024u) /* what the kernel may hold of one stream */
@@ -46,11 +48,15 @@
 
 struct stream_hub;
 
+enum stream_status { STREAM_STATUS_NONE, STREAM_STATUS_TOO, STREAM_STATUS_ONLY }; /* the words of ?status= */
+extern const struct schema stream_status_shape;
+
 struct stream_filter {
     uint32_t categories;     /* bit by enum audit_category; 0: all */
     const char *event_types; /* "a,b"; NULL: all */
     bool strayed;            /* the id to begin after is of another history: see stream_open() */
     bool refetch;            /* don't send the records: only say that there are some, as OFREP has it */
+    uint32_t status;         /* enum stream_status */
 };
 
 struct stream_hub *stream_hub_new(struct service *service, struct http_server *server,
@@ -98,6 +104,8 @@ void stream_hub_fetched(struct stream_hub *self, const struct stream_receipt *re
 enum error_code stream_open(struct stream_hub *hub, struct request *request,
                             const struct stream_filter *filter, uint64_t after, struct error *error) MUST_USE;
 
+/** The `age_ms` of a `status` event; UINT64_MAX: unknown. */
+uint64_t stream_status_age_ms(const struct service_status *node, uint64_t now_ms);
 /** An event's frame: `id:`, `event:` and `data:` lines and the empty one. */
 void stream_render(const struct audit_record *record, struct bytes *out);
 /** True when the record passes. @param category  enum audit_category */

@@ -10,7 +10,8 @@
 #include "node/http/stream_internal.h"
 #include "node/http/thread.h"
 
-#define TICK_MS 1000u /* how late a heartbeat or the end after a lost state may come; heartbeats at most */
+#define TICK_MS        1000u /* how late a heartbeat or the end after a lost state may come; heartbeats at most */
+#define STATUS_TICK_MS 100u /* while a stream wants `status` */
 
 /* --- the ring (under the lock) --- */
 
@@ -95,6 +96,8 @@ static bool has_news(struct stream_hub *self, struct stream *stream, uint64_t no
     if (stream->filter.refetch &&
         (stream->local_version != self->local_version || notices_are_due(stream, now_ms)))
         return true;
+    if (status_is_due(stream))
+        return true;
     if (stream->seq >= self->ring_last)
         return false;
     if (stream->seq + 1 < self->ring_first)
@@ -155,7 +158,8 @@ struct turn {
 
 static struct turn wait_for_news(struct stream_hub *self)
 {
-    uint64_t tick_ms = self->options.heartbeat_ms < TICK_MS ? self->options.heartbeat_ms : TICK_MS;
+    const uint64_t most_ms = self->status.readers > 0 ? STATUS_TICK_MS : TICK_MS;
+    const uint64_t tick_ms = self->options.heartbeat_ms < most_ms ? self->options.heartbeat_ms : most_ms;
     const uint64_t until_ms = clock_monotonic_ms() + tick_ms;
     bool is_early = true;
     pthread_mutex_lock(&self->news_lock);
@@ -207,6 +211,7 @@ static void *serve_streams(void *context)
             pthread_mutex_unlock(&self->lock);
         }
         fill_ring(self, turn.told_seq, news);
+        status_frame_renew(self);
         pthread_mutex_lock(&self->lock);
         walk_streams(self, clock_monotonic_ms());
         pthread_mutex_unlock(&self->lock);
@@ -290,6 +295,7 @@ void stream_hub_free(struct stream_hub *self)
         return;
     CHECK(self->list == NULL, "a stream is still open");
     ring_reset(self, self->ring_last);
+    status_frame_done(&self->status);
     pthread_cond_destroy(&self->news);
     pthread_mutex_destroy(&self->lock);
     pthread_mutex_destroy(&self->news_lock);

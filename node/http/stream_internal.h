@@ -1,10 +1,11 @@
-/* What stream.c (one stream and its connection), stream_hub.c (the ring and the thread that wakes) and
- * stream_notice.c (who has fetched changed flags) share.
+/* What stream.c (one stream and its connection), stream_hub.c (the ring and the thread that wakes),
+ * stream_notice.c (who has fetched changed flags) and stream_status.c (`event: status`) share.
  *
  * Threads: HTTP's and the hub's; struct stream_hub says what its locks guard. */
 #pragma once
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "node/http/access.h"
 #include "node/http/stream.h"
@@ -31,6 +32,8 @@ struct stream {
     uint64_t beat_at_ms;    /* a comment is due */
     uint64_t local_version; /* of the kill switches that hold here alone, when it last looked */
     uint64_t judged_seq;    /* the hub's auth_seq when it was last asked whether its reader may still read */
+    uint64_t judged_ms;     /* ... and when that was */
+    uint64_t status_number; /* of the last status that it has sent */
     struct notices notices;
     bool strayed;         /* its reader's id isn't one of this cluster, and no restore explains that yet */
     uint64_t strayed_seq; /* the newest record when one was last looked for */
@@ -48,6 +51,16 @@ struct ring_entry {
     size_t bytes;
     uint32_t category;
     char event_name[NAME_BYTES_MAX + 1];
+};
+
+/** The newest `event: status`. */
+struct status_frame {
+    _Atomic uint32_t readers;
+    _Atomic bool awaited; /* by a new reader */
+    json_t *facts;        /* the hub's thread alone: all but the age, when it last looked ... */
+    uint64_t made_ms;     /* ... and when it made the frame */
+    char *data;           /* under the hub's lock, as `number` is */
+    uint64_t number;
 };
 
 struct stream_hub {
@@ -71,6 +84,7 @@ struct stream_hub {
     uint64_t auth_seq;              /* the newest record of who may do what */
     uint64_t ring_first, ring_last; /* seqs; ring_first == ring_last + 1: empty */
     size_t ring_bytes;
+    struct status_frame status;
 };
 
 static inline struct ring_entry *ring_at(struct stream_hub *self, uint64_t seq)
@@ -86,6 +100,12 @@ void notices_end(struct stream *self);
 bool notices_are_due(struct stream *self, uint64_t now_ms);
 /** One frame for all that is new: a client that asks again gets everything. */
 void notices_say(struct stream *self, uint64_t now_ms);
+void status_reader_begin(struct stream *self);
+bool status_is_due(const struct stream *self);
+void status_say(struct stream *self);
 
+/** Makes a new frame if it is time for one (the hub's thread; the lock is not held). */
+void status_frame_renew(struct stream_hub *hub);
+void status_frame_done(struct status_frame *self);
 /** A record of at least this seq is in the state (the lock is not held). */
 void stream_hub_learn(struct stream_hub *self, uint64_t seq);

@@ -583,6 +583,7 @@ static enum error_code http_start(struct node *self, struct error *error)
         .own_tls = identity_own_tls(self->identity),
         .own_listen_address = config->tls_listen,
         .advertise_url = config->api_advertise_url,
+        .browser_url = config->tls_advertise_url,
         .origins = config->ofrep_origins,
         .ofrep_url = config->ofrep_url,
         .names = (const char *const *)config->api_names,

@@ -377,6 +377,11 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
     const unsigned flag = random_below(r, 4);
     if (r->level >= 3 && a.d[9] % 24 == 1)
         return random_invitation(&a, json, bytes);
+    if (r->level >= 3 && a.d[9] % 24 == 2) {
+        snprintf(json, bytes, "{\"name\": \"shop\", \"colour\": \"%s\", \"url\": \"%s\", \"reason\": \"r\"}",
+                 PICK(a.d[0], "blue", "red", "pink"), PICK(a.d[1], "", "https://a/", "a"));
+        return "label.set";
+    }
     if (r->level >= 2 && a.d[9] % 3 == 0)
         return random_removal(r, json, bytes);
     switch (random_below(r, 6)) {

@@ -16,7 +16,7 @@ MAY_INCLUDE = {
     "base": [],
     "fsm": ["base/", "fsm/trail/audit.h"],  # itself; of its rooms it knows no more than what a record looks like
     "consensus": ["base/"],
-    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/rollout/monitor_rule.h", "fsm/rollout/plan.h", "fsm/rollout/targets.h"],
+    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/record_text.h", "fsm/rollout/monitor_rule.h", "fsm/rollout/plan.h", "fsm/rollout/targets.h"],
     "chaos": ["base/", "fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h"],
 }
 

@@ -50,6 +50,8 @@ const struct mcp_rule mcp_rules[] = {
     CHANGES("ha members demote", NULL),
     CHANGES("ha members replace", NULL),
     CHANGES("ha members remove", NULL),
+    READS("cluster show"),
+    LEFT_OUT("cluster set", "it decides where the links in alerts lead"),
     READS("ha level show"),
     CHANGES("ha level raise", NULL),
     ADDS("ha backup create", "ha backup list"),

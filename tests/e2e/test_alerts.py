@@ -18,6 +18,7 @@ from harness import Cluster, Security, Skip, cli, cli_env, main, wait_for
 
 SECRET = "a secret that nobody may see again"
 HIDDEN = "T0KEN-in-the-path"
+CONSOLE = "https://autonomy.example.com/console/"
 
 
 class Receiver(http.server.ThreadingHTTPServer):
@@ -114,6 +115,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
         file.write(SECRET + "\n")
         file.flush()
         alerts.add("signed", "--secret-file", file.name, "--topics", "kill-switch")
+    alerts.run("cluster", "set", "--url", "https://autonomy.example.com", "--reason", "a test")
     began = alerts.target("signed")["delivered"]
     told = alerts.run("alerts", "targets", "test", "signed")
     assert "signed took it: it answered 204" in told.stdout, told
@@ -125,6 +127,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
     event = events[1]
     assert event["specversion"] == "1.0" and event["source"].startswith("/clusters/") and event["subject"] == "DISABLE_NEW", event
     assert event["data"]["severity"] == "critical" and "round 2" in event["data"]["text"], event
+    assert [one["data"]["link"] for one in events[:2]] == [f"{CONSOLE}#/", f"{CONSOLE}#/switch/DISABLE_NEW"], events
     assert event["data"]["record"]["reason"] == "round 2" and event["time"] == event["data"]["record"]["timestamp"], event
     for headers, body in alerts.receiver.heard["/signed"]:
         signature = hmac.new(SECRET.encode(), body, hashlib.sha256).hexdigest()
@@ -150,7 +153,8 @@ def text_is_what_chat_systems_take(alerts: Alerts) -> None:
     alerts.switch()
     wait_for("two texts", lambda: len(alerts.receiver.events(f"/services/{HIDDEN}")) == 2)
     first = alerts.receiver.events(f"/services/{HIDDEN}")[0]
-    assert first == {"text": f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"}, first
+    sentence = f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"
+    assert first == {"text": f"{sentence}\n{CONSOLE}#/switch/DISABLE_NEW"}, first
     assert "127.0.0.1" in alerts.run("alerts", "targets", "list").stdout
     alerts.run("alerts", "targets", "remove", "chat", "--reason", "enough")
 

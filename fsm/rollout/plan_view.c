@@ -118,10 +118,11 @@ static json_t *revert_json(const struct plan *plan, struct arena *arena)
                      json_of_time(revert->ended_ms), "message", plan_revert_message(plan, arena));
 }
 
-static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t now_ms, struct arena *arena)
+static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t now_ms, bool with_nodes,
+                         struct arena *arena)
 {
     bool more = false;
-    json_t *nodes = plan_nodes_json(view, plan, VIEW_NODES_MAX, &more);
+    json_t *nodes = plan_nodes_json(view, plan, with_nodes ? VIEW_NODES_MAX : 0, &more);
     json_t *stages = json_array();
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(view, plan, &plan->stages[i], now_ms, arena));
@@ -158,15 +159,15 @@ static uint64_t later(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-enum error_code view_plan_at(struct view *self, const char *plan_id, uint64_t now_ms, struct json_t **out,
-                             struct error *error)
+enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t now_ms, bool with_nodes,
+                               struct json_t **out, struct error *error)
 {
     struct arena arena;
     struct plan plan;
     arena_init(&arena, VIEW_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK) {
-        json_t *json = plan_json(self, &plan, later(now_ms, view_wall_ms(self)), &arena);
+        json_t *json = plan_json(self, &plan, later(now_ms, view_wall_ms(self)), with_nodes, &arena);
         code = view_result(self, error);
         if (code == ERROR_OK)
             *out = json;
@@ -175,6 +176,12 @@ enum error_code view_plan_at(struct view *self, const char *plan_id, uint64_t no
     }
     arena_done(&arena);
     return code;
+}
+
+enum error_code view_plan_at(struct view *self, const char *plan_id, uint64_t now_ms, struct json_t **out,
+                             struct error *error)
+{
+    return view_plan_with(self, plan_id, now_ms, true, out, error);
 }
 
 enum error_code view_plan(struct view *self, const char *plan_id, struct json_t **out, struct error *error)

@@ -16,6 +16,9 @@ struct view;
 /** @return ERROR_NOT_FOUND with a sentence */
 enum error_code plan_find(struct view *view, const char *plan_id, struct arena *arena, struct plan *out,
                           struct error *error) MUST_USE;
+/** view_plan_at(), with the list of its nodes or with an empty one. */
+enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t now_ms, bool with_nodes,
+                               struct json_t **out, struct error *error) MUST_USE;
 struct json_t *plan_node_json(struct view *view, const struct plan *plan, const struct plan_node *node);
 /** "w4, w7 and 3 more": the nodes that the plan waits for now.
  * @param looks  how many nodes may still be looked at: most of those that run the version hold nothing up

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "fsm/attention/attention.h"
 #include "fsm/result.h"
 #include "fsm/rollout/plan_draft.h"
+#include "fsm/rollout/plan_view.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -69,8 +71,14 @@ enum error_code rollout_list(struct request *request, struct view *view, json_t 
 
 enum error_code rollout_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    return view_plan_at(view, request_parameter(request, "plan_id"), service_wall_ms(request->service), out,
-                        error);
+    const uint64_t now_ms = service_wall_ms(request->service);
+    bool with_nodes = true;
+    enum error_code code = query_bool(request, "nodes", &with_nodes, error);
+    if (code == ERROR_OK)
+        code = view_plan_with(view, request_parameter(request, "plan_id"), now_ms, with_nodes, out, error);
+    if (code == ERROR_OK)
+        attention_describe_plan(view, now_ms, *out);
+    return code;
 }
 
 enum error_code rollout_nodes(struct request *request, struct view *view, json_t **out, struct error *error)
@@ -91,8 +99,12 @@ enum error_code rollout_node(struct request *request, struct view *view, json_t 
 enum error_code artifact_rollout(struct request *request, struct view *view, json_t **out,
                                  struct error *error)
 {
-    return view_artifact_plan(view, request_parameter(request, "artifact"), service_wall_ms(request->service),
-                              out, error);
+    const uint64_t now_ms = service_wall_ms(request->service);
+    const enum error_code code =
+        view_artifact_plan(view, request_parameter(request, "artifact"), now_ms, out, error);
+    if (code == ERROR_OK)
+        attention_describe_plan(view, now_ms, *out);
+    return code;
 }
 
 enum error_code artifact_undo(struct request *request, struct view *view, json_t **out, struct error *error)

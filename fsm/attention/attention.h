@@ -1,0 +1,77 @@
+/* What needs someone, in sentences: the console, `autonomy top` and alerts all take them from here.
+ *
+ * This room only reads. conditions.c is the one table of conditions, ranks and sentences; what only a node knows comes in
+ * as struct attention_cluster. All times are by the wall clock. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/limits.h"
+#include "fsm/view.h"
+
+struct audit_record;
+struct json_t;
+struct switch_local;
+
+#define ATTENTION_ROWS_MAX 200u /* of one answer; the others are counted */
+
+enum attention_rank { RANK_HARM, RANK_WAITS, RANK_HELD, RANK_COUNT, RANK_NONE = RANK_COUNT };
+extern const char *const attention_rank_names[RANK_COUNT];
+
+/** The time of a reading, and how long what it says stays true while the state doesn't change. */
+struct attention_time {
+    uint64_t now_ms;
+    uint64_t holds_until_ms; /* begin with UINT64_MAX: the reading lowers it */
+};
+
+struct attention_node {
+    const char *name;
+    bool votes, reachable;
+    uint64_t away_ms; /* since when it isn't reachable, at the latest */
+};
+
+/** The cluster as the node that answers sees it. */
+struct attention_cluster {
+    const char *name; /* of this node */
+    struct attention_node nodes[NODES_MAX];
+    uint32_t node_count;
+    const char *outside; /* why this node takes no part any more; NULL: it does */
+    bool has_majority, has_leader, takes_changes;
+    uint64_t lost_ms;        /* when it lost the majority; 0: not known */
+    uint64_t leader_ms;      /* when the leader took office; 0: not known */
+    uint64_t stale_after_ms; /* fleet.stale_after */
+    bool is_behind;          /* this node's state may lack what is committed */
+    bool is_copy, disk_full;
+    const struct switch_local *local_acts; /* that hold at this node, and aren't on record */
+    uint32_t local_act_count;
+};
+
+/* --- attention_view.c --- */
+
+/** What one walk over the state has found. Its size doesn't depend on the fleet. */
+struct attention_survey;
+enum error_code attention_survey_new(struct view *view, struct attention_time *time,
+                                     struct attention_survey **out, struct error *error) MUST_USE;
+void attention_survey_free(struct attention_survey *self);
+/** The answer of GET /v1/attention. It walks nothing. @return a new reference */
+struct json_t *attention_json(const struct attention_survey *survey, const struct attention_cluster *cluster,
+                              uint64_t now_ms);
+/** What is so now of the plan or the kill switch that a record is about: "web 2 is paused on 3 hosts. ann: lunch."
+ * @return NULL: it is about neither, or that can't be read */
+const char *attention_sentence(struct view *view, const struct audit_record *record, uint64_t now_ms,
+                               struct arena *arena);
+
+/* --- artifacts_view.c --- */
+
+/** A page of artifacts by name; it looks at all hosts. @param find  part of the name, in any case; NULL: all */
+enum error_code view_artifacts(struct view *view, const char *find, const struct page *page,
+                               struct attention_time *time, struct json_t **out,
+                               struct error *error) MUST_USE;
+
+/* --- release_view.c --- */
+
+/** Adds subject, rank, text, detail, since, undo and failures to a plan as view_plan() shows it. Errors latch. */
+void attention_describe_plan(struct view *view, uint64_t now_ms, struct json_t *shown);
+
+extern const struct schema attention_shape, artifact_page_shape, plan_failure_shape;

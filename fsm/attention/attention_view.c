@@ -1,0 +1,298 @@
+/* What needs someone, as one answer: the worst rows, a verdict, and what it rests on. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/json_text.h"
+#include "base/schema/shape.h"
+#include "fsm/attention/conditions.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/trail/audit.h"
+
+#define SCRATCH_BYTES (2 * PLAN_ARENA_BYTES)
+/* Of a lesser rank, where there are so many: 500 problems mustn't hide that a kill switch is on. */
+#define ROWS_RESERVED 20u
+
+/* The worst rows of one rank, in order. */
+struct group {
+    struct kept_row {
+        enum condition condition;
+        uint64_t since_ms;
+        json_t *json; /* owned, and never changed: answers share it */
+    } rows[ATTENTION_ROWS_MAX];
+    uint32_t kept;
+    uint64_t count;
+};
+
+struct attention_survey {
+    struct group groups[RANK_COUNT];
+    struct fleet_counts hosts;
+    uint64_t under_way;
+};
+
+/* --- rows --- */
+
+static json_t *row_json(const struct finding *finding)
+{
+    const struct condition_rule *rule = condition_rule(finding->condition);
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    const struct attention_row row = finding_row(finding, &arena);
+    json_t *json =
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:b}", "id", row.id, "condition", rule->name, "rank",
+                  attention_rank_names[rule->rank], "subject", row.subject, "text", row.text, "detail",
+                  row.detail, "since", json_of_time(row.since_ms), "undo", rule->undo);
+    CHECK(json != NULL, "row %s has no JSON form", row.id);
+    arena_done(&arena);
+    return json;
+}
+
+static const char *id_of(const struct kept_row *row)
+{
+    return json_string_value(json_object_get(row->json, "id"));
+}
+
+/* By the table, then the one that has lasted longest. */
+static bool stands_before(const struct finding *finding, const struct kept_row *row)
+{
+    if (finding->condition != row->condition)
+        return finding->condition < row->condition;
+    if (finding->since_ms != row->since_ms)
+        return finding->since_ms < row->since_ms;
+    return strcmp(finding->id, id_of(row)) < 0;
+}
+
+static void keep_finding(void *context, const struct finding *finding)
+{
+    struct attention_survey *self = context;
+    const enum attention_rank rank = condition_rule(finding->condition)->rank;
+    if (rank == RANK_NONE)
+        return;
+    struct group *group = &self->groups[rank];
+    uint32_t at = group->kept;
+    group->count++;
+    while (at > 0 && stands_before(finding, &group->rows[at - 1]))
+        at--;
+    if (at == ATTENTION_ROWS_MAX)
+        return;
+    if (group->kept == ATTENTION_ROWS_MAX)
+        json_decref(group->rows[--group->kept].json);
+    memmove(&group->rows[at + 1], &group->rows[at], (group->kept++ - at) * sizeof group->rows[0]);
+    group->rows[at] = (struct kept_row){finding->condition, finding->since_ms, row_json(finding)};
+}
+
+/* A switch may be on record and be activated here too, or here twice. */
+static void keep_unless_known(void *context, const struct finding *finding)
+{
+    const struct attention_survey *self = context;
+    for (size_t rank = 0; rank < RANK_COUNT; rank++)
+        for (uint32_t i = 0; i < self->groups[rank].kept; i++)
+            if (strcmp(id_of(&self->groups[rank].rows[i]), finding->id) == 0)
+                return;
+    keep_finding(context, finding);
+}
+
+/* --- the survey --- */
+
+enum error_code attention_survey_new(struct view *view, struct attention_time *time,
+                                     struct attention_survey **out, struct error *error)
+{
+    struct attention_survey *self = memory_zero(1, sizeof *self);
+    self->under_way = releases_find(view, time, keep_finding, self);
+    self->hosts = fleet_find(view, time, keep_finding, self);
+    cluster_find_recorded(view, time, keep_finding, self);
+    const enum error_code code = view_result(view, error);
+    if (code == ERROR_OK)
+        *out = self;
+    else
+        attention_survey_free(self);
+    return code;
+}
+
+void attention_survey_free(struct attention_survey *self)
+{
+    for (size_t rank = 0; self != NULL && rank < RANK_COUNT; rank++)
+        for (uint32_t i = 0; i < self->groups[rank].kept; i++)
+            json_decref(self->groups[rank].rows[i].json);
+    free(self);
+}
+
+static struct attention_survey *survey_copy(const struct attention_survey *self)
+{
+    struct attention_survey *copy = memcpy(memory_new(sizeof *self), self, sizeof *self);
+    for (size_t rank = 0; rank < RANK_COUNT; rank++)
+        for (uint32_t i = 0; i < self->groups[rank].kept; i++)
+            json_incref(self->groups[rank].rows[i].json);
+    return copy;
+}
+
+/* --- the answer --- */
+
+static json_t *items_json(const struct attention_survey *self)
+{
+    uint32_t shown[RANK_COUNT], room = ATTENTION_ROWS_MAX;
+    json_t *items = json_array();
+    for (size_t rank = 0; rank < RANK_COUNT; rank++) {
+        shown[rank] = self->groups[rank].kept < ROWS_RESERVED ? self->groups[rank].kept : ROWS_RESERVED;
+        room -= shown[rank];
+    }
+    for (size_t rank = 0; rank < RANK_COUNT; rank++) {
+        const struct group *group = &self->groups[rank];
+        const uint32_t more = group->kept - shown[rank] < room ? group->kept - shown[rank] : room;
+        room -= more;
+        for (uint32_t i = 0; i < shown[rank] + more; i++) /* the answer goes to another thread */
+            json_array_append_new(items, json_deep_copy(group->rows[i].json));
+    }
+    return items;
+}
+
+struct knowledge {
+    uint32_t reachable;
+    bool is_sure;      /* of the state, and of which hosts are silent */
+    uint64_t known_ms; /* when it will be; 0: it is, or nobody can say */
+};
+
+static struct knowledge judge_knowledge(const struct attention_survey *self,
+                                        const struct attention_cluster *cluster, uint64_t now_ms)
+{
+    const uint64_t known_ms = cluster_silence_known_ms(cluster);
+    struct knowledge out = {.is_sure = known_ms != 0 && (self->hosts.total == 0 || known_ms <= now_ms)};
+    out.known_ms = out.is_sure ? 0 : known_ms;
+    for (uint32_t i = 0; i < cluster->node_count; i++)
+        out.reachable += cluster->nodes[i].reachable;
+    return out;
+}
+
+static const char *say_who_answers(const struct attention_survey *self,
+                                   const struct attention_cluster *cluster, const struct knowledge *knows,
+                                   uint64_t now_ms, struct arena *arena)
+{
+    const struct fleet_counts *hosts = &self->hosts;
+    const char *nodes = words_of(knows->reachable, cluster->node_count, "node", arena);
+    if (knows->is_sure && hosts->total > 0)
+        return arena_printf(arena, "%s and %s answer.", nodes,
+                            words_of(hosts->total - hosts->silent, hosts->total, "host", arena));
+    const char *start = arena_printf(arena, "%s %s.", nodes, knows->reachable == 1 ? "answers" : "answer");
+    if (knows->is_sure)
+        return arena_printf(arena, "%s No host has enrolled yet.", start);
+    if (knows->known_ms == 0)
+        return arena_printf(arena, "%s What node %s knows may be out of date.", start, cluster->name);
+    return arena_printf(arena, "%s Whether %s will be known at %s.", start,
+                        hosts->total == 1
+                            ? "the host answers"
+                            : arena_printf(arena, "all %s answer", words_count(hosts->total, "host", arena)),
+                        words_time(knows->known_ms, now_ms, arena));
+}
+
+static const char *say_under_way(uint64_t count, struct arena *arena)
+{
+    return count == 0 ? "No release is under way."
+                      : arena_printf(arena, "%s %s under way.", words_count(count, "release", arena),
+                                     count == 1 ? "is" : "are");
+}
+
+json_t *attention_json(const struct attention_survey *survey, const struct attention_cluster *cluster,
+                       uint64_t now_ms)
+{
+    struct attention_survey *self = survey_copy(survey);
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    cluster_find_seen(cluster, keep_unless_known, self);
+    const struct knowledge knows = judge_knowledge(self, cluster, now_ms);
+    const uint64_t harm = self->groups[RANK_HARM].count, waits = self->groups[RANK_WAITS].count,
+                   held = self->groups[RANK_HELD].count;
+    const char *verdict = harm > 0        ? words_count(harm, "problem", &arena)
+                          : knows.is_sure ? "No problems"
+                                          : "No known problems";
+    const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, now_ms, &arena),
+                                     say_under_way(self->under_way, &arena));
+    json_t *items = items_json(self);
+    const uint64_t more = harm + waits + held - json_array_size(items);
+    json_t *json = json_pack(
+        "{s:s, s:s, s:{s:I, s:I, s:I}, s:o, s:I, s:I, s:{s:I, s:I}, s:{s:I, s:I, s:b, s:o}}", "verdict",
+        verdict, "basis", basis, "counts", "harm", (json_int_t)harm, "waits", (json_int_t)waits, "held",
+        (json_int_t)held, "items", items, "more", (json_int_t)more, "under_way", (json_int_t)self->under_way,
+        "nodes", "total", (json_int_t)cluster->node_count, "reachable", (json_int_t)knows.reachable, "hosts",
+        "total", (json_int_t)self->hosts.total, "silent", (json_int_t)self->hosts.silent, "known",
+        knows.is_sure, "silent_known_at", json_of_time(knows.known_ms));
+    arena_done(&arena);
+    attention_survey_free(self);
+    return json;
+}
+
+/* --- for alerts --- */
+
+static bool find_for_record(struct view *view, const struct audit_record *record, uint64_t now_ms,
+                            struct arena *arena, struct finding *out)
+{
+    struct attention_time time = {now_ms, UINT64_MAX};
+    struct plan plan;
+    if (record->resource == NULL || record->resource_type == NULL)
+        return false;
+    const char *name = arena_text(arena, record->resource, strcspn(record->resource, "/"));
+    if (!name_valid(name))
+        return false;
+    if (strcmp(record->resource_type, "kill_switch") == 0)
+        return switch_find(view, name, &time, arena, out);
+    if (strncmp(record->resource_type, "rollout_", strlen("rollout_")) != 0 ||
+        !plan_read(view_reader(view), name, arena, &plan))
+        return false;
+    *out = release_find(view, &plan, &time, arena);
+    return true;
+}
+
+const char *attention_sentence(struct view *view, const struct audit_record *record, uint64_t now_ms,
+                               struct arena *arena)
+{
+    const char *sentence = NULL;
+    struct finding finding;
+    struct arena scratch;
+    arena_init(&scratch, SCRATCH_BYTES);
+    if (find_for_record(view, record, now_ms, &scratch, &finding) && view_result(view, NULL) == ERROR_OK) {
+        const struct attention_row row = finding_row(&finding, &scratch);
+        sentence = arena_printf(arena, "%s %s.%s%s", row.subject, row.text, row.detail[0] == '\0' ? "" : " ",
+                                row.detail);
+    }
+    arena_done(&scratch);
+    return sentence;
+}
+
+/* --- what the answer is made of --- */
+
+static const struct field row_fields[] = {
+    SHAPE_TEXT("id", .help = "rollout/PLAN_ID, switch/NAME, node/NAME, hosts/CONDITION, cluster, "
+                             "cluster/split-brain or break-glass"),
+    SHAPE_TEXT("condition", .help = "its name in the table of docs/watching.md"),
+    SHAPE_WORD(
+        "rank", attention_rank_names,
+        .help = "harm: users may be hurt, or nobody knows; waits: for a decision; held: a kill switch is on"),
+    SHAPE_TEXT("subject"),
+    SHAPE_TEXT("text", .help = "follows the subject, as one sentence"),
+    SHAPE_TEXT("detail", .help = "why, in whole sentences; may be empty"),
+    SHAPE_TIME("since", OR_NULL),
+    SHAPE_YES_NO("undo", .help = "a rollback of the plan would end it"),
+};
+static const struct schema row_shape = SHAPE("attention row", row_fields);
+static const struct field counts_fields[] = {SHAPE_COUNT("harm"), SHAPE_COUNT("waits"), SHAPE_COUNT("held")};
+static const struct schema counts_shape = SHAPE("attention counts", counts_fields);
+static const struct field nodes_fields[] = {SHAPE_COUNT("total"), SHAPE_COUNT("reachable")};
+static const struct schema nodes_shape = SHAPE("attention nodes", nodes_fields);
+static const struct field hosts_fields[] = {
+    SHAPE_COUNT("total"),
+    SHAPE_COUNT("silent"),
+    SHAPE_YES_NO("known", .help = "false: more hosts may be silent"),
+    SHAPE_TIME("silent_known_at", .help = "when that will be known; null: it is, or nobody can say", OR_NULL),
+};
+static const struct schema hosts_shape = SHAPE("attention hosts", hosts_fields);
+static const struct field attention_fields[] = {
+    SHAPE_TEXT("verdict", .help = "2 problems, No problems, or No known problems; it counts the rank harm"),
+    SHAPE_TEXT("basis", .help = "what the verdict rests on"),
+    SHAPE_STRUCT("counts", counts_shape, .help = "of all rows, also those that are left out"),
+    SHAPE_LIST("items", row_shape, .help = "the worst first; at most 200"),
+    SHAPE_COUNT("more", .help = "rows that are left out"),
+    SHAPE_COUNT("under_way", .help = "plans that are active and not halted"),
+    SHAPE_STRUCT("nodes", nodes_shape),
+    SHAPE_STRUCT("hosts", hosts_shape),
+};
+const struct schema attention_shape = SHAPE("attention", attention_fields);

@@ -1,0 +1,205 @@
+/* Conditions of the cluster, its nodes and its kill switches. */
+#include <string.h>
+
+#include "fsm/attention/conditions.h"
+#include "fsm/cluster/split_brain.h"
+#include "fsm/flags/kill_switch.h"
+
+#define SCRATCH_BYTES    (4u * 1024u * 1024u)
+#define RESET_WAITS_MS   (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
+#define SILENCE_PERIODS  5u    /* of fleet.stale_after, that a leader waits: node/fleet/silence.h */
+#define SILENCE_TAKES_MS 1000u /* from there until what it has found is on record */
+
+/* --- kill switches --- */
+
+static struct finding switch_finding(enum condition condition, const char *name, struct arena *arena)
+{
+    return (struct finding){.condition = condition,
+                            .id = arena_printf(arena, "switch/%s", name),
+                            .subject = arena_printf(arena, "Kill switch %s", name)};
+}
+
+bool switch_find(struct view *view, const char *name, struct attention_time *time, struct arena *arena,
+                 struct finding *out)
+{
+    struct kill_switch self;
+    if (!kill_switch_read(view_reader(view), name, arena, &self))
+        return false;
+    *out = switch_finding(self.active ? SWITCH_ON : SWITCH_OFF, name, arena);
+    if (!self.active) {
+        out->since_ms = self.reset_ms;
+        out->why = words_reason(self.reset_by, self.reset_reason, arena);
+    } else if (self.asked.by != NULL && time_is_before(time, self.asked.at_ms + RESET_WAITS_MS)) {
+        out->condition = SWITCH_RESET_ASKED;
+        out->since_ms = self.asked.at_ms;
+        out->why = words_reason(self.asked.by, self.asked.reason, arena);
+        out->time = words_time(self.asked.at_ms + RESET_WAITS_MS, time->now_ms, arena);
+    } else {
+        out->since_ms = self.activated_ms;
+        out->why = words_reason(self.activated_by, self.activate_reason, arena);
+        out->count = self.all || text_given(self.prefix) ? 0 : self.flag_count;
+        out->names = self.all                  ? "All flags"
+                     : text_given(self.prefix) ? arena_printf(arena, "The flags %s*", self.prefix)
+                                               : words_names(self.flags, self.flag_count, arena);
+    }
+    return true;
+}
+
+struct switch_walk {
+    struct view *view;
+    struct attention_time *time;
+    finding_fn *found;
+    void *context;
+};
+
+static bool visit_active_switch(void *context, struct span key, struct span value)
+{
+    const struct switch_walk *walk = context;
+    struct finding finding;
+    struct arena one;
+    (void)value;
+    arena_init(&one, SCRATCH_BYTES);
+    if (switch_find(walk->view, arena_text(&one, (const char *)key.data + 1, key.bytes - 1), walk->time, &one,
+                    &finding))
+        walk->found(walk->context, &finding);
+    arena_done(&one);
+    return true;
+}
+
+/* --- the cluster, as the state has it --- */
+
+void cluster_find_recorded(struct view *view, struct attention_time *time, finding_fn *found, void *context)
+{
+    const struct store_key active = store_key1('K', span_of(NULL, 0));
+    const uint64_t break_glass = reader_meta(view_reader(view))->break_glass_count;
+    struct switch_walk walk = {view, time, found, context};
+    struct split_brain_report split = {0};
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    view_scan(view, &active, false, visit_active_switch, &walk);
+    if (view_split_brain(view, &arena, &split, &error) != ERROR_OK)
+        view_fail(view, error.code, "%s", error.message);
+    else if (split.finding_count > 0)
+        found(context, &(struct finding){.condition = CLUSTER_SPLIT,
+                                         .id = "cluster/split-brain",
+                                         .subject = "The cluster",
+                                         .why = words_line(split.findings[0].detail, &arena)});
+    if (break_glass > 0)
+        found(context, &(struct finding){.condition = BREAK_GLASS_OPEN,
+                                         .id = "break-glass",
+                                         .subject = "Break-glass access",
+                                         .count = break_glass});
+    arena_done(&arena);
+}
+
+/* --- the cluster, as this node sees it --- */
+
+static struct finding node_finding(enum condition condition, const char *name, struct arena *arena)
+{
+    return (struct finding){.condition = condition,
+                            .id = arena_printf(arena, "node/%s", name),
+                            .subject = arena_printf(arena, "Node %s", name)};
+}
+
+static const char *say_who_is_missing(const struct attention_cluster *cluster, struct arena *arena)
+{
+    const char *names[NODES_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++)
+        if (cluster->nodes[i].votes && !cluster->nodes[i].reachable)
+            names[count++] = cluster->nodes[i].name;
+    return count == 0 ? NULL
+                      : arena_printf(arena, "Node %s can't reach %s.", cluster->name,
+                                     words_names(names, count, arena));
+}
+
+/* @return false: nothing is wrong with the cluster as a whole */
+static bool find_standstill(const struct attention_cluster *cluster, struct arena *arena, struct finding *out)
+{
+    *out = (struct finding){.id = "cluster", .subject = "The cluster"};
+    if (!cluster->has_majority) {
+        out->condition = CLUSTER_NO_MAJORITY;
+        out->since_ms = cluster->lost_ms;
+        out->why = say_who_is_missing(cluster, arena);
+    } else if (!cluster->has_leader) {
+        out->condition = CLUSTER_NO_LEADER;
+    } else if (!cluster->takes_changes && !cluster->is_behind) {
+        out->condition = CLUSTER_NO_CHANGES;
+        out->why = cluster->disk_full ? arena_printf(arena, "The disk of %s is full.", cluster->name)
+                                      : "Its leader doesn't answer, or is stopping.";
+    } else {
+        out->condition = CLUSTER_IS_COPY;
+        return cluster->is_copy;
+    }
+    return true;
+}
+
+static void find_nodes_away(const struct attention_cluster *cluster, struct arena *arena, finding_fn *found,
+                            void *context)
+{
+    uint32_t voters = 0, present = 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        voters += cluster->nodes[i].votes;
+        present += cluster->nodes[i].votes && cluster->nodes[i].reachable;
+    }
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        const struct attention_node *node = &cluster->nodes[i];
+        if (node->reachable)
+            continue;
+        struct finding finding = node_finding(NODE_IS_AWAY, node->name, arena);
+        finding.since_ms = node->away_ms;
+        if (node->votes && present == voters / 2 + 1)
+            finding.why = "If one more fails, nothing can be changed.";
+        found(context, &finding);
+    }
+}
+
+static void find_local_switches(const struct attention_cluster *cluster, struct arena *arena,
+                                finding_fn *found, void *context)
+{
+    for (uint32_t i = 0; i < cluster->local_act_count; i++) {
+        const struct switch_local *act = &cluster->local_acts[i];
+        struct finding finding = switch_finding(SWITCH_ON_HERE, act->name, arena);
+        finding.since_ms = act->at_ms;
+        finding.by = cluster->name;
+        finding.why = words_reason(act->actor, act->reason, arena);
+        found(context, &finding);
+    }
+}
+
+void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *found, void *context)
+{
+    struct finding finding;
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    find_local_switches(cluster, &arena, found, context);
+    if (cluster->outside != NULL) {
+        finding = node_finding(NODE_IS_OUTSIDE, cluster->name, &arena);
+        finding.why = words_sentence(cluster->outside, &arena);
+        found(context, &finding);
+    } else if (find_standstill(cluster, &arena, &finding)) {
+        found(context, &finding);
+    }
+    if (cluster->outside == NULL && cluster->has_majority) {
+        const bool is_behind = cluster->has_leader && cluster->is_behind;
+        finding = node_finding(cluster->disk_full ? NODE_DISK_FULL : NODE_IS_BEHIND, cluster->name, &arena);
+        if (cluster->disk_full || is_behind)
+            found(context, &finding);
+        find_nodes_away(cluster, &arena, found, context);
+    }
+    arena_done(&arena);
+}
+
+/* After an election, and after a node was lost: its hosts have yet to find another. */
+uint64_t cluster_silence_known_ms(const struct attention_cluster *cluster)
+{
+    uint64_t latest_ms = cluster->leader_ms;
+    if (cluster->outside != NULL || !cluster->has_majority || !cluster->has_leader ||
+        !cluster->takes_changes || cluster->is_behind || cluster->is_copy || latest_ms == 0)
+        return 0;
+    for (uint32_t i = 0; i < cluster->node_count; i++)
+        if (!cluster->nodes[i].reachable && cluster->nodes[i].away_ms > latest_ms)
+            latest_ms = cluster->nodes[i].away_ms;
+    return latest_ms + SILENCE_PERIODS * cluster->stale_after_ms + SILENCE_TAKES_MS;
+}

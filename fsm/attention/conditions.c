@@ -1,0 +1,175 @@
+/* The one table of what needs someone: conditions, ranks and sentences. A row reads "subject text", and its detail follows.
+ * docs/watching.md lists the same; a test compares the two. */
+#include "fsm/attention/conditions.h"
+
+#include <stddef.h>
+#include <string.h>
+
+#include "base/check.h"
+
+const char *const attention_rank_names[RANK_COUNT] = {"harm", "waits", "held"};
+
+#define UNDO    true
+#define RUNS    "It runs on {hosts}."
+#define WITHOUT "Hosts keep what they run. A kill switch can still be turned on."
+#define SAFE    "{names} {keeps its|keep their} safe value."
+
+/* clang-format off */
+static const struct condition_rule rules[CONDITION_COUNT] = {
+    /* users may be hurt, or nobody knows */
+    [NODE_IS_OUTSIDE]       = {"node_outside", RANK_HARM, false,
+        "is no longer part of the cluster: ask another node", "{why}"},
+    [CLUSTER_NO_MAJORITY]   = {"no_majority", RANK_HARM, false,
+        "has no majority: nothing can be changed", "{why} " WITHOUT},
+    [CLUSTER_NO_LEADER]     = {"no_leader", RANK_HARM, false,
+        "has no leader: nothing can be changed", "An election usually takes less than a second. " WITHOUT},
+    [CLUSTER_NO_CHANGES]    = {"no_changes", RANK_HARM, false,
+        "takes no changes", "{why} Hosts keep what they run."},
+    [CLUSTER_SPLIT]         = {"split_brain", RANK_HARM, false,
+        "has nodes that contradict each other", "{why}"},
+    [RELEASE_ERRORS]        = {"errors", RANK_HARM, UNDO,
+        "answers {rate} of its requests with errors", RUNS " Its monitor rolls it back above {limit}."},
+    [RELEASE_UNHEALTHY]     = {"unhealthy", RANK_HARM, UNDO,
+        "has bad health checks", RUNS " {why}"},
+    [RELEASE_ESCALATED]     = {"escalated", RANK_HARM, UNDO,
+        "was paused by its monitor, and still runs on {hosts}", "{why}"},
+    [RELEASE_WATCH_ENDED]   = {"watch_ended", RANK_HARM, UNDO,
+        "was not healthy when its watch ended", RUNS " {why} Roll it back, or acknowledge the monitor."},
+    [RELEASE_STOPPED_BAD]   = {"stopped_unhealthy", RANK_HARM, UNDO,
+        "was stopped after a bad health check, and still runs on {hosts}", "Its monitor no longer checks it. {why}"},
+    [RELEASE_FAILS]         = {"fails", RANK_HARM, UNDO,
+        "fails on {of}", "{why}"},
+    [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
+        "had bad health checks less than a minute ago", RUNS " {why}"},
+    [RELEASE_REVERT_FAILED] = {"rollback_failed", RANK_HARM, false,
+        "could not be rolled back on {of}", "{why}"},
+    [RELEASE_NO_WAY_BACK]   = {"no_way_back", RANK_HARM, false,
+        "was rolled back, but {hosts} still {runs|run} it", "{why} Publish a version that works."},
+    [RELEASE_REVERTING]     = {"rolling_back", RANK_HARM, false,
+        "is being rolled back: {of} still {runs|run} it", "{why}"},
+    [HOSTS_SILENT]          = {"silent", RANK_HARM, false,
+        "{is|are} silent: {names}", "Nobody knows what {it runs|they run} now."},
+    [HOSTS_CRASHING]        = {"crashing", RANK_HARM, false,
+        "{has|have} a worker that keeps crashing: {names}", "{why}"},
+    [HOSTS_UNWELL]          = {"unwell", RANK_HARM, false,
+        "{has|have} a worker that is not healthy: {names}", "{why}"},
+
+    /* a decision is needed */
+    [NODE_IS_BEHIND]        = {"node_behind", RANK_WAITS, false,
+        "is behind the others", "What it shows may be out of date. Ask another node."},
+    [NODE_DISK_FULL]        = {"disk_full", RANK_WAITS, false,
+        "has a full disk", "It can't store changes until space is freed."},
+    [NODE_IS_AWAY]          = {"node_away", RANK_WAITS, false,
+        "doesn't answer", "The others continue without it. {why}"},
+    [CLUSTER_IS_COPY]       = {"copy", RANK_WAITS, false,
+        "is a copy, restored from a backup", "It sends no alerts, runs no monitors and gives hosts nothing until it is activated."},
+    [SWITCH_RESET_ASKED]    = {"reset_asked", RANK_WAITS, false,
+        "is on, and its reset waits for approval", "{why} Someone else can approve it until {time}."},
+    [HOSTS_CHANGED]         = {"changed", RANK_WAITS, false,
+        "had files changed outside a release: {names}", "{why}"},
+    [HOSTS_FOREIGN]         = {"foreign", RANK_WAITS, false,
+        "{follows|follow} another cluster: {names}", "{It gets|They get} nothing until you run: autonomy fleet adopt {by}"},
+    [HOSTS_RELAY]           = {"relay", RANK_WAITS, false,
+        "{has|have} a relay in trouble: {names}", "{why}"},
+    [BREAK_GLASS_OPEN]      = {"break_glass", RANK_WAITS, false,
+        "was used by {count} {person|people}, and waits for review", "Someone else has to look at what was done with it."},
+    [RELEASE_NO_START]      = {"does_not_start", RANK_WAITS, false,
+        "doesn't start on {of}", "{kept} {why}"},
+    [RELEASE_MISSING]       = {"missing", RANK_WAITS, false,
+        "is missing on {of}", "{why}"},
+    [RELEASE_HALTED]        = {"halted", RANK_WAITS, false,
+        "is halted on {hosts}", "{why}"},
+    [RELEASE_PAUSED]        = {"paused", RANK_WAITS, false,
+        "is paused on {hosts}", "{why}"},
+    [RELEASE_DOUBTED]       = {"doubted", RANK_WAITS, false,
+        "is held back: another plan of this version was rolled back", RUNS " Retry it to continue, or roll it back."},
+    [RELEASE_UNWATCHED]     = {"monitor_stopped", RANK_WAITS, false,
+        "can't leave stage {stage}: its monitor was stopped", "{why} Pause and resume it to watch it again, or skip the stage."},
+    [RELEASE_FEW_REQUESTS]  = {"few_requests", RANK_WAITS, false,
+        "has had too few requests to be judged", RUNS " Wait for more, or acknowledge the monitor."},
+    [RELEASE_APPROVAL]      = {"approval", RANK_WAITS, false,
+        "waits for approval of stage {stage}, on {hosts} so far", "{why}"},
+    [RELEASE_STUCK]         = {"stuck", RANK_WAITS, false,
+        "is stuck in stage {stage}, on {hosts} so far", "{why}"},
+
+    /* kill switches */
+    [SWITCH_ON_HERE]        = {"switch_on_here", RANK_HELD, false,
+        "is on at node {by}, and not on record yet", "{why}"},
+    [SWITCH_ON]             = {"switch_on", RANK_HELD, false,
+        "is on", SAFE " {why}"},
+
+    /* nobody is needed: said of one plan or switch, and never a row */
+    [SWITCH_OFF]            = {"switch_off", RANK_NONE, false, "is off", "{why}"},
+    [RELEASE_DRAFT]         = {"draft", RANK_NONE, false, "is a draft", "{why}"},
+    [RELEASE_SCHEDULED]     = {"scheduled", RANK_NONE, false, "starts at {time}", "{why}"},
+    [RELEASE_UNDER_WAY]     = {"under_way", RANK_NONE, false, "is on its way: {hosts} {runs|run} it", "{why}"},
+    [RELEASE_COMPLETED]     = {"completed", RANK_NONE, false, "is on {hosts}", "{why}"},
+    [RELEASE_CANCELLED]     = {"cancelled", RANK_NONE, false, "was cancelled", "{why}"},
+    [RELEASE_KEPT]          = {"kept", RANK_NONE, false, "was rolled back {by}; {hosts} {keeps|keep} it, as asked", "{why}"},
+    [RELEASE_REVERTED]      = {"rolled_back", RANK_NONE, false, "was rolled back {by}; {hosts} went back to {version}", "{why}"},
+    [RELEASE_WITHDRAWN]     = {"withdrawn", RANK_NONE, false, "was rolled back {by}; no host runs it", "{why}"},
+};
+/* clang-format on */
+
+const struct condition_rule *condition_rule(enum condition condition)
+{
+    CHECK(condition < CONDITION_COUNT && rules[condition].name != NULL, "condition %d", (int)condition);
+    return &rules[condition];
+}
+
+/* @param name  what stands between two braces */
+static const char *word_of(const struct finding *self, const char *name, struct arena *arena)
+{
+    const struct field_pair texts[] = {
+        {"names", self->names}, {"version", self->version}, {"stage", self->stage},
+        {"rate", self->rate},   {"limit", self->limit},     {"by", self->by},
+        {"time", self->time},   {"kept", self->kept},       {"why", self->why}};
+    const char *bar = strchr(name, '|');
+    if (bar != NULL)
+        return self->count == 1 ? arena_text(arena, name, (size_t)(bar - name)) : bar + 1;
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
+        if (strcmp(texts[i].key, name) == 0)
+            return texts[i].value == NULL ? "" : texts[i].value;
+    if (strcmp(name, "hosts") == 0)
+        return words_count(self->count, "host", arena);
+    if (strcmp(name, "of") == 0)
+        return words_of(self->count, self->total, "host", arena);
+    CHECK(strcmp(name, "count") == 0, "a sentence has the word {%s}", name);
+    return words_number(self->count, arena);
+}
+
+/* A word that is empty takes its blank with it. */
+static const char *fill_sentence(const struct finding *self, const char *pattern, struct arena *arena)
+{
+    struct bytes text;
+    bytes_init(&text, 0);
+    for (const char *at = pattern; *at != '\0';) {
+        const size_t plain = strcspn(at, "{");
+        bytes_append(&text, at, plain);
+        at += plain;
+        if (*at == '\0')
+            break;
+        const size_t length = strcspn(at + 1, "}");
+        const char *word = word_of(self, arena_text(arena, at + 1, length), arena);
+        bytes_append_text(&text, word);
+        at += length + 2;
+        if (word[0] == '\0' && *at == ' ')
+            at++;
+    }
+    while (text.length > 0 && text.data[text.length - 1] == ' ')
+        text.length--;
+    const char *sentence = arena_text(arena, (const char *)text.data, text.length);
+    bytes_done(&text);
+    return sentence;
+}
+
+struct attention_row finding_row(const struct finding *finding, struct arena *arena)
+{
+    const struct condition_rule *rule = condition_rule(finding->condition);
+    return (struct attention_row){.condition = finding->condition,
+                                  .id = arena_printf(arena, "%s", finding->id),
+                                  .subject = arena_printf(arena, "%s", finding->subject),
+                                  .text = fill_sentence(finding, rule->text, arena),
+                                  .detail = fill_sentence(finding, rule->detail, arena),
+                                  .since_ms = finding->since_ms};
+}

@@ -1,0 +1,157 @@
+/* The table of conditions, and what the files of this room share: each of them finds which conditions hold. */
+#pragma once
+
+#include "fsm/attention/attention.h"
+
+struct plan;
+struct plan_node;
+
+/** Within a rank, the worse stands first. */
+enum condition {
+    NODE_IS_OUTSIDE,
+    CLUSTER_NO_MAJORITY,
+    CLUSTER_NO_LEADER,
+    CLUSTER_NO_CHANGES,
+    CLUSTER_SPLIT,
+    RELEASE_ERRORS,
+    RELEASE_UNHEALTHY,
+    RELEASE_ESCALATED,
+    RELEASE_WATCH_ENDED,
+    RELEASE_STOPPED_BAD,
+    RELEASE_FAILS,
+    RELEASE_WAS_BAD,
+    RELEASE_REVERT_FAILED,
+    RELEASE_NO_WAY_BACK,
+    RELEASE_REVERTING,
+    HOSTS_SILENT,
+    HOSTS_CRASHING,
+    HOSTS_UNWELL,
+
+    NODE_IS_BEHIND,
+    NODE_DISK_FULL,
+    NODE_IS_AWAY,
+    CLUSTER_IS_COPY,
+    SWITCH_RESET_ASKED,
+    HOSTS_CHANGED,
+    HOSTS_FOREIGN,
+    HOSTS_RELAY,
+    BREAK_GLASS_OPEN,
+    RELEASE_NO_START,
+    RELEASE_MISSING,
+    RELEASE_HALTED,
+    RELEASE_PAUSED,
+    RELEASE_DOUBTED,
+    RELEASE_UNWATCHED,
+    RELEASE_FEW_REQUESTS,
+    RELEASE_APPROVAL,
+    RELEASE_STUCK,
+
+    SWITCH_ON_HERE,
+    SWITCH_ON,
+
+    SWITCH_OFF,
+    RELEASE_DRAFT,
+    RELEASE_SCHEDULED,
+    RELEASE_UNDER_WAY,
+    RELEASE_COMPLETED,
+    RELEASE_CANCELLED,
+    RELEASE_KEPT,
+    RELEASE_REVERTED,
+    RELEASE_WITHDRAWN,
+    CONDITION_COUNT
+};
+
+struct condition_rule {
+    const char *name; /* for scripts and documents */
+    enum attention_rank rank;
+    bool undo;                 /* a rollback of the plan would end it */
+    const char *text, *detail; /* with words of struct finding in braces */
+};
+const struct condition_rule *condition_rule(enum condition condition);
+
+/** A condition that holds, and the words for its sentences. */
+struct finding {
+    enum condition condition;
+    const char *id, *subject;
+    uint64_t since_ms; /* 0: not known */
+    uint64_t count;    /* {count}, {hosts}; it chooses in {one|many} */
+    uint64_t total;    /* {of}: "2 of 5 hosts" */
+    const char *names, *version, *stage, *rate, *limit, *by, *time;
+    const char *kept, *why; /* whole sentences; NULL: none */
+};
+
+struct attention_row {
+    enum condition condition;
+    const char *id, *subject, *text, *detail;
+    uint64_t since_ms;
+};
+struct attention_row finding_row(const struct finding *finding, struct arena *arena);
+
+/** Gets each finding; its texts are borrowed. */
+typedef void finding_fn(void *context, const struct finding *finding);
+
+/* --- words.c --- */
+
+#define NAMES_SHOWN 3u
+
+/** Is it earlier than `until_ms`? Then the reading holds no longer than that. */
+bool time_is_before(struct attention_time *time, uint64_t until_ms);
+const char *words_number(uint64_t number, struct arena *arena);                  /* "1,000" */
+const char *words_count(uint64_t number, const char *noun, struct arena *arena); /* "1 host", "2 hosts" */
+const char *words_of(uint64_t count, uint64_t total, const char *noun, struct arena *arena);
+const char *words_percent(uint64_t bps, struct arena *arena); /* "14 %", "0.4 %" */
+/** "03:17:00Z", with its day unless that is today or the time is near. */
+const char *words_time(uint64_t wall_ms, uint64_t now_ms, struct arena *arena);
+/** "a1, a2, a3 and 2 more". @param names  the first NAMES_SHOWN of `count` */
+const char *words_names(const char *const *names, uint64_t count, struct arena *arena);
+/** What others wrote, as one short line with a full stop. NULL stays NULL. */
+const char *words_line(const char *text, struct arena *arena);
+/** The same with a capital letter. */
+const char *words_sentence(const char *text, struct arena *arena);
+/** "ann@example.com: errors after promotion."; the reason alone where the cluster has decided. */
+const char *words_reason(const char *actor, const char *reason, struct arena *arena);
+/** What a host says of a failure, taken apart. @param output  its worker's last lines; NULL: there are none */
+const char *words_failure(const char *detail, struct arena *arena, const char **output);
+
+/* --- release_conditions.c --- */
+
+/** The one condition of a plan. */
+struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
+                            struct arena *arena);
+/** That of each plan which may need someone. @return how many releases are under way */
+uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
+/** Visits a plan's hosts that are in one state. @return false to stop */
+typedef bool release_host_fn(void *context, const struct plan_node *node);
+void release_hosts(struct view *view, const struct plan *plan, uint32_t state, release_host_fn *visit,
+                   void *context);
+
+/* --- monitor_conditions.c --- */
+
+/* Of a plan that is active or paused. @return whether `out` has a condition now */
+bool monitor_find_harm(struct view *view, const struct plan *plan, struct attention_time *time,
+                       struct arena *arena, struct finding *out);
+bool monitor_find_wait(struct view *view, const struct plan *plan, struct arena *arena, struct finding *out);
+
+/* --- fleet_conditions.c --- */
+
+struct host;
+struct fleet_counts {
+    uint64_t total, silent;
+};
+struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
+                               void *context);
+/** Visits all hosts, each in memory that the next one gets. */
+typedef void fleet_host_fn(void *context, const struct host *host, struct arena *arena);
+void fleet_each(struct view *view, fleet_host_fn *visit, void *context);
+
+/* --- cluster_conditions.c --- */
+
+/** What the state says: kill switches, a split brain, break-glass. */
+void cluster_find_recorded(struct view *view, struct attention_time *time, finding_fn *found, void *context);
+/** @return false: there is no such switch */
+bool switch_find(struct view *view, const char *name, struct attention_time *time, struct arena *arena,
+                 struct finding *out);
+/** What only the node knows. */
+void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *found, void *context);
+/** From when on the leader calls hosts silent; 0: nobody can say. */
+uint64_t cluster_silence_known_ms(const struct attention_cluster *cluster);

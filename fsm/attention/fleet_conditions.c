@@ -1,0 +1,169 @@
+/* What is wrong with hosts: one finding for each kind of trouble, however many hosts have it. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "fsm/attention/conditions.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/plan.h"
+
+#define HOST_ARENA_BYTES (16u * 1024u * 1024u)
+/* The agent puts changed files back, and nobody acknowledges that: the row stays until the next morning. */
+#define CHANGE_STAYS_MS  (24u * 3600u * 1000u)
+
+struct host_walk {
+    struct view *view;
+    struct arena arena;
+    fleet_host_fn *visit;
+    void *context;
+};
+
+static bool visit_record(void *context, struct span key, struct span value)
+{
+    struct host_walk *walk = context;
+    struct host host;
+    (void)key;
+    arena_clear(&walk->arena);
+    if (!view_unpack(walk->view, &host_schema, value, &walk->arena, &host))
+        return false;
+    walk->visit(walk->context, &host, &walk->arena);
+    return true;
+}
+
+void fleet_each(struct view *view, fleet_host_fn *visit, void *context)
+{
+    const struct store_key all = host_key("");
+    struct host_walk walk = {.view = view, .visit = visit, .context = context};
+    arena_init(&walk.arena, HOST_ARENA_BYTES);
+    view_scan(view, &all, false, visit_record, &walk);
+    arena_done(&walk.arena);
+}
+
+/* --- troubles --- */
+
+struct trouble {
+    struct finding finding; /* its reason is that of the first host */
+    const char *names[NAMES_SHOWN];
+};
+
+struct fleet_survey {
+    struct reader reader;
+    struct attention_time *time;
+    struct arena arena; /* a few names and one reason for each trouble */
+    struct trouble silent, crashing, unwell, changed, foreign, relay;
+    uint64_t total;
+};
+
+/* @return whether it is the first host with this trouble */
+static bool count_host(struct fleet_survey *self, struct trouble *trouble, const struct host *host,
+                       uint64_t since_ms)
+{
+    if (trouble->finding.count < NAMES_SHOWN)
+        trouble->names[trouble->finding.count] = arena_printf(&self->arena, "%s", host->host_id);
+    trouble->finding.since_ms = plan_earlier(trouble->finding.since_ms, since_ms);
+    return ++trouble->finding.count == 1;
+}
+
+/* "web 2 on h1: its worker ended with status 1." */
+static const char *quote_row(struct fleet_survey *self, const struct host *host,
+                             const struct host_artifact *row, const char *detail)
+{
+    const char *version = host_version_on(row), *output;
+    const bool is_known = text_given(version) && strcmp(version, "unknown") != 0;
+    return words_line(arena_printf(&self->arena, "%s%s%s on %s%s%s", row->told.name, is_known ? " " : "",
+                                   is_known ? version : "", host->host_id, text_given(detail) ? ": " : "",
+                                   text_given(detail) ? words_failure(detail, &self->arena, &output) : ""),
+                      &self->arena);
+}
+
+/* It has a version that doesn't run well, and not because it is changing or restarting. */
+static bool is_unwell(const struct host_artifact *row)
+{
+    if (text_given(row->told.version) || row->restart_id != NULL || !text_given(host_version_on(row)))
+        return false;
+    const enum host_end end = host_end_of(row, &row->told);
+    if (end == HOST_GAVE_UP) /* of a first version, nothing has ever run there */
+        return strcmp(host_version_on(row), "unknown") != 0;
+    return row->version == NULL || end == HOST_UNWELL || row->told.by_hand;
+}
+
+static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
+{
+    const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL;
+    for (size_t i = host->artifact_count; i > 0; i--) {
+        const struct host_artifact *row = &host->artifacts[i - 1];
+        if (row->told.restarts > 0)
+            crashing = row;
+        else if (is_unwell(row))
+            unwell = row;
+        if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
+            changed = row;
+    }
+    if (crashing != NULL && count_host(self, &self->crashing, host, crashing->told.restarts_since_ms))
+        self->crashing.finding.why = quote_row(
+            self, host, crashing,
+            arena_printf(arena, "it has ended %s", words_count(crashing->told.restarts, "time", arena)));
+    if (unwell != NULL &&
+        count_host(self, &self->unwell, host, store_wall_ms(reader_meta(self->reader), unwell->since_ms)))
+        self->unwell.finding.why = quote_row(self, host, unwell, unwell->told.detail);
+    if (changed != NULL && count_host(self, &self->changed, host, changed->told.changed_ms))
+        self->changed.finding.why =
+            quote_row(self, host, changed, changed->told.failed ? NULL : changed->told.detail);
+}
+
+static void survey_relay(struct fleet_survey *self, const struct host *host)
+{
+    const struct host_relay *relay = &host->relay;
+    if ((relay->deadletters == 0 && !relay->behind && !relay->inbox_low) ||
+        !count_host(self, &self->relay, host, 0))
+        return;
+    self->relay.finding.why =
+        arena_printf(&self->arena, "%s has %s.", host->host_id,
+                     relay->deadletters > 0 ? words_count(relay->deadletters, "dead letter", &self->arena)
+                     : relay->behind        ? "files that a peer doesn't take"
+                                            : "little room left for files of other hosts");
+}
+
+/* What a silent host said last is no news. */
+static void survey_host(void *context, const struct host *host, struct arena *arena)
+{
+    struct fleet_survey *self = context;
+    self->total++;
+    if (host->silent_ms != 0) {
+        (void)count_host(self, &self->silent, host,
+                         store_wall_ms(reader_meta(self->reader), host->silent_ms));
+        return;
+    }
+    survey_workers(self, host, arena);
+    survey_relay(self, host);
+    if (host_awaits_adoption(self->reader, host) != NULL && count_host(self, &self->foreign, host, 0))
+        self->foreign.finding.by = arena_printf(&self->arena, "%s", host->followed);
+}
+
+static void report_trouble(struct fleet_survey *self, struct trouble *trouble, enum condition condition,
+                           finding_fn *found, void *context)
+{
+    struct finding *finding = &trouble->finding;
+    if (finding->count == 0)
+        return;
+    finding->condition = condition;
+    finding->id = arena_printf(&self->arena, "hosts/%s", condition_rule(condition)->name);
+    finding->subject = words_of(finding->count, self->total, "host", &self->arena);
+    finding->names = words_names(trouble->names, finding->count, &self->arena);
+    found(context, finding);
+}
+
+struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
+                               void *context)
+{
+    struct fleet_survey self = {.reader = view_reader(view), .time = time};
+    arena_init(&self.arena, HOST_ARENA_BYTES);
+    fleet_each(view, survey_host, &self);
+    report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
+    report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
+    report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
+    report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
+    report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
+    report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
+    arena_done(&self.arena);
+    return (struct fleet_counts){.total = self.total, .silent = self.silent.finding.count};
+}

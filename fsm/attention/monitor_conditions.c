@@ -1,0 +1,134 @@
+/* What a plan's health monitor has seen. */
+#include <string.h>
+
+#include "fsm/attention/conditions.h"
+#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/trail/audit.h"
+
+#define PROBLEM_STAYS_MS 60000u /* by the last check alone, the verdict would flip every few seconds */
+#define RECORDS_MAX      64u    /* of one plan that are looked at */
+
+/* A run of bad checks, in which no healthy stretch is as long as PROBLEM_STAYS_MS. A monitor remembers a few checks only,
+ * but each change of its decision is in the trail. */
+struct spell {
+    struct arena *arena;
+    uint32_t records;
+    uint64_t edge_ms;   /* it reaches back to here, as far as the records were read; at first now */
+    uint64_t healed_ms; /* checks were healthy from here up to the edge; 0: they were bad */
+    uint64_t ended_ms;  /* its first healthy check; 0: there is none yet */
+    const char *reason; /* of its newest bad record; NULL: there is no spell */
+};
+
+static bool extend_spell(void *context, const struct audit_record *record)
+{
+    struct spell *self = context;
+    const char *decision =
+        strcmp(record->event_name, "monitor.decision") == 0 ? audit_field(record, "decision") : NULL;
+    if (decision != NULL && strcmp(decision, monitor_decision_names[MONITOR_HEALTHY]) == 0) {
+        self->healed_ms = record->timestamp;
+        return self->healed_ms + PROBLEM_STAYS_MS > self->edge_ms;
+    }
+    if (decision != NULL) {
+        if (self->healed_ms != 0 && self->healed_ms + PROBLEM_STAYS_MS <= self->edge_ms)
+            return false;
+        if (self->reason == NULL) {
+            self->reason = arena_printf(self->arena, "%s", record->reason == NULL ? "" : record->reason);
+            self->ended_ms = self->healed_ms;
+        }
+        self->edge_ms = record->timestamp;
+        self->healed_ms = 0;
+    }
+    return ++self->records < RECORDS_MAX;
+}
+
+static struct spell read_spell(struct view *view, const struct monitor *monitor, uint64_t now_ms,
+                               struct arena *arena)
+{
+    const struct audit_filter filter = {.resource = monitor->plan_id};
+    struct spell spell = {.arena = arena, .edge_ms = now_ms};
+    struct error error = {0};
+    if (monitor->watch.decision == MONITOR_HEALTHY) /* a new watch begins so, without a record */
+        spell.healed_ms = store_wall_ms(reader_meta(view_reader(view)), monitor->watch.started_ms);
+    if (view_audit(view, &filter, false, 0, extend_spell, &spell, &error) != ERROR_OK)
+        view_fail(view, error.code, "%s", error.message);
+    return spell;
+}
+
+/* Most monitors show by themselves that the last minute was healthy. */
+static bool is_long_healthy(struct view *view, const struct monitor *monitor, uint64_t now_ms)
+{
+    const struct monitor_watch *watch = &monitor->watch;
+    for (size_t i = watch->window_count; i > 0; i--) {
+        if (watch->window[i - 1].decision != MONITOR_HEALTHY)
+            return false;
+        if (store_wall_ms(reader_meta(view_reader(view)), watch->window[i - 1].time_ms) + PROBLEM_STAYS_MS <=
+            now_ms)
+            return true;
+    }
+    return monitor->number == 1 && watch->checks == watch->window_count;
+}
+
+static enum condition judge_bad_watch(struct view *view, const struct plan *plan,
+                                      const struct monitor *monitor)
+{
+    const struct monitor_watch *watch = &monitor->watch;
+    const struct monitor_settings *settings = &watch->settings;
+    if (watch->phase == MONITOR_ESCALATED && plan->phase == PLAN_PAUSED)
+        return RELEASE_ESCALATED;
+    if (plan->phase == PLAN_PAUSED || plan_halted(plan))
+        return RELEASE_STOPPED_BAD;
+    if (!monitor_current(view_reader(view), plan, monitor))
+        return RELEASE_UNHEALTHY; /* it was resumed, and its next watch is about to begin */
+    if (watch->phase == MONITOR_EXPIRED_DEGRADED)
+        return RELEASE_WATCH_ENDED;
+    return watch->rated && (watch->error_rate_bps > settings->degraded_bps ||
+                            watch->error_rate_bps > settings->error_rate_bps)
+               ? RELEASE_ERRORS
+               : RELEASE_UNHEALTHY;
+}
+
+bool monitor_find_harm(struct view *view, const struct plan *plan, struct attention_time *time,
+                       struct arena *arena, struct finding *out)
+{
+    struct monitor monitor;
+    const struct monitor_watch *watch = &monitor.watch;
+    if (plan->monitor.gate == PLAN_UNWATCHED || plan_exposed(plan) == 0 ||
+        !monitor_read(view_reader(view), plan->plan_id, arena, &monitor))
+        return false;
+    const bool is_bad = watch->decision != MONITOR_HEALTHY;
+    const bool is_decided =
+        monitor.acknowledged || watch->phase == MONITOR_STOPPED || monitor.stage != plan->current;
+    if (is_bad ? is_decided : is_long_healthy(view, &monitor, time->now_ms))
+        return false;
+    const struct spell spell = read_spell(view, &monitor, time->now_ms, arena);
+    if (!is_bad && (spell.reason == NULL || !time_is_before(time, spell.ended_ms + PROBLEM_STAYS_MS)))
+        return false;
+    out->condition = is_bad ? judge_bad_watch(view, plan, &monitor) : RELEASE_WAS_BAD;
+    out->since_ms = spell.reason == NULL ? 0 : spell.edge_ms;
+    out->rate = words_percent(watch->error_rate_bps, arena);
+    out->limit = words_percent(watch->settings.error_rate_bps, arena);
+    out->why = words_sentence(is_bad ? watch->reason : spell.reason, arena);
+    return true;
+}
+
+bool monitor_find_wait(struct view *view, const struct plan *plan, struct arena *arena, struct finding *out)
+{
+    const struct reader reader = view_reader(view);
+    struct monitor monitor;
+    const struct monitor_watch *watch = &monitor.watch;
+    if (!monitor_awaited(plan) || !monitor_read(reader, plan->plan_id, arena, &monitor) ||
+        !monitor_current(reader, plan, &monitor))
+        return false;
+    if (watch->phase == MONITOR_STOPPED) {
+        out->condition = RELEASE_UNWATCHED;
+        out->since_ms = store_wall_ms(reader_meta(reader), watch->ended_ms);
+        out->why = words_reason(monitor.ended_by, monitor.end_reason, arena);
+        return true;
+    }
+    if (!monitor_watch_lacks_requests(watch, reader_meta(reader)->time_ms))
+        return false;
+    out->condition = RELEASE_FEW_REQUESTS;
+    out->since_ms = store_wall_ms(reader_meta(reader), watch->from_ms + watch->settings.watch_ms);
+    return true;
+}

@@ -1,0 +1,381 @@
+/* Which condition holds for a plan, and which plans are looked at. A plan's counters decide; of its hosts one is read, for
+ * the reason. */
+#include <string.h>
+
+#include "fsm/attention/conditions.h"
+#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/wanted.h"
+
+#define WAITS_BYTES 1024u
+#define SAMPLE_MAX  64u /* failed hosts that are looked at for one to quote */
+#define STAGE_BYTES 2u  /* in the key of a host's state */
+
+struct release {
+    struct view *view;
+    const struct plan *plan;
+    struct attention_time *time;
+    struct arena *arena;
+    struct finding found;
+};
+
+/* --- its hosts --- */
+
+struct host_walk {
+    struct view *view;
+    const struct plan *plan;
+    size_t head;
+    release_host_fn *visit;
+    void *context;
+};
+
+static bool visit_host_key(void *context, struct span key, struct span value)
+{
+    const struct host_walk *walk = context;
+    struct plan_node node;
+    struct arena one;
+    (void)value;
+    arena_init(&one, NODE_ARENA_BYTES);
+    const char *host_id = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
+    const bool goes_on = plan_node_read(view_reader(walk->view), walk->plan, host_id, &one, &node) &&
+                         walk->visit(walk->context, &node);
+    arena_done(&one);
+    return goes_on;
+}
+
+void release_hosts(struct view *view, const struct plan *plan, uint32_t state, release_host_fn *visit,
+                   void *context)
+{
+    const struct store_key prefix = plan_state_prefix(plan->plan_id, state);
+    struct host_walk walk = {view, plan, prefix.length + STAGE_BYTES, visit, context};
+    if (plan_sum(plan, state) > 0)
+        view_scan(view, &prefix, false, visit_host_key, &walk);
+}
+
+/* One host that speaks for those that have failed. */
+struct sample {
+    struct release *release;
+    bool wants_exposed;
+    uint32_t looks;
+    bool has_tried; /* it wasn't late, nor changed by hand, nor passed over */
+    const char *version;
+};
+
+static bool is_skipped(const struct plan *plan, uint64_t stage)
+{
+    return stage < plan->stage_count && plan->stages[stage].forced;
+}
+
+/* "h1: its worker ended with status 1: config.yaml not found." */
+static const char *quote_host(const struct plan_node *node, struct arena *arena)
+{
+    const char *output, *reason = words_failure(node->detail, arena, &output), *last = "";
+    for (const char *at = output; at != NULL && *at != '\0'; at += strspn(at, "\n")) {
+        const size_t length = strcspn(at, "\n");
+        last = arena_printf(arena, ": %.*s", (int)length, at);
+        at += length;
+    }
+    return words_line(arena_printf(arena, "%s: %s%s", node->node_id, reason, last), arena);
+}
+
+static bool take_sample(void *context, const struct plan_node *node)
+{
+    struct sample *self = context;
+    struct release *release = self->release;
+    const bool fits = node->state == NODE_REVERT_FAILED ||
+                      (self->wants_exposed ? node->exposed : !is_skipped(release->plan, node->stage));
+    if (!fits && ++self->looks < SAMPLE_MAX)
+        return true;
+    release->found.why = quote_host(node, release->arena);
+    release->found.since_ms = node->updated_ms;
+    self->has_tried = node->late_ms == 0 && !version_same(node->version, release->plan->artifact.version);
+    self->version = text_given(node->version) ? arena_printf(release->arena, "%s", node->version) : NULL;
+    return false;
+}
+
+static struct sample sample_hosts(struct release *self, enum node_state state, bool wants_exposed)
+{
+    struct sample sample = {.release = self, .wants_exposed = wants_exposed, .has_tried = true};
+    release_hosts(self->view, self->plan, state, take_sample, &sample);
+    return sample;
+}
+
+/* --- failures --- */
+
+static uint64_t hosts_reached(const struct plan *plan)
+{
+    return plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_FAILED);
+}
+
+/* Hosts that had activated the version, still have it, and have failed since. */
+static bool find_failing(struct release *self)
+{
+    const uint64_t exposed = plan_exposed(self->plan), activated = plan_sum(self->plan, NODE_ACTIVATED);
+    if (exposed <= activated)
+        return false;
+    self->found.condition = RELEASE_FAILS;
+    self->found.count = exposed - activated;
+    self->found.total = hosts_reached(self->plan);
+    (void)sample_hosts(self, NODE_FAILED, true);
+    return true;
+}
+
+/* Someone has decided about those of a stage that was skipped. */
+static bool find_not_started(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    uint64_t failed = 0;
+    for (size_t i = 0; i < plan->stage_count; i++)
+        failed += is_skipped(plan, i) ? 0 : plan->stages[i].counts.state[NODE_FAILED];
+    if (failed == 0)
+        return false;
+    const struct sample sample = sample_hosts(self, NODE_FAILED, false);
+    self->found.condition = sample.has_tried ? RELEASE_NO_START : RELEASE_MISSING;
+    self->found.count = failed;
+    self->found.total = hosts_reached(plan);
+    if (sample.version != NULL)
+        self->found.kept = arena_printf(
+            self->arena, "%s %s.", failed == 1 ? "It still runs" : "They still run",
+            failed == 1 || version_same(sample.version, plan->artifact.previous_version) ? sample.version
+                                                                                         : "what they had");
+    return true;
+}
+
+/* --- a plan that goes forward --- */
+
+static void blame_last_actor(struct release *self, enum condition condition, uint64_t since_ms)
+{
+    self->found.condition = condition;
+    self->found.since_ms = since_ms;
+    self->found.why = words_reason(self->plan->last_actor, self->plan->last_reason, self->arena);
+}
+
+static bool find_stopped(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    if (plan_halted(plan))
+        blame_last_actor(self, RELEASE_HALTED, stage->phase == STAGE_HALTED ? stage->closed_ms : 0);
+    else if (plan->phase == PLAN_PAUSED)
+        blame_last_actor(self, RELEASE_PAUSED, plan->moved_ms);
+    return plan_halted(plan) || plan->phase == PLAN_PAUSED;
+}
+
+static bool lacks_only_approval(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    const uint64_t now_ms = self->time->now_ms;
+    if (stage_gate(stage, GATE_MANUAL) == NULL || stage->approved || monitor_awaited(plan) ||
+        time_is_before(self->time, stage_soak_end_ms(stage, now_ms)))
+        return false;
+    for (size_t i = 0; i < stage->spec.gate_count; i++)
+        if (stage->spec.gates[i].kind != GATE_MANUAL &&
+            !gate_passed(plan, stage, &stage->spec.gates[i], now_ms, NULL))
+            return false;
+    return true;
+}
+
+static const char *say_what_holds(const struct release *self)
+{
+    static const char nothing[] = "waits for";
+    char waits[WAITS_BYTES];
+    plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits);
+    const size_t length = strlen(waits);
+    const bool is_empty = length >= strlen(nothing) && strcmp(waits + length - strlen(nothing), nothing) == 0;
+    return is_empty ? NULL : words_sentence(waits, self->arena);
+}
+
+static void find_in_open_stage(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    struct finding *found = &self->found;
+    if (plan->doubted && plan->current + 1 < plan->stage_count) {
+        found->condition = RELEASE_DOUBTED;
+        found->since_ms = 0;
+    } else if (monitor_find_wait(self->view, plan, self->arena, found)) {
+        return;
+    } else if (lacks_only_approval(self)) {
+        found->condition = RELEASE_APPROVAL;
+        found->since_ms =
+            plan_still_since_ms(plan) < self->time->now_ms ? plan_still_since_ms(plan) : plan->moved_ms;
+    } else {
+        found->condition = plan->stuck_recorded ? RELEASE_STUCK : RELEASE_UNDER_WAY;
+        found->since_ms = plan->stuck_recorded ? plan_still_since_ms(plan) : plan->stages[0].opened_ms;
+        found->why = say_what_holds(self);
+    }
+}
+
+static void find_live(struct release *self)
+{
+    if (!monitor_find_harm(self->view, self->plan, self->time, self->arena, &self->found) &&
+        !find_failing(self) && !find_stopped(self) && !find_not_started(self))
+        find_in_open_stage(self);
+}
+
+/* What went wrong in a release that newer ones have replaced everywhere needs nobody. */
+static void find_completed(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    self->found.condition = RELEASE_COMPLETED;
+    self->found.since_ms = plan->ended_ms;
+    if (!plan_halted(plan) && plan_sum(plan, NODE_FAILED) == 0)
+        return;
+    if (plan_exposed(plan) == 0 &&
+        !version_same(plan_newest(view_reader(self->view), plan->artifact.name, self->arena), plan->plan_id))
+        return;
+    if (!find_failing(self) && !find_stopped(self))
+        (void)find_not_started(self);
+}
+
+/* --- a plan that was taken back --- */
+
+static const char *say_by_whom(const struct release *self)
+{
+    const struct plan *plan = self->plan;
+    struct monitor monitor;
+    if (plan->last_actor != NULL && strcmp(plan->last_actor, "system") != 0)
+        return arena_printf(self->arena, "by %s", plan->last_actor);
+    return monitor_read(view_reader(self->view), plan->plan_id, self->arena, &monitor) &&
+                   monitor.watch.phase == MONITOR_ROLLED_BACK
+               ? "by its monitor"
+               : "automatically";
+}
+
+static void find_at_rest(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    struct finding *found = &self->found;
+    if (plan->phase == PLAN_CANCELLED) {
+        found->condition = RELEASE_CANCELLED;
+        return;
+    }
+    const bool is_kept = plan->revert.state == REVERT_KEPT;
+    found->by = say_by_whom(self);
+    found->version = plan->revert.to != NULL ? plan->revert.to : plan->artifact.previous_version;
+    found->count = is_kept ? plan_exposed(plan) : plan_sum(plan, NODE_REVERTED);
+    found->condition = found->count == 0            ? RELEASE_WITHDRAWN
+                       : is_kept                    ? RELEASE_KEPT
+                       : text_given(found->version) ? RELEASE_REVERTED
+                                                    : RELEASE_WITHDRAWN;
+}
+
+static void find_taken_back(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    struct finding *found = &self->found;
+    const bool sends = plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
+    const bool must_leave = sends || plan->revert.state == REVERT_NO_TARGET;
+    const uint64_t failed = plan_sum(plan, NODE_REVERT_FAILED);
+    const uint64_t leaving = plan_sum(plan, NODE_REVERT_OFFERED) + (sends ? plan_exposed(plan) : 0);
+    const uint64_t staying = must_leave ? plan_revert_stay(plan) + (sends ? 0 : plan_exposed(plan)) : 0;
+    blame_last_actor(self, RELEASE_REVERTING, plan->ended_ms);
+    found->total = failed + leaving + staying + plan_sum(plan, NODE_REVERTED);
+    if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
+        find_at_rest(self);
+    } else if (failed > 0) {
+        found->condition = RELEASE_REVERT_FAILED;
+        found->count = failed;
+        (void)sample_hosts(self, NODE_REVERT_FAILED, false);
+    } else if (leaving > 0) {
+        found->count = leaving + staying;
+    } else {
+        found->condition = RELEASE_NO_WAY_BACK;
+        found->count = staying;
+        found->why = sends ? "It was put there by hand, or no other version is known for them."
+                           : "Its plan names no previous version.";
+    }
+}
+
+struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
+                            struct arena *arena)
+{
+    struct release self = {view, plan, time, arena, {.condition = RELEASE_DRAFT}};
+    self.found.id = arena_printf(arena, "rollout/%s", plan->plan_id);
+    self.found.subject = arena_printf(arena, "%s %s", plan->artifact.name, plan->artifact.version);
+    self.found.since_ms = plan->created_ms;
+    self.found.count = plan_exposed(plan);
+    self.found.stage = plan_current_stage_id(plan);
+    self.found.why = words_reason(plan->created_by, plan->reason, arena);
+    if (plan->phase == PLAN_PUBLISHED) {
+        self.found.condition = RELEASE_SCHEDULED;
+        self.found.since_ms = plan->published_ms;
+        self.found.time = words_time(plan->start_ms, 0, arena);
+    } else if (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_PAUSED) {
+        find_live(&self);
+    } else if (plan->phase == PLAN_COMPLETED) {
+        find_completed(&self);
+    } else if (plan->phase != PLAN_DRAFT) {
+        find_taken_back(&self);
+    }
+    return self.found;
+}
+
+/* --- all plans --- */
+
+struct plan_walk {
+    struct view *view;
+    struct attention_time *time;
+    finding_fn *found;
+    void *context;
+    struct arena arena; /* of one plan */
+    uint64_t under_way;
+};
+
+static void report_plan(struct plan_walk *walk, const struct plan *plan)
+{
+    const struct finding finding = release_find(walk->view, plan, walk->time, &walk->arena);
+    walk->under_way += plan->phase == PLAN_ACTIVE && !plan_halted(plan);
+    walk->found(walk->context, &finding);
+}
+
+static bool visit_phase_key(void *context, struct span key, struct span value)
+{
+    struct plan_walk *walk = context;
+    struct plan plan;
+    (void)value;
+    arena_clear(&walk->arena);
+    const char *plan_id = arena_text(&walk->arena, (const char *)key.data + 2, key.bytes - 2);
+    if (plan_read(view_reader(walk->view), plan_id, &walk->arena, &plan))
+        report_plan(walk, &plan);
+    return true;
+}
+
+static void walk_phase(struct plan_walk *walk, enum plan_phase phase)
+{
+    const struct store_key prefix = plan_phase_key(phase, "");
+    view_scan(walk->view, &prefix, false, visit_phase_key, walk);
+}
+
+/* Of plans that have ended, only those that hosts still follow: the others are history, and their counters stand still. */
+static void walk_ended(struct plan_walk *walk, const char *artifact)
+{
+    const struct reader reader = view_reader(walk->view);
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct arena names;
+    arena_init(&names, PLAN_ARENA_BYTES);
+    const uint32_t count = plan_started(reader, artifact, &names, PLAN_STARTED_MAX, plan_ids);
+    for (uint32_t i = 0; i < count; i++) {
+        struct plan plan;
+        arena_clear(&walk->arena);
+        if (plan_read_alone(reader, plan_ids[i], &walk->arena, &plan) && plan_phase_terminal(plan.phase))
+            report_plan(walk, &plan);
+    }
+    arena_done(&names);
+}
+
+uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context)
+{
+    struct plan_walk walk = {.view = view, .time = time, .found = found, .context = context};
+    char artifact[NAME_BYTES_MAX + 1] = "";
+    arena_init(&walk.arena, 2 * PLAN_ARENA_BYTES);
+    walk_phase(&walk, PLAN_ACTIVE);
+    walk_phase(&walk, PLAN_PAUSED);
+    if (reader_meta(view_reader(view))->schema < 2) /* its plans aren't filed by artifact */
+        walk_phase(&walk, PLAN_ROLLED_BACK);
+    else
+        while (plan_artifact_after(view_reader(view), artifact, artifact))
+            walk_ended(&walk, artifact);
+    arena_done(&walk.arena);
+    return walk.under_way;
+}

@@ -1,0 +1,117 @@
+/* One plan for people: its sentence, and why hosts have failed. A thousand hosts usually fail for one reason. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/json_text.h"
+#include "base/schema/shape.h"
+#include "fsm/attention/conditions.h"
+#include "fsm/rollout/plan_internal.h"
+
+#define REASONS_MAX 20u
+#define NAMED_MAX   10u    /* hosts of one reason */
+#define LOOKS_MAX   10000u /* at hosts that have failed: 0.1 s */
+
+struct reason {
+    const char *detail, *output; /* the output of its first host that has any */
+    uint64_t hosts;
+    const char *names[NAMED_MAX];
+};
+
+struct reasons {
+    struct arena *arena;
+    struct reason all[REASONS_MAX];
+    uint32_t count, looks;
+};
+
+/* @return NULL: there is no room for another */
+static struct reason *reason_of(struct reasons *self, const char *detail)
+{
+    for (uint32_t i = 0; i < self->count; i++)
+        if (strcmp(self->all[i].detail, detail) == 0)
+            return &self->all[i];
+    if (self->count == REASONS_MAX)
+        return NULL;
+    self->all[self->count].detail = arena_printf(self->arena, "%s", detail);
+    return &self->all[self->count++];
+}
+
+static bool count_failure(void *context, const struct plan_node *node)
+{
+    struct reasons *self = context;
+    const char *output;
+    struct arena one;
+    arena_init(&one, NODE_ARENA_BYTES);
+    struct reason *reason = reason_of(self, words_failure(node->detail, &one, &output));
+    arena_done(&one);
+    if (reason != NULL && reason->output == NULL && output != NULL)
+        reason->output = arena_printf(self->arena, "%s", output);
+    if (reason != NULL && reason->hosts++ < NAMED_MAX)
+        reason->names[reason->hosts - 1] = arena_printf(self->arena, "%s", node->node_id);
+    return ++self->looks < LOOKS_MAX;
+}
+
+static int compare_reasons(const void *a, const void *b)
+{
+    const struct reason *x = a, *y = b;
+    return x->hosts != y->hosts ? (x->hosts > y->hosts ? -1 : 1) : strcmp(x->detail, y->detail);
+}
+
+static json_t *reason_json(const struct reason *reason)
+{
+    json_t *names = json_array();
+    for (uint32_t i = 0; i < NAMED_MAX && reason->names[i] != NULL; i++)
+        json_array_append_new(names, json_string(reason->names[i]));
+    return json_pack("{s:s, s:o, s:I, s:o}", "detail", reason->detail, "output", json_of_text(reason->output),
+                     "hosts", (json_int_t)reason->hosts, "names", names);
+}
+
+/* The most frequent first. Its numbers add up to all hosts that have failed. */
+static json_t *failures_json(struct view *view, const struct plan *plan, struct arena *arena)
+{
+    struct reasons reasons = {.arena = arena};
+    struct reason rest = {.hosts = plan_sum(plan, NODE_REVERT_FAILED) + plan_sum(plan, NODE_FAILED)};
+    json_t *failures = json_array();
+    release_hosts(view, plan, NODE_REVERT_FAILED, count_failure, &reasons);
+    release_hosts(view, plan, NODE_FAILED, count_failure, &reasons);
+    qsort(reasons.all, reasons.count, sizeof reasons.all[0], compare_reasons);
+    for (uint32_t i = 0; i < reasons.count; i++) {
+        json_array_append_new(failures, reason_json(&reasons.all[i]));
+        rest.hosts -= reasons.all[i].hosts < rest.hosts ? reasons.all[i].hosts : rest.hosts;
+    }
+    rest.detail = "not grouped: see the plan's hosts";
+    if (rest.hosts > 0)
+        json_array_append_new(failures, reason_json(&rest));
+    return failures;
+}
+
+void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
+{
+    struct attention_time time = {now_ms, UINT64_MAX};
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    if (plan_read(view_reader(view), json_string_value(json_object_get(shown, "plan_id")), &arena, &plan)) {
+        const struct finding finding = release_find(view, &plan, &time, &arena);
+        const struct attention_row row = finding_row(&finding, &arena);
+        const struct condition_rule *rule = condition_rule(row.condition);
+        json_object_update_new(
+            shown,
+            view_shown(view,
+                       json_pack("{s:s, s:s, s:s?, s:s, s:s, s:o, s:b, s:o}", "subject", row.subject,
+                                 "condition", rule->name, "rank",
+                                 rule->rank == RANK_NONE ? NULL : attention_rank_names[rule->rank], "text",
+                                 row.text, "detail", row.detail, "since", json_of_time(row.since_ms), "undo",
+                                 rule->undo, "failures", failures_json(view, &plan, &arena)),
+                       "plan", plan.plan_id));
+    }
+    arena_done(&arena);
+}
+
+static const struct field failure_fields[] = {
+    SHAPE_TEXT("detail", .help = "the reason, as hosts give it"),
+    SHAPE_TEXT("output", .help = "the last lines of one of their workers", OR_NULL),
+    SHAPE_COUNT("hosts"),
+    SHAPE_TEXTS("names", .help = "the first ten"),
+};
+const struct schema plan_failure_shape = SHAPE("plan failure", failure_fields);

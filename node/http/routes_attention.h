@@ -1,0 +1,18 @@
+/* What needs someone, and the artifacts: both read all hosts, so the last walk is kept for whoever asks next.
+ *
+ * Threads: the *_check() functions HTTP's; the views, and all that is kept, the one of LANE_SCAN (lane.h). The server's owner makes
+ * and frees what is kept. */
+#pragma once
+
+#include "node/http/request.h"
+
+struct surveys;
+/** @param stale_after_ms  fleet.stale_after */
+struct surveys *surveys_new(uint64_t stale_after_ms) __attribute__((returns_nonnull));
+void surveys_free(struct surveys *self);
+struct surveys *server_surveys(struct http_server *self); /* server.c */
+
+enum error_code attention_check(struct request *request, struct error *error);
+enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error);
+enum error_code artifact_list_check(struct request *request, struct error *error);
+enum error_code artifact_list(struct request *request, struct view *view, json_t **out, struct error *error);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tools/autonomy/attention.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/credential.h"
 #include "tools/autonomy/hints.h"
@@ -59,6 +60,8 @@ static enum cli_exit run(struct cli *cli)
     const bool is_known = user_identity_load(&cli->arena, &error) == ERROR_OK;
     if (!is_known && !asks_help) /* the hint for this failure is --help */
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    if (cli->argument_count == 0)
+        attention_greet(cli);
     enum cli_exit exit = args_parse(cli, &help);
     if (exit != CLI_DONE || help || only_parses)
         return exit;

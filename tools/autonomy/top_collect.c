@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "tools/autonomy/attention.h"
 #include "tools/autonomy/top.h"
 #include "tools/autonomy/transfer.h"
 
@@ -353,9 +354,19 @@ static void add_switches(const struct transfer *list, json_t *out)
     json_object_set_new(out, "kill_switches", switches);
 }
 
+/* An older node has no such route: then there is nothing to say. */
+static void add_attention(const struct cluster_answer *answer, json_t *out)
+{
+    const bool is_there =
+        answer->exit == CLI_DONE && json_is_string(json_object_get(answer->json, "verdict"));
+    json_object_set(out, "attention", is_there ? answer->json : json_null());
+    if (answer->exit != CLI_DONE && answer->status != 404)
+        json_object_set_new(out, "attention_error", json_string(answer->message));
+}
+
 static void add_lists(struct look *self, json_t *out)
 {
-    enum { ACTIVE, PAUSED, PUBLISHED, SWITCHES, EVENTS, QUORUM, LISTS };
+    enum { ACTIVE, PAUSED, PUBLISHED, SWITCHES, EVENTS, QUORUM, ATTENTION, LISTS };
     struct transfer lists[LISTS] = {
         [ACTIVE] = {.path = "/v1/rollouts?phase=active&limit=100&consistency=stale"},
         [PAUSED] = {.path = "/v1/rollouts?phase=paused&limit=100&consistency=stale"},
@@ -363,9 +374,11 @@ static void add_lists(struct look *self, json_t *out)
         [SWITCHES] = {.path = "/v1/kill-switches?limit=1000&consistency=stale"},
         [EVENTS] = {.path = "/v1/audit?limit=20&consistency=stale"},
         [QUORUM] = {.path = "/v1/ha/quorum"},
+        [ATTENTION] = {.path = ATTENTION_PATH},
     };
     ask_source(self, lists, LISTS);
-    self->top->nodes[self->best].own -= 1; /* the quorum isn't counted as a read */
+    self->top->nodes[self->best].own -= 2; /* the last two aren't counted as reads */
+    add_attention(&lists[ATTENTION].answer, out);
     json_object_set(out, "quorum_health", json_object_get(lists[QUORUM].answer.json, "quorum_health"));
     json_object_set(out, "quorum_warning", json_object_get(lists[QUORUM].answer.json, "quorum_warning"));
     json_object_set(out, "quorum_loss_reason",

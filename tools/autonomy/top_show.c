@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "tools/autonomy/attention.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/plan_text.h"
 #include "tools/autonomy/table.h"
@@ -140,6 +141,17 @@ static void print_more(struct cli *cli, uint64_t total, uint64_t printed, bool m
     if (total > printed)
         fprintf(cli->out, "... and %s%llu more: %s\n", more ? "at least " : "",
                 (unsigned long long)(total - printed), command);
+}
+
+/* Kill switches have their table below. */
+static void print_attention(struct cli *cli, const json_t *look, uint32_t most)
+{
+    const json_t *answer = json_object_get(look, "attention");
+    if (json_is_object(answer))
+        attention_print_brief(cli, answer, most, false);
+    else if (json_object_get(look, "attention_error"))
+        fprintf(cli->out, "%s %s\n", paint(cli, "33", "What needs someone is unknown:"),
+                shown(cli, look, "attention_error"));
 }
 
 static void print_switches(struct cli *cli, const json_t *look, uint32_t most)
@@ -329,6 +341,7 @@ const char *top_text(struct cli *cli, const struct json_t *look, uint32_t rows)
 {
     struct page page = {.cli = cli, .look = look, .text = "", .rows = rows > 0 ? rows : ROWS_PLAIN};
     add(&page, print_top, 1);
+    add(&page, print_attention, room(&page, 40));
     add(&page, print_switches, room(&page, 40));
     add(&page, print_plans, room(&page, 60));
     add(&page, print_events, room(&page, 100));

@@ -25,6 +25,7 @@ static const char *const older_revisions[] = {"2025-11-25", "2025-06-18", "2025-
 
 static const char instructions[] =
     "These tools use a cluster of autonomyd: rollout plans, flags, kill switches, hosts and the audit trail. "
+    "To learn whether anything is wrong, begin with attention. "
     "Reading takes one call. A change takes two: NAME_preview shows what would happen and returns a token; "
     "NAME_execute takes that token and a reason. Show the preview to the person you work for before you "
     "execute it.";

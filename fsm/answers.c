@@ -4,6 +4,7 @@
 #include "fsm/access/credential.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
+#include "fsm/attention/attention.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
 #include "fsm/flags/flag.h"
@@ -117,6 +118,16 @@ static const struct field plan_fields[] = {
     SHAPE_TEXT("last_reason", OR_NULL),
     SHAPE_COUNT("revision"),
     SHAPE_STRUCT("monitor", summary_shape, OR_NULL),
+    SHAPE_TEXT("subject", .help = "the artifact and its version"),
+    SHAPE_TEXT("condition", .help = "its name in the table of docs/watching.md"),
+    SHAPE_WORD("rank", attention_rank_names, .help = "as in GET /v1/attention; null: it needs nobody",
+               OR_NULL),
+    SHAPE_TEXT("text", .help = "follows the subject, as one sentence"),
+    SHAPE_TEXT("detail", .help = "why, in whole sentences; may be empty"),
+    SHAPE_TIME("since", .help = "when the condition began", OR_NULL),
+    SHAPE_YES_NO("undo", .help = "users may be hurt, and a rollback would end that"),
+    SHAPE_LIST("failures", plan_failure_shape,
+               .help = "why hosts have failed, the most frequent reason first"),
 };
 const struct schema plan_answer_shape = SHAPE("plan", plan_fields);
 

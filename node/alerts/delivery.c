@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "fsm/attention/attention.h"
 #include "node/alerts/event.h"
 
 #define ARENA_BYTES   (64u << 20) /* the targets, and what one search looks at */
@@ -182,7 +183,7 @@ static const char *text_of(const struct delivery *self, const struct alert_kind 
 }
 
 static void hand_over(struct delivery *self, struct courier *courier, const struct alert_target *target,
-                      const struct alert_kind *kind, const struct audit_record *record,
+                      const struct alert_kind *kind, const struct audit_record *record, struct view *view,
                       const char *cluster_id, struct arena *arena)
 {
     struct bytes body;
@@ -193,6 +194,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .severity = kind->severity,
                                 .subject = record->resource,
                                 .text = text_of(self, kind, record, arena),
+                                .now = attention_sentence(view, record, self->wall_ms, arena),
                                 .time_ms = record->timestamp,
                                 .record = record};
     bytes_init(&body, 0);
@@ -242,7 +244,7 @@ static void visit(struct delivery *self, struct view *view, const struct alert_t
     const bool more = kind || courier->looked < view_audit_last(view);
     courier->next_ms = more ? now_ms + LOOK_AGAIN_MS : 0;
     if (kind)
-        hand_over(self, courier, target, kind, &record, cluster_id, arena);
+        hand_over(self, courier, target, kind, &record, view, cluster_id, arena);
 }
 
 /* --- progress --- */

@@ -33,6 +33,8 @@ static json_t *cloud_event(const struct event *event, const char *cluster_id)
     time_format(event->time_ms, time);
     snprintf(source, sizeof source, "/clusters/%s", cluster_id);
     json_t *data = json_pack("{s:s, s:s}", "severity", event->severity, "text", event->text);
+    if (event->now)
+        json_object_set_new(data, "now", json_string(event->now));
     if (event->record)
         json_object_set_new(data, "record", schema_to_json(&audit_schema, event->record));
     json_t *json = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o}", "specversion", "1.0", "id", event->id,

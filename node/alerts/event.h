@@ -12,6 +12,7 @@
 
 struct event {
     const char *id, *type, *severity, *subject, *text;
+    const char *now; /* what is so at present of its plan or kill switch; NULL: it is about neither */
     uint64_t time_ms;
     const struct audit_record *record; /* NULL: it isn't about one */
 };

@@ -2,6 +2,7 @@
 #include "node/http/routes.h"
 
 #include "fsm/answers.h"
+#include "fsm/attention/attention.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/monitor_reading.h"
@@ -15,6 +16,7 @@
 #include "node/http/metrics.h"
 #include "node/http/openapi.h"
 #include "node/http/router.h"
+#include "node/http/routes_attention.h"
 #include "node/http/stream.h"
 #include "node/requests/outcome.h"
 
@@ -179,7 +181,7 @@ static const struct route routes[] = {
     READ("/v1/rollouts/stuck", rollout_stuck, NULL, .prepare = rollout_stuck_check,
          .query = "threshold_seconds", .id = "list_stuck_rollouts",
          .about = "Plans that have not moved for a while, longest stall first.", ANSWERS(&plan_stuck_shape)),
-    READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .id = "get_rollout",
+    READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .query = "nodes", .id = "get_rollout",
          .about = "One plan in full: its stages, gates and hosts.", ANSWERS(&plan_answer_shape)),
     CHANGE("DELETE", "/v1/rollouts/{plan_id}", "rollout.delete", .query = "reason", .prepare = query_reason,
            .id = "delete_rollout", .about = "Deletes a draft; any other plan stays on record.",
@@ -212,6 +214,23 @@ static const struct route routes[] = {
          ANSWERS(&plan_node_page_shape)),
     READ("/v1/rollouts/{plan_id}/nodes/{node_id}", rollout_node, NULL, .id = "get_rollout_node",
          .about = "One host's progress in the plan.", ANSWERS(&plan_node_shape)),
+    {.method = "GET",
+     .path = "/v1/attention",
+     .kind = ROUTE_SCAN,
+     .view = attention_get,
+     .prepare = attention_check,
+     .id = "get_attention",
+     .about = "What needs someone, the worst first, with a verdict and what it rests on.",
+     ANSWERS(&attention_shape)},
+    {.method = "GET",
+     .path = "/v1/artifacts",
+     .kind = ROUTE_SCAN,
+     .view = artifact_list,
+     .prepare = artifact_list_check,
+     .query = "find limit cursor",
+     .id = "list_artifacts",
+     .about = "Each artifact: which versions hosts run, and what its newest plan is doing.",
+     ANSWERS(&artifact_page_shape)},
     READ("/v1/artifacts/{artifact}/rollout", artifact_rollout, "not_found", .id = "get_artifact_rollout",
          .about = "The artifact's newest plan that has started, in full.", ANSWERS(&plan_answer_shape)),
     {.method = "GET",

@@ -37,6 +37,7 @@
 #include "node/http/problem.h"
 #include "node/http/request.h"
 #include "node/http/router.h"
+#include "node/http/routes_attention.h"
 #include "node/http/server_internal.h"
 #include "node/http/stream.h"
 #include "node/http/target.h"
@@ -75,6 +76,7 @@ struct http_server {
     struct lane *lanes[LANE_COUNT];
     struct stream_hub *streams;
     struct evaluator *evaluator;
+    struct surveys *surveys;
     uint16_t port;
     atomic_bool quiesced;
     _Atomic uint32_t busy;  /* requests between their headers and the end of their answer */
@@ -105,6 +107,11 @@ bool server_quiesced(const struct http_server *self)
 uint64_t server_write_timeout_ms(const struct http_server *self)
 {
     return self->options.write_timeout_ms;
+}
+
+struct surveys *server_surveys(struct http_server *self)
+{
+    return self->surveys;
 }
 
 struct lane *server_lane(struct http_server *self, enum lane_kind kind)
@@ -655,6 +662,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     self->admission = admission_new(self->options.connections_per_address_max, options->proxies);
     self->count = http_count_new();
     self->evaluator = evaluator_new(options->local_switches);
+    self->surveys = surveys_new(options->stale_after_ms);
     for (size_t i = 0; i < LANE_COUNT; i++)
         self->lanes[i] = lane_new();
     if (self->options.streams.streams_max == 0)
@@ -708,6 +716,7 @@ void http_server_close(struct http_server *self)
     admission_free(self->admission);
     http_count_free(self->count);
     evaluator_free(self->evaluator);
+    surveys_free(self->surveys);
     bytes_done(&self->openapi);
     server_free(self);
 }

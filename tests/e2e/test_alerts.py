@@ -125,6 +125,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
     event = events[1]
     assert event["specversion"] == "1.0" and event["source"].startswith("/clusters/") and event["subject"] == "DISABLE_NEW", event
     assert event["data"]["severity"] == "critical" and "round 2" in event["data"]["text"], event
+    assert event["data"]["now"].startswith("Kill switch DISABLE_NEW is o") and "now" not in events[0]["data"], events
     assert event["data"]["record"]["reason"] == "round 2" and event["time"] == event["data"]["record"]["timestamp"], event
     for headers, body in alerts.receiver.heard["/signed"]:
         signature = hmac.new(SECRET.encode(), body, hashlib.sha256).hexdigest()

@@ -178,6 +178,8 @@ def use_rollouts(judge):
     ask("POST", "/v1/hosts/edge-9/sync", {"incarnation": "a", "artifacts": [{"name": "web", "version": "2"}]}, 200)
     wait_for("the host's word on record", lambda: judge.node.ask("GET", "/v1/artifacts/web/undo").status == 200)
     ask("GET", "/v1/artifacts/web/undo?version=2", status=200)
+    ask("GET", "/v1/artifacts?find=web", status=200)
+    ask("GET", "/v1/attention", status=200)
     ask("POST", "/v1/hosts/edge-8/sync?wait=1s", {"agent_version": "0.3.0", "artifacts": [{"name": "shop", "version": "1"}]}, 200)
     ask("GET", "/v1/restarts/shop", status=404)
     ask("POST", "/v1/restarts/shop?dry_run=true", {"reason": "r"}, 200)

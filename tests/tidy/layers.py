@@ -37,6 +37,7 @@ MAY_INCLUDE["node/serve"] = ["base/"]
 # The rooms of fsm/, and which others each may include; what stands in fsm/ itself is for all of them, and brings them together.
 FSM_ROOMS = {
     "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/"],  # keys of members; what commands touch
+    "fsm/attention": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h"],
     "fsm/cluster": [],
     "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],

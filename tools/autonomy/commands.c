@@ -1,4 +1,5 @@
 /* Every command there is: one row each. */
+#include "tools/autonomy/attention.h"
 #include "tools/autonomy/command_flags.h"
 
 #include <stddef.h>
@@ -566,6 +567,15 @@ const struct command command_table[] = {
          "If a node stops, the stream continues from the next configured node, without gaps or duplicates. "
          "The command ends if no node answers for --timeout. With --output json, each record is one line.",
      .example = "autonomy events --category rollout,rollback"},
+    {.path = "attention",
+     .summary = "What needs someone, the worst first",
+     .run = run_attention,
+     .sets = {with_server_look, with_watched, with_output_text},
+     .detail = "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
+               "decision, and kill switches that are on. It works without a quorum. \"No known problems\" "
+               "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever "
+               "the verdict is; scripts read counts.harm and hosts.known of --output json.",
+     .example = "autonomy attention"},
     {.path = "top",
      .summary = "The cluster on one screen, kept current",
      .run = run_top,

@@ -123,6 +123,7 @@ const struct mcp_rule mcp_rules[] = {
     LEFT_OUT("audit prune", "the records are exported first, to a file"),
     READS("audit verify"),
     LEFT_OUT("events", "it doesn't end"),
+    READS("attention"),
     LEFT_OUT("top", "it is a screen for people"),
     LEFT_OUT("mcp", "it is this server"),
     LEFT_OUT("support-bundle generate", "it writes a file on this machine"),

@@ -41,6 +41,32 @@ static void host_that_went_on_takes_no_turn(void **state)
     assert_int_equal(fleet_on(&fleet, "2"), fleet.count - 1);
 }
 
+/* Goal: a rollback that can move no host says so, instead of succeeding.
+ * Method: plans for other hosts, each with a target of its own, push the plan out of those that hosts follow. */
+static void rollback_of_a_plan_out_of_sight_is_refused(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", "[{\"stage_id\": \"all\"}]");
+    fleet_prove(&fleet);
+    for (uint32_t i = 0; i < PLAN_SIBLINGS_MAX; i++) {
+        const char *name = arena_printf(&self->arena, "x%u", i);
+        publish(
+            self, name, name, "2",
+            arena_printf(&self->arena, "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"%s\"]}}]", name));
+        act(self, name, "rollout.recover", ROLLBACK);
+    }
+    const struct result refused = recover(self, "rollback");
+    assert_result(refused, RESULT_PLAN_TERMINAL);
+    assert_non_null(strstr(body_at(self, refused, "detail"), "publish a plan"));
+    assert_string_equal(phase(self), "completed");
+    act(self, "x0", "rollout.recover", ROLLBACK); /* the oldest one in sight */
+    publish(self, "back", "1", "2", "[{\"stage_id\": \"all\"}]");
+    fleet_prove(&fleet);
+    assert_int_equal(fleet_on(&fleet, "1"), fleet.count);
+}
+
 /* Goal: after a retry a host that fails again isn't offered the version for ever.
  * Method: it is away when its stage's deadline comes, so its record says that it has failed, both before and after. */
 static void late_host_that_fails_again_is_left_alone(void **state)
@@ -72,6 +98,7 @@ static int set_up_wanted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(rollback_of_a_plan_out_of_sight_is_refused, set_up_wanted,
         cmocka_unit_test_setup_teardown(late_host_that_fails_again_is_left_alone, set_up_wanted,
                                         fixture_tear_down),
         cmocka_unit_test_setup_teardown(host_that_went_on_takes_no_turn, set_up_wanted, fixture_tear_down),

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "fsm/attention/attention.h"
 #include "fsm/trail/record_text.h"
 #include "node/alerts/event.h"
 
@@ -194,6 +195,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .severity = kind->severity,
                                 .subject = record->resource,
                                 .text = text_of(self, record, arena),
+                                .now = attention_sentence(view, record, self->wall_ms, arena),
                                 .link = event_link(view, record, arena),
                                 .time_ms = record->timestamp,
                                 .record = record};

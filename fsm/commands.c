@@ -4,11 +4,11 @@
  * stamp level and time into bytes that are encoded already; the rest goes through a field table like every
  * other record:
  *
- *   99 or 9a      array of 9, or of 10: with the credential
+ *   99, 9a or 9b  array of 9; of 10 with the credential; of 11 with the token of a preview
  *   01            format
  *   ce LLLLLLLL   level
  *   cf WWWWWWWW.. wall_ms
- *   type, version, request_id, principal, body (bin), source, credential: their shortest form */
+ *   type, version, request_id, principal, body (bin), source, credential, preview: their shortest form */
 #include "fsm/commands.h"
 
 #include <inttypes.h>
@@ -19,6 +19,7 @@
 #include "fsm/access/roles.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host.h"
+#include "fsm/preview/preview.h"
 #include "fsm/rollout/plan.h"
 #include "fsm/trail/audit_store.h"
 
@@ -47,6 +48,7 @@ const struct rooms rooms = {
     .access = {.permits = access_permits, .break_glass_holds = break_glass_holds},
     .flags = {.key_is = flag_key_is},
     .fleet = {.key_is = host_key_is, .count = host_count},
+    .preview = {.token = preview_token},
     .rollout = {.count = plan_count},
     .trail = {.append = audit_append},
 };
@@ -111,7 +113,7 @@ struct envelope { /* its tail */
     const char *request_id, *principal;
     struct span body;
     uint32_t source;
-    const char *credential;
+    const char *credential, *preview;
 };
 
 static const char *const source_names[] = {"orchestrator", "edge", "cli"};
@@ -124,6 +126,7 @@ static const struct field envelope_fields[] = {
     ROW(envelope, body, FIELD_BLOB, .max = COMMAND_BYTES_MAX),
     ROW(envelope, source, FIELD_ENUM, .names = source_names, .names_count = AUDIT_SOURCE_COUNT),
     ROW(envelope, credential, FIELD_TEXT, .max = CREDENTIAL_ID_BYTES - 1, .level = 2),
+    ROW(envelope, preview, FIELD_TEXT, .max = PREVIEW_TOKEN_BYTES - 1, .level = LEVEL_PREVIEW),
 };
 static const struct schema envelope_schema = SCHEMA("command", struct envelope, envelope_fields);
 
@@ -163,7 +166,7 @@ static enum error_code identity_check(const char *request_id, const char *princi
 /** A record's packed array begins with how many elements it has. */
 static bool is_tail(uint8_t first)
 {
-    return first == 0x96 || first == 0x97;
+    return first >= 0x96 && first <= 0x98;
 }
 
 enum error_code command_encode_from(const struct command_type *type, const struct command_origin *origin,
@@ -185,6 +188,7 @@ enum error_code command_encode_from(const struct command_type *type, const struc
         .body = bytes_span(&packed),
         .source = (uint32_t)origin->source,
         .credential = origin->credential && origin->credential[0] ? origin->credential : NULL,
+        .preview = text_given(origin->preview) ? origin->preview : NULL,
     };
     schema_pack(&envelope_schema, &envelope, &tail);
     CHECK(tail.length > 1 && is_tail(tail.data[0]), "a tail that begins with %02x", tail.data[0]);
@@ -291,6 +295,7 @@ enum error_code command_decode(struct span data, struct arena *arena, struct com
     command.request_id = envelope.request_id ? envelope.request_id : "";
     command.principal = envelope.principal;
     command.credential = envelope.credential ? envelope.credential : "";
+    command.preview = envelope.preview ? envelope.preview : "";
     command.packed_body = envelope.body;
     *out = command;
     return ERROR_OK;

@@ -72,7 +72,7 @@ command_handler *command_handler_at(const struct command_entry *entry, uint32_t 
 struct command {
     uint64_t wall_ms;
     uint32_t level, version, source;
-    const char *request_id, *principal, *credential; /* see struct command_origin */
+    const char *request_id, *principal, *credential, *preview; /* see struct command_origin */
     const struct command_entry *entry;
     struct span packed_body; /* what the request's hash covers */
     void *body;              /* a struct of entry->type.schema */
@@ -80,6 +80,10 @@ struct command {
 /** @return ERROR_INVALID for an envelope, level, type, version or body that this build does not understand */
 enum error_code command_decode(struct span data, struct arena *arena, struct command *out,
                                struct error *error) MUST_USE;
+
+/** Carries a command out as the next entry of a trial (view_open_trial()), the way that fsm_apply() would.
+ * @param out  its body is in the arena */
+void command_try(struct store *trial, struct arena *arena, const struct command *command, struct result *out);
 
 /** What the files of fsm/ itself ask of the rooms: they include no room's header, and commands.c says which functions
  * answer. */
@@ -99,6 +103,11 @@ struct rooms {
         /** Counts what there is, as fsm/tally.h wants it: everything was 0 before. */
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
     } fleet;
+    struct {
+        /** The token that a preview of the command would give now. */
+        void (*token)(struct store *store, struct arena *arena, const struct command *command,
+                      char out[PREVIEW_TOKEN_BYTES]);
+    } preview;
     struct {
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
     } rollout;

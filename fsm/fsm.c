@@ -223,11 +223,26 @@ static bool permitted(struct apply *apply, const struct command *command)
     return false;
 }
 
+/* Asked in the entry that makes the change, so nothing can move in between. */
+static bool preview_holds(struct apply *apply, const struct command *command)
+{
+    char token[PREVIEW_TOKEN_BYTES];
+    if (command->preview[0] == '\0')
+        return true;
+    rooms.preview.token(apply->store, apply->arena, command, token);
+    if (strcmp(token, command->preview) == 0)
+        return true;
+    apply_refuse(
+        apply, RESULT_PREVIEW_STALE,
+        "the preview is out of date, or was for another request; nothing was changed. Preview it again");
+    return false;
+}
+
 static void handler_run(struct apply *apply, const struct command *command)
 {
     CHECK(!apply_refused(apply) && apply->body.length == 0, "%s has its answer before it runs",
           command->entry->type.name);
-    if (permitted(apply, command))
+    if (permitted(apply, command) && preview_holds(apply, command))
         command_handler_at(command->entry, apply->level)(apply, command->body);
     const char *refusal = store_refusal(apply->store);
     if (refusal != NULL && !apply_refused(apply))
@@ -303,6 +318,26 @@ static void command_run(struct apply *apply, const struct command *command, stru
     }
 }
 
+/* Opens the command's entry and runs it. @param apply  has store, arena, index, term and an empty body */
+static void command_enter(struct apply *apply, const struct command *command, struct result *out)
+{
+    struct store_meta *meta = store_meta(apply->store);
+    if (command->wall_ms > meta->time_ms)
+        meta->time_ms = command->wall_ms;
+    apply->time_ms = meta->time_ms;
+    apply->level = meta->level;
+    apply->principal = command->principal;
+    apply->credential = command->credential;
+    apply->break_glass =
+        rooms.access.break_glass_holds(apply_reader(apply), apply->arena, command->principal);
+    apply->request_id = command->request_id;
+    apply->source = command->source;
+    store_entry_begin(apply->store);
+    request_expire(apply->store, meta->time_ms, REQUEST_EXPIRE_MAX);
+    store_entry_settle(apply->store); /* a refusal doesn't bring back what has expired */
+    command_run(apply, command, out);
+}
+
 static enum error_code command_apply(struct fsm *self, const struct entry *entry, struct result *out,
                                      struct error *error)
 {
@@ -312,34 +347,32 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
         error_prefix(error, "log entry %" PRIu64, entry->index);
         return code;
     }
-
-    struct store_meta *meta = store_meta(self->store);
-    if (command.wall_ms > meta->time_ms)
-        meta->time_ms = command.wall_ms;
-    struct apply apply = {
-        .store = self->store,
-        .arena = &self->arena,
-        .index = entry->index,
-        .term = entry->term,
-        .time_ms = meta->time_ms,
-        .level = meta->level,
-        .principal = command.principal,
-        .credential = command.credential,
-        .break_glass = rooms.access.break_glass_holds((struct reader){.store = self->store}, &self->arena,
-                                                      command.principal),
-        .request_id = command.request_id,
-        .source = command.source,
-        .body = self->body,
-    };
+    struct apply apply = {.store = self->store,
+                          .arena = &self->arena,
+                          .index = entry->index,
+                          .term = entry->term,
+                          .body = self->body};
     bytes_clear(&apply.body);
-    store_entry_begin(self->store);
-    request_expire(self->store, meta->time_ms, REQUEST_EXPIRE_MAX);
-    store_entry_settle(self->store); /* a refusal doesn't bring back what has expired */
-    command_run(&apply, &command, out);
+    command_enter(&apply, &command, out);
     bytes_append(&self->bodies, apply.body.data, apply.body.length);
     out->body = span_of(NULL, apply.body.length); /* where it stands is known when all of them stand */
     self->body = apply.body;
     return ERROR_OK;
+}
+
+void command_try(struct store *trial, struct arena *arena, const struct command *command, struct result *out)
+{
+    const struct store_meta *meta = store_meta(trial);
+    struct arena own;
+    struct apply apply = {.store = trial, .arena = &own, .index = meta->index + 1, .term = meta->term};
+    arena_init(&own, ENTRY_ARENA_BYTES);
+    bytes_init(&apply.body, RESULT_BODY_BYTES_MAX);
+    command_enter(&apply, command, out);
+    (void)store_entry_end(trial);
+    out->body =
+        span_of(arena_text(arena, (const char *)apply.body.data, apply.body.length), apply.body.length);
+    bytes_done(&apply.body);
+    arena_done(&own);
 }
 
 /* --- entries and groups --- */

@@ -130,13 +130,16 @@ const struct command_type *command_at(uint32_t position); /* all of them, from 0
 enum error_code command_encode(const struct command_type *type, const char *request_id, const char *principal,
                                uint64_t wall_ms, const void *body, struct bytes *out,
                                struct error *error) MUST_USE;
+#define PREVIEW_TOKEN_BYTES 33u /* 32 hex digits and a NUL */
+#define LEVEL_PREVIEW       3u  /* from this level on a command may carry one */
 /** Whose command it is, and how it came in. */
 struct command_origin {
     enum audit_source source;
     const char *request_id, *principal;
     const char
-        *credential; /* id of the token or certificate that has proven it: it must still be good when the
+        *credential;     /* id of the token or certificate that has proven it: it must still be good when the
                                command is applied. NULL: none has */
+    const char *preview; /* the token of a preview, which must still hold then; NULL or "": none */
 };
 enum error_code command_encode_from(const struct command_type *type, const struct command_origin *origin,
                                     uint64_t wall_ms, const void *body, struct bytes *out,

@@ -244,6 +244,24 @@ struct store_key store_key_after(const struct store_key *key)
 
 /* --- open, close --- */
 
+/* What comes later, the log brings: every node has the same at the same index. */
+static void meta_begin(struct store_meta *meta)
+{
+    if (meta->schema == 0)
+        meta->schema = 1;
+    if (meta->level == 0)
+        meta->level = 1;
+}
+
+static struct store *store_new(void)
+{
+    struct store *self = memory_zero(1, sizeof(*self));
+    bytes_init(&self->ops, 0);
+    bytes_init(&self->value, 0);
+    arena_init(&self->scratch, RECORD_ARENA_BYTES);
+    return self;
+}
+
 static enum error_code store_load(struct store *self, const char *folder, struct error *error)
 {
     const enum error_code code = store_meta_read(self->kv, NULL, &self->meta, error);
@@ -256,21 +274,14 @@ static enum error_code store_load(struct store *self, const char *folder, struct
             error, ERROR_INVALID,
             "state in %s has schema %u and level %u, this build understands %u and %u: start a newer build",
             folder, self->meta.schema, self->meta.level, FSM_SCHEMA, FSM_LEVEL);
-    if (self->meta.schema == 0)
-        self->meta.schema =
-            1; /* what comes later, the log brings: every node has the same at the same index */
-    if (self->meta.level == 0)
-        self->meta.level = 1;
+    meta_begin(&self->meta);
     return ERROR_OK;
 }
 
 static enum error_code open_by(const char *folder, const struct kv_options *options, struct store **out,
                                struct error *error)
 {
-    struct store *self = memory_zero(1, sizeof(*self));
-    bytes_init(&self->ops, 0);
-    bytes_init(&self->value, 0);
-    arena_init(&self->scratch, RECORD_ARENA_BYTES);
+    struct store *self = store_new();
     enum error_code code = kv_open(folder, options, &self->kv, error);
     if (code == ERROR_OK)
         code = store_load(self, folder, error);
@@ -291,6 +302,27 @@ enum error_code store_open(const char *folder, bool create, struct store **out, 
 enum error_code store_open_read(const char *folder, struct store **out, struct error *error)
 {
     return open_by(folder, &(struct kv_options){.read_only = true}, out, error);
+}
+
+struct store *store_open_trial(struct kv *kv, const struct kv_snapshot *snapshot,
+                               const struct store_meta *meta)
+{
+    struct store *self = store_new(); /* without `kv`, which isn't its own to write or close */
+    self->overlay = kv_overlay_new_at(kv, snapshot);
+    self->meta = *meta;
+    meta_begin(&self->meta);
+    store_begin(self);
+    return self;
+}
+
+enum error_code store_close_trial(struct store *self, struct error *error)
+{
+    const enum error_code code = self->error.code;
+    CHECK(self->kv == NULL, "this store is no trial");
+    if (code != ERROR_OK && error)
+        *error = self->error;
+    store_close(self);
+    return code;
 }
 
 void store_close(struct store *self)

@@ -140,6 +140,12 @@ uint64_t store_time_ms(const struct store_meta *meta, uint64_t wall_ms);
 enum error_code store_open(const char *folder, bool create, struct store **out, struct error *error) MUST_USE;
 /** For reading only: no file of it changes. */
 enum error_code store_open_read(const char *folder, struct store **out, struct error *error) MUST_USE;
+/** For trying a command: a store over a snapshot, in an open group that is never committed. It shares nothing with the
+ * store that applies, so any thread may have one. Its tally counts nothing. */
+struct store *store_open_trial(struct kv *kv, const struct kv_snapshot *snapshot,
+                               const struct store_meta *meta);
+/** Ends such a store, and forgets what was written. @return the error that it has latched */
+enum error_code store_close_trial(struct store *self, struct error *error) MUST_USE;
 void store_close(struct store *self);
 struct kv *store_kv(struct store *self);
 struct store_meta *store_meta(struct store *self);

@@ -65,6 +65,11 @@ uint64_t view_audit_last(const struct view *self)
     return self->meta.audit_seq;
 }
 
+struct store *view_open_trial(struct view *self)
+{
+    return store_open_trial(self->kv, self->snapshot, &self->meta);
+}
+
 /* --- reading --- */
 
 void view_fail(struct view *self, enum error_code code, const char *format, ...)

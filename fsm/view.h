@@ -33,6 +33,9 @@ struct json_t *view_shown(struct view *self, struct json_t *json, const char *wh
 /** ERROR_OK, or the first error met since view_open(). */
 enum error_code view_result(const struct view *self, struct error *error) MUST_USE;
 
+/** The view's state as a store whose writes go nowhere. End it with store_close_trial(), before the view. */
+struct store *view_open_trial(struct view *self);
+
 /** Makes one item of a list. @return a new reference, or NULL to leave the row out */
 typedef struct json_t *view_item_fn(void *context, struct view *view, struct span key, struct span value,
                                     struct arena *arena);

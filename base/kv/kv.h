@@ -75,6 +75,8 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
                          struct error *error) MUST_USE;
 
 struct kv_overlay *kv_overlay_new(struct kv *self);
+/** Over the store as it was at `snapshot`, which must outlive it. Such an overlay is never written. */
+struct kv_overlay *kv_overlay_new_at(struct kv *self, const struct kv_snapshot *snapshot);
 void kv_overlay_free(struct kv_overlay *overlay);
 void kv_overlay_clear(struct kv_overlay *overlay);
 void kv_overlay_put(struct kv_overlay *overlay, struct span key, struct span value);

@@ -35,6 +35,7 @@ struct pending { /* one put or delete */
 
 struct kv_overlay {
     struct kv *kv;
+    const struct kv_snapshot *snapshot; /* NULL: over what holds now */
     struct kv_batch *batch;
     struct bytes data;
     struct pending *writes;
@@ -74,6 +75,13 @@ struct kv_overlay *kv_overlay_new(struct kv *self)
     bytes_init(&overlay->data, 0);
     buckets_make(overlay, BUCKETS_MIN);
     memset(overlay->first, 0xff, sizeof(overlay->first));
+    return overlay;
+}
+
+struct kv_overlay *kv_overlay_new_at(struct kv *self, const struct kv_snapshot *snapshot)
+{
+    struct kv_overlay *overlay = kv_overlay_new(self);
+    overlay->snapshot = snapshot;
     return overlay;
 }
 
@@ -242,7 +250,7 @@ enum error_code kv_overlay_get(struct kv_overlay *overlay, struct span key, stru
 {
     const uint32_t position = *find(overlay, key, (uint32_t)span_hash(key));
     if (position == NONE)
-        return kv_get(overlay->kv, NULL, key, value, error);
+        return kv_get(overlay->kv, overlay->snapshot, key, value, error);
     const struct pending *write = &overlay->writes[position];
     if (write->deleted)
         return ERROR_NOT_FOUND;
@@ -298,6 +306,7 @@ static struct sorted *sorted_writes(const struct kv_overlay *overlay, struct spa
 enum error_code kv_overlay_write(struct kv_overlay *overlay, struct kv_write_options options,
                                  struct error *error)
 {
+    CHECK(overlay->snapshot == NULL, "an overlay over a snapshot is never written");
     kv_batch_clear(overlay->batch);
     for (uint32_t i = 0; i < overlay->count; i++) {
         const struct pending *write = &overlay->writes[i];
@@ -327,7 +336,7 @@ struct kv_merge {
 struct kv_iterator *kv_overlay_iterate(struct kv_overlay *overlay, struct span first, struct span limit,
                                        bool backwards)
 {
-    struct kv_iterator *iterator = kv_iterate(overlay->kv, NULL, first, limit, backwards);
+    struct kv_iterator *iterator = kv_iterate(overlay->kv, overlay->snapshot, first, limit, backwards);
     struct kv_merge *merge = memory_zero(1, sizeof(*merge));
     merge->overlay = overlay;
     merge->backwards = backwards;

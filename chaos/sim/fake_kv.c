@@ -31,6 +31,7 @@ struct undo {
 
 struct kv_overlay {
     struct kv *kv;
+    const struct kv_snapshot *snapshot; /* NULL: over what holds now */
     struct fake_table table;
     struct undo *undos;
     size_t undo_count, undo_capacity;
@@ -256,6 +257,13 @@ struct kv_overlay *kv_overlay_new(struct kv *self)
     return overlay;
 }
 
+struct kv_overlay *kv_overlay_new_at(struct kv *self, const struct kv_snapshot *snapshot)
+{
+    struct kv_overlay *overlay = kv_overlay_new(self);
+    overlay->snapshot = snapshot;
+    return overlay;
+}
+
 static void forget_undos(struct kv_overlay *overlay)
 {
     while (overlay->undo_count > 0) {
@@ -310,7 +318,7 @@ enum error_code kv_overlay_get(struct kv_overlay *overlay, struct span key, stru
 {
     const struct fake_pair *found = fake_table_find(&overlay->table, key);
     if (!found)
-        return kv_get(overlay->kv, NULL, key, value, error);
+        return kv_get(overlay->kv, overlay->snapshot, key, value, error);
     if (!found->value)
         return ERROR_NOT_FOUND;
     bytes_append(value, found->value->data, found->value->bytes);
@@ -372,7 +380,7 @@ struct kv_iterator *kv_overlay_iterate(struct kv_overlay *overlay, struct span f
 {
     struct fake_table both = {0};
     size_t end = limit.bytes ? fake_table_lower(&overlay->table, limit) : fake_table_count(&overlay->table);
-    fake_table_copy(&both, &overlay->kv->store->live);
+    fake_table_copy(&both, overlay->snapshot ? &overlay->snapshot->table : &overlay->kv->store->live);
     for (size_t i = fake_table_lower(&overlay->table, first); i < end; i++) {
         const struct fake_pair *pair = fake_table_at(&overlay->table, i);
         if (pair->value)

@@ -115,7 +115,7 @@ void plan_share_foresee(struct reader reader, struct plan *plan, uint32_t host_m
     for (size_t i = 0; i < plan->stage_count; i++) {
         struct plan_stage *stage = &plan->stages[i];
         struct share_count count = {.stage = i};
-        if (!stage_is_share(stage))
+        if (!stage_is_share(stage) || (stage->phase != STAGE_PENDING && !stage_uncounted(stage)))
             continue;
         (void)go_on(reader, plan, &count, host_max);
         stage->share_end = result(&count, plan).end;

@@ -48,7 +48,7 @@ void share_count_end(struct share_count *self);
 void plan_share_file(struct apply *apply, const struct plan *plan);
 /** Does the plan wait for a count? */
 bool plan_share_waits(const struct plan *plan);
-/** Has all shares of a plan that hasn't begun as if they were counted now, one after the other.
+/** Has the shares of a plan that weren't counted yet as if they were counted now, one after the other.
  * @param host_max  that are looked at */
 void plan_share_foresee(struct reader reader, struct plan *plan, uint32_t host_max);
 void plan_share_handle(struct apply *apply, const void *body);

@@ -2,12 +2,10 @@
  * decided as it will be afterwards (wanted.h, seat.h), as if these plans were taken back already.
  *
  * The plans' counters say how many hosts run a version, however large the fleet is. Where they go is asked host by host,
- * until LOOKS_MAX: the answer says when that was only a part of them. */
+ * until UNDO_LOOKS_MAX: the answer says when that was only a part of them. */
 #include "fsm/rollout/undo.h"
 
 #include "fsm/rollout/seat.h"
-
-#define LOOKS_MAX 50000u /* hosts, each times the plans: well below a second */
 
 /* In place of a state: the nodes that run the plan's version, and aren't on their way back. */
 #define EXPOSED NODE_STATE_COUNT
@@ -30,7 +28,7 @@ static bool visit_key(void *context, struct span key, struct span value)
     struct undo *self = walk->undo;
     struct arena one;
     (void)value;
-    self->is_cut |= self->looks >= LOOKS_MAX;
+    self->is_cut |= self->looks >= UNDO_LOOKS_MAX;
     if (self->is_cut)
         return false;
     self->looks += self->count;
@@ -61,7 +59,7 @@ static void visit_state(struct undo *self, struct undo_plan *plan, uint32_t stat
 
 /* --- what there is --- */
 
-static void read_plans(struct undo *self)
+void undo_read_plans(struct undo *self)
 {
     const char *plan_ids[PLAN_STARTED_MAX];
     const uint32_t found =
@@ -225,8 +223,7 @@ static void mark_plans(struct undo *self)
 
 /* --- where hosts would go --- */
 
-/* @param to  NULL: it stays */
-static void add_move(struct undo *self, const char *from, const char *to)
+void undo_add_move(struct undo *self, const char *from, const char *to)
 {
     struct undo_move **at = &self->moves;
     to = to == NULL ? from : to;
@@ -269,13 +266,19 @@ static bool has_refused(const struct seats *seats, const struct wanted *wanted)
            host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP;
 }
 
+const char *undo_destination(const struct seats *seats)
+{
+    const struct wanted wanted = decide(seats);
+    return has_refused(seats, &wanted) ? NULL : wanted.version;
+}
+
 /* @param plan  by which it runs its version; NULL: by any that isn't meant, or by none */
 static bool forecast(struct undo *self, struct undo_plan *plan, const char *node_id, struct arena *one)
 {
     struct seats seats;
     if (!seats_read(self->reader, one, self->artifact, self->plans, self->count, node_id, &seats)) {
         if (plan != NULL && !plan->ended) /* it has no agent */
-            add_move(self, plan->version, plan->plan->artifact.previous_version);
+            undo_add_move(self, plan->version, plan->plan->artifact.previous_version);
         return true;
     }
     const struct wanted_plan *decider = wanted_decider(seats.plans, seats.count, seats.is.on);
@@ -286,8 +289,7 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
     for (uint32_t i = 0; i < self->count; i++)
         if (self->all[i].is_meant)
             take_back(self->all[i].plan, &seats.plans[i]);
-    const struct wanted wanted = decide(&seats);
-    add_move(self, seats.is.on, has_refused(&seats, &wanted) ? NULL : wanted.version);
+    undo_add_move(self, seats.is.on, undo_destination(&seats));
     return true;
 }
 
@@ -327,7 +329,7 @@ static bool is_stuck(const struct undo *self)
 
 void undo_look(struct undo *self)
 {
-    read_plans(self);
+    undo_read_plans(self);
     look_at_hosts(self);
 }
 

@@ -3,6 +3,10 @@
 
 #include "fsm/rollout/plan_internal.h"
 
+#define UNDO_LOOKS_MAX 50000u /* hosts, each times the plans: well below a second */
+
+struct seats;
+
 struct undo_plan {
     const struct plan *plan;
     const char *version;
@@ -40,11 +44,17 @@ struct undo {
 
 /* --- undo.c --- */
 
-/** Looks at the artifact's plans and hosts. @param self  reader, arena and artifact are set, the rest is zero */
+/** Reads the artifact's plans. @param self  reader, arena and artifact are set, the rest is zero */
+void undo_read_plans(struct undo *self);
+/** The same, and looks at its hosts. */
 void undo_look(struct undo *self);
 /** Finds out what is taken back, and where hosts go then.
  * @param version  NULL: the one that most hosts run */
 void undo_find(struct undo *self, const char *version);
+/** The version that a host ends up on, by the plans as its seats have them. @return NULL: it stays */
+const char *undo_destination(const struct seats *seats);
+/** Counts one more host. @param to  NULL: it stays */
+void undo_add_move(struct undo *self, const char *from, const char *to);
 /** How many hosts run this version, and aren't on their way back. */
 uint64_t undo_hosts_on(const struct undo *self, const char *version);
 /** When the plan was taken back last; 0: it wasn't. */

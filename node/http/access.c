@@ -62,7 +62,7 @@ static void record_denial(struct request *request, const char *permission)
 {
     static struct seldom records;
     uint32_t unrecorded = 0;
-    if (seldom_allows(&records, service_now_ms(request->service), &unrecorded))
+    if (!request->trial && seldom_allows(&records, service_now_ms(request->service), &unrecorded))
         propose_note(request, "access.denied",
                      &(struct access_denied){.principal = request->principal,
                                              .permission = permission,
@@ -316,6 +316,18 @@ void access_check(struct request *request)
                               ? error.message
                               : "this cluster wants to know who you are: autonomy login, or the header "
                                 "Authorization: Bearer with a token (autonomy rbac token issue)");
+}
+
+void access_try(struct request *trial, const struct request *asker, struct view *view)
+{
+    CHECK(trial->trial, "only a trial borrows a proof");
+    memcpy(trial->principal, asker->principal, sizeof trial->principal);
+    memcpy(trial->prover, asker->prover, sizeof trial->prover);
+    memcpy(trial->credential, asker->credential, sizeof trial->credential);
+    trial->anybody = asker->anybody;
+    trial->confirmed = true; /* the view is as fresh as the preview was asked to be */
+    if (trial->prover[0] != '\0' && !trial->route->open)
+        settle_person(trial, view, trial->credential);
 }
 
 static void judge_again(struct request *request)

@@ -1,7 +1,7 @@
 /* Who may ask, where everybody proves who he is: by a token or certificate that is on record, by a permit of a
  * node, or as a node.
  *
- * Threads: HTTP's, the one that has the connection. */
+ * Threads: HTTP's, the one that has the connection; access_try() a lane's (lane.h). */
 #pragma once
 
 #include <stdbool.h>
@@ -12,12 +12,17 @@
 struct http_server;
 struct request;
 struct service;
+struct view;
 
 /** Answers a request that isn't allowed, and settles in whose name it is. Its route is known. */
 void access_check(struct request *request);
 /** Clients take a refusal as final, whichever node it comes from. So a `doubted` request waits until this node knows
  * that its state is up to date, and is judged by that; nothing is kept of its body before. */
 void access_settle(struct request *request);
+
+/** The same judgement of the change that a preview asks about, in the name that `asker` has proven. A refusal is the
+ * trial's answer, and leaves no record. */
+void access_try(struct request *trial, const struct request *asker, struct view *view);
 
 /** For what a node does without the log, which judges all else: is what this command would touch within the limits of
  * whoever asks? Otherwise the request is answered. */

@@ -100,7 +100,7 @@ static const char *next_parameter(const char **template, struct arena *arena)
 
 bool body_read(struct request *request)
 {
-    if (!parse_body(request))
+    if (!request->trial && !parse_body(request))
         return false;
     const char *template = request->route->path, *name;
     while ((name = next_parameter(&template, &request->arena)) != NULL) {

@@ -9,7 +9,7 @@
 #include "node/http/request.h"
 
 /** Parses the body (JSON or msgpack; an empty one is {}) into request->json and adds the path parameters to
- * it.
+ * it. A trial has its request->json already.
  * @return false: answered with 400, 415 or 422 */
 bool body_read(struct request *request) MUST_USE;
 /** The parsed body as a struct of `schema`, in the arena. @return NULL: answered with 422 or 413 */

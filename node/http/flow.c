@@ -45,8 +45,22 @@ void flow_change(struct request *request, const char *command_name)
     struct error error = {0};
     if (flow_command(request, command_name, &error) == NULL)
         problem_error(request, &error);
-    else
+    else if (!request->trial)
         request_change(request, bytes_span(&request->command), flow_change_answer);
+}
+
+bool flow_goes_unforetold(struct request *request)
+{
+    if (request->trial) {
+        bytes_clear(&request->command); /* a dry run has made one */
+        return false;
+    }
+    if (request->preview[0] != '\0')
+        problem_answer(
+            request, 400, "invalid_header",
+            "X-Autonomy-Preview can't be checked for this request, since no preview gives a token for "
+            "it; nothing was changed");
+    return request->preview[0] == '\0';
 }
 
 /* The answer's fields as JSON: a new object. */
@@ -253,7 +267,9 @@ static void read_now(struct request *request)
 
 static void read_somewhere(struct request *request)
 {
-    if (request->route->kind == ROUTE_SCAN)
+    if (request->route->previews)
+        request_lane(request, LANE_PREVIEW, read_now);
+    else if (request->route->kind == ROUTE_SCAN)
         request_lane(request, LANE_SCAN, read_now);
     else if (request->route->kind == ROUTE_WALK)
         request_lane(request, LANE_WALK, read_now);

@@ -113,6 +113,20 @@ static void read_source(struct request *request)
         problem_answer(request, 400, "invalid_header", "X-Autonomy-Source must be cli or orchestrator");
 }
 
+static void read_preview(struct request *request)
+{
+    const char *token = request_header(request, "X-Autonomy-Preview");
+    if (token == NULL || request->answer.ready)
+        return;
+    if (strlen(token) == PREVIEW_TOKEN_BYTES - 1 && token[strspn(token, "0123456789abcdef")] == '\0')
+        memcpy(request->preview, token, PREVIEW_TOKEN_BYTES);
+    else
+        problem_answer(
+            request, 400, "invalid_header",
+            "X-Autonomy-Preview must be the token that POST /v1/preview gave; leave the header out "
+            "if it gave none");
+}
+
 #define OFREP "/ofrep/" /* flags for programs, and pages are programs, too */
 
 /* A browser asks first, and then shows the page what these headers let it see. */
@@ -181,6 +195,7 @@ bool headers_read(struct request *request, const char *path, const char *version
     read_request_id(request);
     read_principal(request);
     read_source(request);
+    read_preview(request);
     check_origin(request, path);
     return true;
 }

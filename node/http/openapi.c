@@ -57,7 +57,7 @@ static bool changes(const struct route *route)
 
 /* --- headers --- */
 
-enum header_of { OF_ALL, OF_CHANGES, OF_ONE };
+enum header_of { OF_ALL, OF_CHANGES, OF_FORETOLD, OF_ONE };
 
 struct header_row {
     const char *id, *name;
@@ -85,6 +85,15 @@ static const struct header_row headers[] = {
      .max = REQUEST_ID_BYTES_MAX,
      .pattern = "^[!-~]*$",
      .help = "makes the change safe to repeat for 24 hours, on any node; yours alone, with the same body"},
+    {.id = "Preview",
+     .name = "X-Autonomy-Preview",
+     .of = OF_FORETOLD,
+     .type = "string",
+     .min = PREVIEW_TOKEN_BYTES - 1,
+     .max = PREVIEW_TOKEN_BYTES - 1,
+     .pattern = "^[0-9a-f]*$",
+     .help =
+         "the token of POST /v1/preview: 409 preview_stale, and no change, if what it told no longer holds"},
     {.id = "Source",
      .name = "X-Autonomy-Source",
      .of = OF_CHANGES,
@@ -118,6 +127,7 @@ static const struct header_row headers[] = {
 static bool header_fits(const struct header_row *row, const struct route *route)
 {
     return row->of == OF_ALL || (row->of == OF_CHANGES && changes(route)) ||
+           (row->of == OF_FORETOLD && route_is_foretold(route)) ||
            (row->of == OF_ONE && strcmp(row->path, route->path) == 0);
 }
 

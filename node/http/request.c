@@ -84,6 +84,7 @@ const char *request_header(struct request *self, const char *name)
 static void begin_wait(struct request *self, request_then_fn *then)
 {
     CHECK(self->then == NULL && !self->answer.ready, "a request waits once at a time, and before its answer");
+    CHECK(!self->trial, "a change that is only tried asks the service for nothing");
     self->then = then;
     self->waiting = true;
     server_call_begin(self->server);
@@ -166,7 +167,8 @@ struct command_origin request_origin(const struct request *self)
     return (struct command_origin){.source = self->source,
                                    .request_id = self->request_id,
                                    .principal = self->principal,
-                                   .credential = self->credential};
+                                   .credential = self->credential,
+                                   .preview = self->preview};
 }
 
 void request_act(struct request *self, enum service_act act, const json_t *body, request_then_fn *then)

@@ -91,12 +91,13 @@ struct request {
     char prover[PRINCIPAL_BYTES_MAX + 1]; /* whom the proof names, where one is asked for; "": a node */
     char credential
         [CREDENTIAL_ID_BYTES]; /* id of the token or certificate that has proven it; "": another proof */
-    uint64_t started_ms;       /* monotonic: its headers were there */
-    uint64_t started_us;       /* the same moment, for measuring */
-    uint64_t deadline_ms;      /* monotonic, the service's clock */
-    uint64_t poll_index, poll_end_ms; /* of a long poll: what it has seen, and how long it waits */
-    json_t *json;                     /* the parsed body, path parameters merged; owned */
-    const void *parsed;               /* what a route made of it, in the arena */
+    char preview[PREVIEW_TOKEN_BYTES]; /* the header X-Autonomy-Preview; "": none */
+    uint64_t started_ms;               /* monotonic: its headers were there */
+    uint64_t started_us;               /* the same moment, for measuring */
+    uint64_t deadline_ms;              /* monotonic, the service's clock */
+    uint64_t poll_index, poll_end_ms;  /* of a long poll: what it has seen, and how long it waits */
+    json_t *json;                      /* the parsed body, path parameters merged; owned */
+    const void *parsed;                /* what a route made of it, in the arena */
     const char *missing; /* problem code for ERROR_NOT_FOUND, when the route's own is not exact */
 
     bool anybody; /* nobody proves who he is, and while the cluster is turned over, that is enough */
@@ -104,6 +105,8 @@ struct request {
         stranger; /* nobody has proven to be there, where that is asked for: it learns nothing of the cluster */
     bool
         limited; /* its role holds for parts only: what doesn't go through the log has to look at the limits */
+    bool
+        trial; /* the change that a preview asks about: it stops at its `command`, never waits, and its answer isn't sent */
     bool doubted;   /* this node's state speaks against who asks, and may be behind: access_settle() */
     bool confirmed; /* it isn't behind */
     bool whole;     /* everything of it has come */

@@ -160,6 +160,11 @@ const struct schema *route_body(const struct route *route)
     return type->schema;
 }
 
+bool route_is_foretold(const struct route *route)
+{
+    return route->kind == ROUTE_CHANGE || route->foretold;
+}
+
 static bool prepared(struct request *request)
 {
     struct error error = {0};
@@ -186,7 +191,7 @@ static const char *command_of(struct request *request)
 void route_serve(struct request *request)
 {
     const struct route *route = request->route;
-    if (!query_check(request))
+    if ((!route_is_foretold(route) && !flow_goes_unforetold(request)) || !query_check(request))
         return;
     if (route_body(route) != NULL && route->refusal == NULL && !body_read(request))
         return;
@@ -203,10 +208,10 @@ void route_serve(struct request *request)
         flow_read(request);
         break;
     case ROUTE_CHANGE:
-        if (route->tried != NULL && request->parsed != NULL)
-            flow_read(request);
-        else
+        if (route->tried == NULL || request->parsed == NULL)
             flow_change(request, command_of(request));
+        else if (flow_goes_unforetold(request))
+            flow_read(request);
         break;
     }
 }

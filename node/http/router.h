@@ -37,6 +37,9 @@ struct route {
     /* Of a change that can be tried: what `view` answers then. It is asked instead when `prepare` has set
      * request->parsed. */
     const struct schema *tried;
+    bool
+        foretold; /* of an act: `serve` makes a command as a change does, and minds request->trial where it doesn't */
+    bool previews;             /* of a read: `view` runs on the thread for previews */
     const struct schema *body; /* of an act, and of a read that is a POST; a change's is its command's, unless
                                   `prepare` makes that of something else */
 
@@ -80,6 +83,8 @@ const char *route_parameter(const struct route *route, const char *name, const c
 const char *route_permission(const struct route *route);
 /** What a request's body must be: of a change its command's, else the route's own; NULL: it takes none. */
 const struct schema *route_body(const struct route *route);
+/** Can a preview tell what it would do, and does it take the token of one? */
+bool route_is_foretold(const struct route *route);
 /** Arguments that every route of the kind takes, with blanks between. */
 const char *route_kind_arguments(enum route_kind kind);
 /** True when the route takes this query argument. */

@@ -105,6 +105,8 @@ static void resign(struct request *request)
         problem_error(request, &error);
         return;
     }
+    if (!flow_goes_unforetold(request))
+        return;
     json_t *act = json_pack("{s:O, s:b}", "reason", json_object_get(request->json, "reason"), "rollback", 1);
     request_act(request, SERVICE_FAILOVER, act, flow_act_answer);
     json_decref(act);

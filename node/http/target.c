@@ -35,6 +35,20 @@ void target_read_query(struct request *request)
     MHD_get_connection_values_n(request->connection, MHD_GET_ARGUMENT_KIND, keep_argument, request);
 }
 
+void target_read_query_text(struct request *request, const char *query)
+{
+    char *text = arena_text(&request->arena, query, strlen(query));
+    for (char *plus = text; (plus = strchr(plus, '+')) != NULL;)
+        *plus = ' '; /* as libmicrohttpd does */
+    while (*text != '\0' && !request->answer.ready) {
+        const size_t length = strcspn(text, "&"), name = strcspn(text, "=&");
+        const bool has_value = name < length;
+        keep_argument(request, MHD_GET_ARGUMENT_KIND, text, name, has_value ? text + name + 1 : NULL,
+                      has_value ? length - name - 1 : 0);
+        text += length + (text[length] == '&');
+    }
+}
+
 /* What a path takes, for whoever asks. */
 static void answer_options(struct request *request)
 {

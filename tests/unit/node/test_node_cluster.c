@@ -403,8 +403,8 @@ static void commit_orphan(const struct test_node *leader)
     bytes_init(&command, 0);
     json_t *body = json_pack("{s:s}", "reason", "orphan");
     assert_int_equal(command_make("failover.request",
-                                  &(struct command_origin){AUDIT_CLI, "orphan", "ann", NULL}, body, &command,
-                                  &error),
+                                  &(struct command_origin){AUDIT_CLI, "orphan", "ann", NULL, NULL}, body,
+                                  &command, &error),
                      ERROR_OK);
     assert_int_equal(test_post_bytes(leader->url, "/v1/internal/change", command.data, command.length), 200);
     bytes_done(&command);

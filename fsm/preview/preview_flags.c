@@ -1,0 +1,134 @@
+/* Previews of kill switches and flags. A switch is on or off; of its flags a sentence only says which value they get. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "fsm/flags/flag.h"
+#include "fsm/flags/kill_switch.h"
+#include "fsm/preview/preview_internal.h"
+
+#define VALUE_SHOWN_MAX 80u /* bytes */
+
+/* --- kill switches --- */
+
+static void add_switch(struct facts *self, const char *name)
+{
+    struct kill_switch found;
+    if (kill_switch_read(self->reader, name, self->arena, &found))
+        bytes_printf(&self->text, "\nswitch %s %" PRIu64, name, found.version);
+}
+
+void preview_switch_facts(struct facts *self)
+{
+    add_switch(self, preview_field(self->command, "name"));
+}
+
+/* Not by their number where that would change with each new flag. */
+static const char *flags_in_words(struct arena *arena, const struct kill_switch *self)
+{
+    if (self->all)
+        return "every flag";
+    if (text_given(self->prefix))
+        return arena_printf(arena, "every flag that begins with \"%s\"", self->prefix);
+    return arena_printf(arena, "the flag%s %s", self->flag_count == 1 ? "" : "s",
+                        preview_list(arena, self->flags, self->flag_count, self->flag_count));
+}
+
+static void tell_switch(struct telling *self, const char *name)
+{
+    struct kill_switch before, after;
+    struct preview *out = self->out;
+    if (!kill_switch_read(self->before, name, self->arena, &before) ||
+        !kill_switch_read(self->after, name, self->arena, &after))
+        return;
+    const char *flags = flags_in_words(self->arena, &after),
+               *values = after.flag_count > 1 ? "values" : "value";
+    const char *command = self->command->entry->type.name;
+    const bool asks = strcmp(command, "switch.ask_reset") == 0;
+    if (before.active == after.active && !asks)
+        return;
+    out->way_back = WAY_BACK_OPEN;
+    if (!before.active) {
+        out->deed = arena_printf(self->arena, "Turn kill switch %s on", name);
+        preview_say(self, "Programs get the safe %s of %s at once, for as long as kill switch %s is on.",
+                    values, flags, name);
+        preview_say(self, "A reset takes two people.");
+    } else if (asks) {
+        out->deed = arena_printf(self->arena, "Ask to reset kill switch %s", name);
+        preview_say(self,
+                    "Kill switch %s stays on until someone else approves the reset, within half an hour.",
+                    name);
+        preview_say(self, "Then it no longer holds %s at the safe %s.", flags, values);
+    } else {
+        const bool approves = strcmp(command, "switch.approve_reset") == 0;
+        out->deed =
+            arena_printf(self->arena, "%s kill switch %s", approves ? "Approve the reset of" : "Reset", name);
+        preview_say(self, "Kill switch %s is on. From the reset on, it no longer holds %s at the safe %s.",
+                    name, flags, values);
+        if (approves)
+            preview_say(self, "%s asked for it, and gave the root cause \"%s\".", after.reset_by,
+                        after.root_cause);
+        if (after.forced)
+            preview_say(self, "The reset is forced: health checks are not looked at.");
+    }
+    out->title = arena_printf(self->arena, "%s?", out->deed);
+}
+
+void preview_tell_switch(struct telling *self)
+{
+    tell_switch(self, preview_field(self->command, "name"));
+}
+
+/* --- flags --- */
+
+void preview_flag_facts(struct facts *self)
+{
+    const char *key = preview_field(self->command, "key");
+    struct flag_evaluation found;
+    if (strcmp(key, FLAG_DISABLE_NEW) == 0)
+        add_switch(self, key);
+    else if (flag_evaluate(self->reader, key, self->arena, &found))
+        bytes_printf(&self->text, "\nflag %" PRIu64 " %s", found.flag.version,
+                     found.switch_name != NULL ? found.switch_name : "");
+}
+
+static const char *value_in_words(struct arena *arena, struct span value)
+{
+    struct bytes line;
+    bytes_init(&line, 0);
+    const char *text = value.bytes > 0 && value_to_line(value, &line)
+                           ? arena_text(arena, (const char *)line.data, line.length)
+                           : "no value";
+    bytes_done(&line);
+    const size_t length = utf8_fit(text, VALUE_SHOWN_MAX);
+    return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
+}
+
+void preview_tell_flag(struct telling *self)
+{
+    const char *key = preview_field(self->command, "key");
+    struct flag_evaluation before, after;
+    struct preview *out = self->out;
+    if (strcmp(key, FLAG_DISABLE_NEW) == 0) { /* setting it activates the switch of that name */
+        tell_switch(self, key);
+        return;
+    }
+    if (!flag_evaluate(self->before, key, self->arena, &before) ||
+        !flag_evaluate(self->after, key, self->arena, &after))
+        return;
+    const char *value = value_in_words(self->arena, after.value);
+    out->way_back = WAY_BACK_OPEN;
+    out->deed = arena_printf(self->arena, "%s flag %s", after.flag.value.bytes > 0 ? "Set" : "Unset", key);
+    out->title = after.flag.value.bytes > 0 ? arena_printf(self->arena, "%s to %s?", out->deed,
+                                                           value_in_words(self->arena, after.flag.value))
+                                            : arena_printf(self->arena, "%s?", out->deed);
+    if (after.switch_name != NULL)
+        preview_say(self, "Kill switch %s is on, so programs get %s until it is reset.", after.switch_name,
+                    value);
+    else if (span_equal(before.value, after.value))
+        preview_say(self, "Its value stays %s.", value);
+    else
+        preview_say(self, "Its value changes from %s to %s at once.",
+                    value_in_words(self->arena, before.value), value);
+    if (after.flag.definition.bytes > 0 && after.switch_name == NULL)
+        preview_say(self, "While no value is set, its targeting rules may give some programs another one.");
+}

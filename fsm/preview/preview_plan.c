@@ -1,0 +1,403 @@
+/* Previews of what operators do to a plan: what a token stands for, and the sentences but for a rollback's. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "fsm/preview/preview_internal.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/plan_share.h"
+#include "fsm/rollout/rollback.h"
+
+#define NO_EVENT EVENT_COUNT
+
+/* --- what the command is about --- */
+
+struct verb {
+    const char *plan_id; /* NULL: it isn't about a plan */
+    enum plan_event event;
+};
+
+static struct verb verb_of_rollback(const struct rollback_execute *request, struct arena *arena)
+{
+    const struct rollback_target *target = rollback_target_find(request->target);
+    const struct rollback_strategy *strategy =
+        target ? rollback_strategy_find(target, request->strategy) : NULL;
+    struct rollback_resource resource;
+    if (strategy == NULL || (target->object != ROLLBACK_PLAN && target->object != ROLLBACK_STAGE) ||
+        !rollback_resource_parse(target, request->resource, arena, &resource))
+        return (struct verb){NULL, NO_EVENT};
+    return (struct verb){resource.plan_id, rollback_event(strategy)};
+}
+
+static struct verb verb_of(const struct command *command, struct arena *arena)
+{
+    static const struct {
+        const char *name;
+        enum plan_event event;
+    } events[] = {{"rollout.publish", EVENT_PUBLISH}, {"rollout.pause", EVENT_PAUSE},
+                  {"rollout.resume", EVENT_RESUME},   {"rollout.cancel", EVENT_CANCEL},
+                  {"rollout.halt", EVENT_HALT},       {"rollout.gate.approve", EVENT_APPROVE}};
+    static const enum plan_event recoveries[] = {[RECOVER_RETRY] = EVENT_RETRY,
+                                                 [RECOVER_ROLLBACK] = EVENT_ROLLBACK,
+                                                 [RECOVER_SKIP_FAILED] = EVENT_SKIP_FAILED};
+    const struct command_type *type = &command->entry->type;
+    struct verb verb = {preview_field(command, "plan_id"), NO_EVENT};
+    if (type->schema == &rollback_execute_schema)
+        return verb_of_rollback(command->body, arena);
+    if (type->schema == &plan_recover_schema)
+        verb.event = recoveries[((const struct plan_recover *)command->body)->strategy];
+    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
+        if (strcmp(events[i].name, type->name) == 0)
+            verb.event = events[i].event;
+    return verb;
+}
+
+static bool offers_version(enum plan_event event)
+{
+    return event == EVENT_PUBLISH || event == EVENT_RESUME || event == EVENT_APPROVE ||
+           event == EVENT_RETRY || event == EVENT_SKIP_FAILED;
+}
+
+static uint64_t hosts_of(const struct plan_counts *counts)
+{
+    uint64_t sum = 0;
+    for (size_t state = 0; state < NODE_STATE_COUNT; state++)
+        sum += counts->state[state];
+    return sum;
+}
+
+static size_t opened_stages(const struct plan *plan)
+{
+    return plan->started ? plan->current + 1 : 0;
+}
+
+uint64_t preview_awaited(const struct plan *plan)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < opened_stages(plan); i++)
+        sum += plan->stages[i].counts.state[NODE_PENDING] + plan->stages[i].counts.state[NODE_OFFERED];
+    return sum;
+}
+
+/* --- what a token stands for --- */
+
+/* Its first two digits: in a fleet of thousands some host comes or fails all the time. */
+static uint64_t roughly(uint64_t count)
+{
+    uint64_t unit = 1;
+    while (count / unit >= 100)
+        unit *= 10;
+    return count / unit * unit;
+}
+
+/* Whatever their state is: that changes for as long as a stage or a rollback runs, and neither may keep an operator from
+ * acting. */
+static uint64_t hosts_reached(const struct plan *plan)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < opened_stages(plan); i++)
+        sum += hosts_of(&plan->stages[i].counts);
+    return sum;
+}
+
+/* Together they decide where a rollback leads. */
+static void add_siblings(struct facts *self, const char *artifact)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct arena one;
+    struct plan plan;
+    const uint32_t count = plan_started(self->reader, artifact, self->arena, PLAN_STARTED_MAX, plan_ids);
+    arena_init(&one, PLAN_ARENA_BYTES);
+    for (uint32_t i = 0; i < count; i++, arena_clear(&one))
+        if (plan_read_alone(self->reader, plan_ids[i], &one, &plan))
+            bytes_printf(&self->text, "\nbeside %s %" PRIu64, plan.plan_id, plan.revision);
+    arena_done(&one);
+}
+
+void preview_plan_facts(struct facts *self)
+{
+    const struct verb verb = verb_of(self->command, self->arena);
+    struct plan plan;
+    if (verb.plan_id == NULL || !plan_read_alone(self->reader, verb.plan_id, self->arena, &plan))
+        return;
+    bytes_printf(&self->text, "\nplan %" PRIu64 " %" PRIu64 " %" PRIu64, plan.created_ms, plan.revision,
+                 roughly(hosts_reached(&plan)));
+    if (verb.event == EVENT_ROLLBACK)
+        add_siblings(self, plan.artifact.name);
+    if (offers_version(verb.event)) {
+        const char *way_back = plan_way_back(self->reader, &plan, self->arena);
+        bytes_printf(&self->text, "\nfailed %" PRIu64 " back %s", roughly(plan_sum(&plan, NODE_FAILED)),
+                     way_back != NULL ? way_back : "");
+    }
+}
+
+/* --- hosts by name --- */
+
+struct naming {
+    struct preview_hosts *hosts;
+    struct arena *arena;
+    size_t head;
+};
+
+static bool name_host(void *context, struct span key, struct span value)
+{
+    struct naming *naming = context;
+    (void)value;
+    preview_name_host(naming->hosts, naming->arena,
+                      span_of((const char *)key.data + naming->head, key.bytes - naming->head));
+    return naming->hosts->name_count < PREVIEW_NAMES_MAX;
+}
+
+/* Adds those of opened stages that are in this state before the change. */
+static void add_hosts(struct telling *self, const struct plan *before, enum node_state state,
+                      struct preview_hosts *hosts)
+{
+    hosts->counted = true;
+    for (size_t i = 0; i < opened_stages(before); i++) {
+        const struct store_key prefix = plan_state_key(before->plan_id, state, i, "");
+        struct naming naming = {hosts, self->arena, prefix.length};
+        hosts->total += before->stages[i].counts.state[state];
+        reader_scan(self->before, &prefix, false, name_host, &naming);
+    }
+}
+
+static bool count_key(void *context, struct span key, struct span value)
+{
+    uint32_t *count = context;
+    (void)key, (void)value;
+    return ++*count <= PLAN_KNOWN_MAX;
+}
+
+/* The hosts that the stages from `first` to `last` will have, as they are found when these open.
+ * @return false: the fleet is larger than what was looked at */
+static bool foresee_hosts(struct telling *self, const struct plan *plan, size_t first, size_t last,
+                          struct preview_hosts *hosts)
+{
+    const struct store_key fleet = store_key1('h', span_of(NULL, 0));
+    struct plan_known *known = arena_new(self->arena, (last + 1) * sizeof *known);
+    struct plan part = *plan;
+    uint32_t fleet_count = 0;
+    part.stage_count = last + 1;
+    part.stages = memcpy(arena_new(self->arena, part.stage_count * sizeof *part.stages), plan->stages,
+                         part.stage_count * sizeof *part.stages);
+    if (plan->level >= LEVEL_WANTED)
+        plan_share_foresee(self->after, &part, PLAN_KNOWN_MAX);
+    plan_known(self->after, &part, self->arena, known);
+    for (size_t i = first; i <= last; i++) {
+        const uint64_t enrolled = hosts_of(&plan->stages[i].counts); /* named ones needn't have an agent */
+        hosts->total += known[i].count > enrolled ? known[i].count : enrolled;
+        for (size_t j = 0; j < known[i].count && j < PLAN_KNOWN_NAMED_MAX; j++)
+            preview_name_host(hosts, self->arena, span_text(known[i].node_ids[j]));
+    }
+    hosts->counted = true;
+    reader_scan(self->after, &fleet, false, count_key, &fleet_count);
+    return fleet_count <= PLAN_KNOWN_MAX;
+}
+
+/* --- sentences --- */
+
+static const char *stage_name(const struct plan *plan, size_t stage)
+{
+    return plan->stages[stage].spec.stage_id;
+}
+
+/* @param lead  ends where the stage's name is to follow: "Stage" */
+static void say_opening(struct telling *self, const struct plan *plan, size_t first, size_t last,
+                        const char *lead)
+{
+    struct preview_hosts *hosts = &self->out->hosts;
+    *hosts = (struct preview_hosts){0};
+    const bool whole = foresee_hosts(self, plan, first, last, hosts);
+    const char *stages = first == last
+                             ? arena_printf(self->arena, "%s %s opens", lead, stage_name(plan, first))
+                             : arena_printf(self->arena, "%ss %s to %s open", lead, stage_name(plan, first),
+                                            stage_name(plan, last));
+    if (hosts->total == 0 && whole)
+        preview_say(self, "%s, for which no host is known yet.", stages);
+    else
+        preview_say(self, "%s, and %s%s will be offered %s%s.", stages, whole ? "" : "at least ",
+                    preview_host_count(self->arena, hosts->total), plan->artifact.version,
+                    preview_host_names(self->arena, hosts));
+}
+
+/* How far the change itself takes the plan. @return false: no further */
+static bool say_progress(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    const bool opens = opened_stages(after) > opened_stages(before);
+    const bool completes = after->phase == PLAN_COMPLETED && before->phase != PLAN_COMPLETED;
+    if (opens)
+        say_opening(self, after, opened_stages(before), after->current, "Stage");
+    if (completes)
+        preview_say(self, "The plan is then completed.");
+    return opens || completes;
+}
+
+/* What somebody should know before more hosts get the version. */
+static void say_failures(struct telling *self, const struct plan *before)
+{
+    struct preview_hosts failed = {0};
+    add_hosts(self, before, NODE_FAILED, &failed);
+    if (failed.total > 0)
+        preview_say(self, "So far it has failed on %s%s.", preview_host_count(self->arena, failed.total),
+                    preview_host_names(self->arena, &failed));
+}
+
+/* @param format  takes the hosts, the version, and their names */
+#define SAY_HOSTS(self, plan, format)                                                                        \
+    preview_say(self, format, preview_host_count((self)->arena, (self)->out->hosts.total),                   \
+                (plan)->artifact.version, preview_host_names((self)->arena, &(self)->out->hosts))
+
+static bool has_waiting_hosts(struct telling *self, const struct plan *before)
+{
+    add_hosts(self, before, NODE_OFFERED, &self->out->hosts);
+    add_hosts(self, before, NODE_PENDING, &self->out->hosts);
+    return self->out->hosts.total > 0;
+}
+
+/* Of pause, halt and cancel. */
+static void say_standstill(struct telling *self, const struct plan *before)
+{
+    const uint64_t running = plan_exposed(before);
+    if (has_waiting_hosts(self, before))
+        SAY_HOSTS(self, before, "%s will not get %s, unless it is being installed already%s.");
+    if (running > 0)
+        preview_say(self, "%s will keep running %s; only a rollback changes that.",
+                    preview_host_count(self->arena, running), before->artifact.version);
+}
+
+typedef void say_fn(struct telling *self, const struct plan *before, const struct plan *after);
+
+static void say_publish(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    if (!say_progress(self, before, after))
+        say_opening(self, after, 0, 0, "At the plan's start_at, stage");
+}
+
+static void say_pause(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    preview_say(self, "The plan stays at stage %s until it is resumed.", stage_name(after, after->current));
+    say_standstill(self, before);
+}
+
+static void say_resume(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    if (plan_halted(after)) {
+        preview_say(self, "Stage %s stays halted, so no host is offered %s.",
+                    stage_name(after, after->current), after->artifact.version);
+    } else if (!say_progress(self, before, after)) {
+        preview_say(self, "Stage %s continues, and is promoted when its gates pass.",
+                    stage_name(after, after->current));
+        if (has_waiting_hosts(self, before))
+            SAY_HOSTS(self, before, "%s will be offered %s%s.");
+    }
+    say_failures(self, before);
+}
+
+static void say_halt(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    if (after->revision == before->revision) {
+        preview_say(self, "That stage is halted already, so nothing changes.");
+        return;
+    }
+    preview_say(self, "Stage %s stops for good; the plan can then be rolled back, or go on without it.",
+                stage_name(after, after->current));
+    say_standstill(self, before);
+}
+
+static void say_cancel(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    preview_say(self, "Plan %s ends for good. No host runs %s by it.", after->plan_id,
+                after->artifact.version);
+    say_standstill(self, before);
+}
+
+static void say_approve(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    const size_t stage = before->current;
+    if (after->stages[stage].phase == STAGE_PROMOTED) {
+        preview_say(self, "Stage %s is promoted.", stage_name(after, stage));
+        say_progress(self, before, after);
+    } else {
+        preview_say(self, "Stage %s is promoted once %s.", stage_name(after, stage),
+                    after->phase == PLAN_PAUSED ? "the plan is resumed and its other gates pass"
+                                                : "its other gates pass");
+        if (stage + 1 < after->stage_count)
+            say_opening(self, after, stage + 1, stage + 1, "Then stage");
+    }
+    say_failures(self, before);
+}
+
+static void say_retry(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    if (before->phase == PLAN_PAUSED)
+        preview_say(self, "The plan is resumed.");
+    add_hosts(self, before, NODE_FAILED, &self->out->hosts);
+    if (self->out->hosts.total > 0)
+        SAY_HOSTS(self, before, "%s on which %s has failed will be offered it again%s.");
+    else
+        preview_say(self, "No host has failed; the gates are looked at again.");
+    say_progress(self, before, after);
+}
+
+static void say_skip(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    if (before->phase == PLAN_COMPLETED) {
+        preview_say(self, "The halt ends: hosts that lack %s are offered it again.", after->artifact.version);
+        (void)has_waiting_hosts(self, before);
+    } else {
+        preview_say(self, "Stage %s is skipped, whatever its gates say.",
+                    stage_name(before, before->current));
+        say_progress(self, before, after);
+    }
+    say_failures(self, before);
+}
+
+static const struct {
+    const char *deed;
+    bool names_stage; /* after the deed, else it is the release */
+    say_fn *say;
+} verbs[EVENT_COUNT] = {
+    [EVENT_PUBLISH] = {"Publish", false, say_publish},
+    [EVENT_PAUSE] = {"Pause", false, say_pause},
+    [EVENT_RESUME] = {"Resume", false, say_resume},
+    [EVENT_HALT] = {"Halt", false, say_halt},
+    [EVENT_CANCEL] = {"Cancel", false, say_cancel},
+    [EVENT_APPROVE] = {"Approve", true, say_approve},
+    [EVENT_RETRY] = {"Retry", false, say_retry},
+    [EVENT_SKIP_FAILED] = {"Skip", true, say_skip},
+    [EVENT_ROLLBACK] = {"Roll back", false, preview_tell_rollback},
+};
+
+/* What offers a version can be rolled back, if the plan says to what. */
+static void say_way_back(struct telling *self, const struct plan *after)
+{
+    const char *version = plan_way_back(self->after, after, self->arena);
+    self->out->way_back = version != NULL ? WAY_BACK_OPEN : WAY_BACK_NONE;
+    if (version != NULL)
+        preview_say(self, "A rollback would lead to %s.", version);
+    else
+        preview_say(self, "The plan names no previous version to roll back to.");
+}
+
+void preview_tell_plan(struct telling *self)
+{
+    const struct verb verb = verb_of(self->command, self->arena);
+    struct preview *out = self->out;
+    struct plan before, after;
+    if (verb.plan_id == NULL || !plan_read(self->before, verb.plan_id, self->arena, &before) ||
+        !plan_read(self->after, verb.plan_id, self->arena, &after))
+        return;
+    const char *release = arena_printf(self->arena, "%s %s", after.artifact.name, after.artifact.version);
+    if (verbs[verb.event].names_stage) {
+        out->deed = arena_printf(self->arena, "%s stage %s", verbs[verb.event].deed,
+                                 stage_name(&before, before.current));
+        out->title = arena_printf(self->arena, "%s of %s?", out->deed, release);
+    } else {
+        out->deed = arena_printf(self->arena, "%s %s", verbs[verb.event].deed, release);
+        out->title = arena_printf(self->arena, "%s?", out->deed);
+    }
+    out->hosts.counted = true;
+    out->way_back = verb.event == EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
+    verbs[verb.event].say(self, &before, &after);
+    if (offers_version(verb.event))
+        say_way_back(self, &after);
+}

@@ -1,0 +1,160 @@
+/* The preview of a rollback. Where each host goes is decided from the state after the trial, by the function that decides it
+ * after the real one (wanted.h), so it is right in the middle of a stage, a pause or another rollback.
+ *
+ * The plan's counters say how many hosts run its version. Where they go is asked host by host, until UNDO_LOOKS_MAX. */
+#include "fsm/preview/preview_internal.h"
+#include "fsm/rollout/seat.h"
+#include "fsm/rollout/undo.h"
+
+#define DESTINATIONS_NAMED_MAX 4u
+
+struct forecast {
+    struct undo undo; /* its moves are of those that leave */
+    const struct plan *plan;
+    struct preview_hosts *leaving;
+    uint64_t staying, silent, looked_at;
+};
+
+static bool brings_hosts_back(const struct plan *plan)
+{
+    return plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
+}
+
+static uint64_t running_hosts(const struct plan *plan)
+{
+    return plan_exposed(plan) + plan_revert_stay(plan) + plan_sum(plan, NODE_REVERT_OFFERED) +
+           plan_sum(plan, NODE_REVERT_FAILED);
+}
+
+/* @param to  NULL: it stays */
+static void count_host(struct forecast *self, const char *node_id, const char *to, bool silent)
+{
+    const char *version = self->plan->artifact.version;
+    if (to == NULL || version_same(to, version)) {
+        self->staying++;
+        return;
+    }
+    undo_add_move(&self->undo, version, to);
+    preview_name_host(self->leaving, self->undo.arena, span_text(node_id));
+    self->leaving->total++;
+    self->silent += silent;
+}
+
+static void follow_host(struct forecast *self, const struct plan_node *node, struct arena *one)
+{
+    const struct undo *undo = &self->undo;
+    const struct plan *plan = self->plan;
+    struct seats seats;
+    const bool has_agent =
+        seats_read(undo->reader, one, undo->artifact, undo->plans, undo->count, node->node_id, &seats);
+    const bool silent = has_agent && seats.host.silent_ms != 0;
+    if (has_agent && plan->level >= LEVEL_WANTED) {
+        if (version_same(seats.is.on, plan->artifact.version))
+            count_host(self, node->node_id, undo_destination(&seats), silent);
+    } else if (node->exposed || node->state != NODE_ACTIVATED) { /* else it is a host that was removed */
+        const bool leaves = brings_hosts_back(plan) && (node->exposed || node->state == NODE_REVERT_OFFERED);
+        const char *to =
+            has_agent && plan->revert.to != NULL ? plan->revert.to : plan->artifact.previous_version;
+        count_host(self, node->node_id, leaves ? to : NULL, silent);
+    }
+}
+
+static bool visit_node(void *context, struct span key, struct span value)
+{
+    struct forecast *self = context;
+    struct undo *undo = &self->undo;
+    struct plan_node node;
+    struct arena one;
+    (void)key;
+    arena_init(&one, PLAN_LINEUP_BYTES);
+    const bool whole = plan_node_unpack(undo->reader, self->plan, value, &one, &node);
+    if (whole && (node.exposed || node.state == NODE_ACTIVATED || node.state == NODE_REVERT_OFFERED ||
+                  node.state == NODE_REVERT_FAILED)) {
+        undo->is_cut = undo->looks >= UNDO_LOOKS_MAX;
+        if (!undo->is_cut) {
+            undo->looks += undo->count > 0 ? undo->count : 1;
+            self->looked_at++;
+            follow_host(self, &node, &one);
+        }
+    }
+    arena_done(&one);
+    return whole && !undo->is_cut;
+}
+
+/* --- sentences --- */
+
+/* "1,990 to 2.4.0, 10 to 2.3.0" */
+static const char *moves_in_words(struct arena *arena, const struct undo_move *move)
+{
+    const char *text = "";
+    for (uint32_t i = 0; move != NULL && i < DESTINATIONS_NAMED_MAX; move = move->next, i++)
+        text = arena_printf(arena, "%s%s%s to %s", text, i == 0 ? "" : ", ",
+                            preview_number(arena, move->hosts), move->to);
+    return move == NULL ? text : arena_printf(arena, "%s, others to other versions", text);
+}
+
+static void say_leaving(struct telling *self, const struct forecast *forecast)
+{
+    const struct plan *plan = forecast->plan;
+    const struct undo_move *moves = forecast->undo.moves;
+    const bool is_cut = forecast->undo.is_cut;
+    struct preview *out = self->out;
+    const char *hosts = preview_host_count(self->arena, out->hosts.total);
+    out->deed = arena_printf(self->arena, "Roll back %s", hosts);
+    if (moves != NULL && moves->next == NULL)
+        out->title = arena_printf(self->arena, "Roll %s back to %s?", plan->artifact.name, moves->to);
+    preview_say(self, "%s%s will stop running %s %s%s.", is_cut ? "Up to " : "", hosts,
+                plan->artifact.version, plan->revert.pace == REVERT_STAGED ? "stage by stage" : "at once",
+                preview_host_names(self->arena, &out->hosts));
+    if (moves != NULL && is_cut)
+        preview_say(self, "Where the first %s go: %s.", preview_number(self->arena, forecast->looked_at),
+                    moves_in_words(self->arena, moves));
+    else if (moves != NULL && moves->next != NULL)
+        preview_say(self, "Where they go: %s.", moves_in_words(self->arena, moves));
+    if (forecast->silent > 0)
+        preview_say(self, "%s%s silent, and will follow only when back in contact.",
+                    preview_host_count(self->arena, forecast->silent),
+                    forecast->silent == 1 ? " is" : " are");
+}
+
+static void say_staying(struct telling *self, const struct forecast *forecast)
+{
+    const struct plan *plan = forecast->plan;
+    preview_say(self, "%s will keep running %s%s.", preview_host_count(self->arena, forecast->staying),
+                plan->artifact.version,
+                plan->revert.state == REVERT_KEPT ? ", as asked for"
+                : plan->revert.state == REVERT_NO_TARGET
+                    ? ": the plan names no previous version"
+                    : ": there is no version to go back to, or another plan has the same one");
+}
+
+void preview_tell_rollback(struct telling *self, const struct plan *before, const struct plan *after)
+{
+    const struct store_key nodes = plan_node_key(after->plan_id, "");
+    struct preview_hosts *hosts = &self->out->hosts;
+    struct forecast forecast = {
+        .undo = {.reader = self->after, .arena = self->arena, .artifact = after->artifact.name},
+        .plan = after,
+        .leaving = hosts};
+    if (after->level >= LEVEL_WANTED)
+        undo_read_plans(&forecast.undo);
+    reader_scan(self->after, &nodes, false, visit_node, &forecast);
+    if (forecast.undo.is_cut && running_hosts(after) > forecast.looked_at)
+        *(after->revert.state == REVERT_KEPT ? &forecast.staying : &hosts->total) +=
+            running_hosts(after) - forecast.looked_at;
+
+    if (before->phase == PLAN_ROLLED_BACK)
+        preview_say(self, "It was rolled back already, by %s.",
+                    before->last_actor != NULL ? before->last_actor : "system");
+    if (hosts->total > 0)
+        say_leaving(self, &forecast);
+    if (forecast.staying > 0)
+        say_staying(self, &forecast);
+    if (hosts->total + forecast.staying == 0)
+        preview_say(self, "No host runs %s by this plan.", after->artifact.version);
+    const bool offered = before->phase != PLAN_ROLLED_BACK && before->phase != PLAN_CANCELLED;
+    if (offered && preview_awaited(before) > 0)
+        preview_say(self, "It is no longer offered to the %s still waiting for it%s.",
+                    preview_host_count(self->arena, preview_awaited(before)),
+                    brings_hosts_back(after) ? "; any that start it first go back too" : "");
+}

@@ -15,6 +15,7 @@
 #include "node/http/metrics.h"
 #include "node/http/openapi.h"
 #include "node/http/router.h"
+#include "node/http/routes_preview.h"
 #include "node/http/stream.h"
 #include "node/requests/outcome.h"
 
@@ -271,6 +272,20 @@ static const struct route routes[] = {
         EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "
                 "\"2.4.1\", \"offer_id\": \"871\"}]}")),
 
+    {.method = "POST",
+     .path = "/v1/preview",
+     .kind = ROUTE_READ,
+     .view = preview_change,
+     .prepare = preview_check,
+     .previews = true,
+     .body = &preview_question_schema,
+     .id = "preview_change",
+     .about =
+         "Whether a change would be carried out now, what it would do, and a token that holds it to that.",
+     ANSWERS(&preview_shape),
+     EXAMPLE("{\"method\": \"POST\", \"path\": \"/v1/rollouts/checkout-2.4.1/recover\", \"body\": "
+             "{\"strategy\": \"rollback\", \"reason\": \"error rate is up\"}}")},
+
     LOCAL("/v1/rollback/targets", rollback_list, .id = "list_rollback_targets",
           .about = "What can be rolled back, how, and with which limitations.",
           ANSWERS(&rollback_targets_shape)),
@@ -285,7 +300,7 @@ static const struct route routes[] = {
      ANSWERS(&rollback_preview_shape, &rollback_resign_shape, &rollback_target_shape,
              &host_relay_preview_shape),
      EXAMPLE("{\"target\": \"rollout_plan\", \"resource\": \"checkout-2.4.1\"}")},
-    ACT("POST", "/v1/rollback/execute", rollback_execute, .permission = "rollout:recover",
+    ACT("POST", "/v1/rollback/execute", rollback_execute, .permission = "rollout:recover", .foretold = true,
         .id = "execute_rollback",
         .about = "Rolls back a plan, a stage, the leadership, or a host's dead letter.",
         .body = &rollback_execute_schema,

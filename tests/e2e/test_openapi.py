@@ -258,6 +258,8 @@ def use_rollback(judge):
         ask("POST", "/v1/rollback/preview", body, 200)
     ask("POST", "/v1/rollback/preview", {"target": "rollout_plan", "resource": "none"}, 404)
     execute = {"target": "rollout_stage", "resource": "third/canary", "reason": "r"}
+    for path, body in (("/v1/rollback/execute", execute), ("/v1/rollback/execute", {}), ("/v1/ha/backups", {})):
+        ask("POST", "/v1/preview", {"method": "POST", "path": path, "body": body}, 200)
     ask("POST", "/v1/rollback/execute", {**execute, "preview_token": "0" * 32}, 409)
     ask("POST", "/v1/rollback/execute", execute, 200)
     ask("POST", "/v1/rollback/execute", {**execute, "target": "relay_deadletter"}, 422)

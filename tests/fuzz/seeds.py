@@ -130,6 +130,9 @@ NAMED_ROUTES = {
     "rollout-create": ("POST /v1/rollouts", OPERATOR, PLAN.replace('"p1"', '"p9"')),
     "rollout-delete": ("DELETE /v1/rollouts/p9", OPERATOR, '{"reason":"r"}'),
     "rollout-trial": ("POST /v1/rollouts?dry_run=true", OPERATOR, PLAN.replace('"p1"', '"p9"')),
+    "preview-rollback": ("POST /v1/preview", OPERATOR,
+                         '{"method":"POST","path":"/v1/rollouts/p1/recover?timeout=1s","body":{"strategy":"rollback","reason":"r"}}'),
+    "preview-switch": ("POST /v1/preview", OPERATOR, '{"method":"POST","path":"/v1/kill-switches/DISABLE_NEW/activate","body":{"reason":"r"}}'),
     "split-brain-recover": ("POST /v1/ha/split-brain/recover", OPERATOR, '{"strategy":"resync-node","node":"n2","force":true,"reason":"r"}'),
     "hosts-1-relay": ("POST /v1/hosts/e1/sync", OPERATOR, '{"incarnation":"a1","relay":{"deadletters":1,"suspended":true,"letters":[{"segment_id":"'
                       + "ab" * 32 + '","peer_id":"hub","stream":"s","attempts":3,"why":"full"}],"ends":[{"order_id":"1.2","failed":true,"detail":"d"}]}}'),

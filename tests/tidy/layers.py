@@ -39,6 +39,7 @@ FSM_ROOMS = {
     "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/"],  # keys of members; what commands touch
     "fsm/cluster": [],
     "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
+    "fsm/preview": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],
     "fsm/fleet": ["fsm/rollout/"],
     "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/"],

@@ -33,6 +33,9 @@ struct json_t *view_shown(struct view *self, struct json_t *json, const char *wh
 /** ERROR_OK, or the first error met since view_open(). */
 enum error_code view_result(const struct view *self, struct error *error) MUST_USE;
 
+/** The view's state as a store whose writes go nowhere. End it with store_close_trial(), before the view. */
+struct store *view_open_trial(struct view *self);
+
 /** Is a row of this name among those that the page is to find? */
 bool page_finds(const struct page *self, struct span name);
 /** Makes one item of a list. @return a new reference, or NULL to leave the row out */

@@ -40,6 +40,7 @@ FSM_ROOMS = {
     "fsm/attention": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h"],
     "fsm/cluster": [],
     "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
+    "fsm/preview": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],
     "fsm/fleet": ["fsm/rollout/"],
     "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/"],

@@ -33,12 +33,7 @@ export async function send(method, target, { body, headers, ms = READ_MS, signal
   throw Object.assign(new Error(detail), { status: response.status, code });
 }
 
-// A flag may be an integer that a double can't hold.
-const exact = (_, value, { source } = {}) => source && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(source) : value;
-
-export async function ask(method, target, options) {
-  return JSON.parse(await (await send(method, target, options)).text(), exact);
-}
+export const ask = async (method, target, options) => (await send(method, target, options)).json();
 
 /** What this node has applied: that needs no quorum. */
 export const read = (target, values) => ask("GET", target + query({ ...values, consistency: "stale" }));

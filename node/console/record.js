@@ -48,7 +48,7 @@ export const recordLine = ({ seq, timestamp, actor, text }, kind) => line({ id: 
 
 export async function record({ category, outcome: result, actor, resource, cursor }) {
   const filters = { category, outcome: result, actor, resource }, asked = { ...filters, cursor, order: "desc", limit: PAGE_ROWS };
-  const page = await read("/v1/audit", asked), filtered = Object.values(filters).some(Boolean);
+  const page = await read("/v1/audit", { ...asked, text: true }), filtered = Object.values(filters).some(Boolean);
   return [
     title("Record"), h("p", null, "All that was decided, newest first. ", h("a", { href: "#/incidents" }, "Incidents"), " say what belongs together."),
     actions(button("Verify the chain", verify), button("Export this page", () => save(asked))), h("p", { id: "outcome", role: "status" }, outcome),

@@ -47,7 +47,7 @@ function deeds(plan) {
 const MARKS = { pending: "Later", open: "Now", promoted: "Done", halted: "Halted", rolled_back: "Rolled back" };
 const GATES = { health: "Every host runs it well", manual: "Somebody approves it", time_soak: "It has run long enough", success_ratio: "Enough hosts run it" };
 
-function whom({ percent, labels, nodes } = {}) {
+function whom({ percent, labels, nodes }) {
   const pairs = Object.entries(labels ?? {}).map(pair => pair.join("=")).join(", ");
   if (nodes?.length > 0) return some(nodes.slice(0, 5), nodes.length);
   return `${percent && percent < 100 ? `${percent} % of the` : "all"} hosts${pairs && ` with ${pairs}`}`;
@@ -64,7 +64,7 @@ function stageRow(stage, monitor) {
   const gates = [...stage.gates.map(one => gate(one.passed, GATES[one.kind] ?? one.kind, one.kind !== "manual" && one.detail)),
     ...monitor && monitor.gate !== "none" ? [gate(monitor.gate === "open", "Its monitor has passed it", monitor.reason)] : []];
   return row({
-    id: stage.stage_id, rank: stage.stage_phase, mark: MARKS[stage.stage_phase], text: `${stage.stage_id}: ${whom(stage.target ?? {})}`,
+    id: stage.stage_id, rank: stage.stage_phase, mark: MARKS[stage.stage_phase], text: [stage.stage_id, h("small", null, ` for ${whom(stage.target ?? {})}`)],
     detail: stage.no_host || progress(stage.nodes), more: stage.stage_phase === "open" && gates.length > 0 && [soft("It goes on when:"), gates],
   });
 }

@@ -326,7 +326,7 @@ static ssize_t give_nothing(void *context, uint64_t position, char *out, size_t 
 static struct MHD_Response *make_response(struct request *self)
 {
     struct answer *answer = &self->answer;
-    if (answer->status == 304) /* a length would have to be that of the 200 */
+    if (answer->status == 304 && answer->fixed.data == NULL) /* a length would have to be that of the 200 */
         return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1, give_nothing, NULL, NULL);
     if (answer->made != NULL) {
         struct MHD_Response *response = answer->made;

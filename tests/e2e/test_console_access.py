@@ -30,7 +30,7 @@ def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
         node, tokens = cluster.nodes[0], cluster.security.tokens
         for who, role in (("tester@example.com", "admin"), ("oncall@example.com", "operator"), ("lead@example.com", "viewer")):
             change(cluster, "PUT", f"/v1/roles/{who}/{role}", reason="r")
-        with Fleet(cluster, 2) as fleet:
+        with Fleet(cluster, 2, "2.4.0") as fleet:
             browser.open(url)
             browser.type("answer", "aut_wrong\n")
             wait_for("the refusal", lambda: browser.text("[role=alert]"))
@@ -38,25 +38,25 @@ def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
             browser.enter(url, tokens["oncall@example.com"])
             assert "oncall@example.com (operator)" in browser.text("footer") and browser.run("return localStorage.length") == 0
             eight_tabs_need_one_login(browser, url)
-            publish(cluster, "2")
-            wait_for("the canary", lambda: fleet.on("2") == 2)
+            publish(cluster, "2.5.0")
+            wait_for("the canary", lambda: fleet.on("2.5.0") == 2)
 
             browser.driver.switch_to.new_window("tab")  # the first tap
             browser.size(375)
-            browser.open(url, "release/web-2")
-            browser.tap("Roll back to 1…")
+            browser.open(url, "release/web-2.5.0")
+            browser.tap("Roll back to 2.4.0…")
             browser.tap("Roll back 2 hosts in")
-            browser.sheet("2 of 2 hosts are back on 1")
+            browser.sheet("2 of 2 hosts are back on 2.4.0")
             assert [record["actor"] for record in records(cluster, "rollout.recovered")] == ["oncall@example.com"]
             browser.tap("Close")
             browser.tap("Log out")
             browser.verdict("Log in to")
 
-            publish(cluster, "3")
-            browser.enter(node.url, tokens["lead@example.com"], "release/web-3")
+            publish(cluster, "2.6.0")
+            browser.enter(node.url, tokens["lead@example.com"], "release/web-2.6.0")
             browser.tap("Halt…")
             browser.sheet("Nothing has changed")
-            assert "operator" in browser.text("dialog") and not get(cluster, "/v1/rollouts/web-3")["halted"], "it says who may"
+            assert "operator" in browser.text("dialog") and not get(cluster, "/v1/rollouts/web-2.6.0")["halted"], "it says who may"
             browser.go("", "Not known:")  # a viewer may not read the trail, and that is not "no changes"
             change(cluster, "DELETE", "/v1/credentials/lead@example.com", reason="a lost phone")
             browser.verdict("Log in to")

@@ -122,7 +122,7 @@ static bool find_standstill(const struct attention_cluster *cluster, struct aren
         out->condition = CLUSTER_NO_MAJORITY;
         out->since_ms = cluster->lost_ms;
         out->why = say_who_is_missing(cluster, arena);
-    } else if (!cluster->has_leader) {
+    } else if (!cluster->has_leader || (cluster->leader_ms == 0 && !cluster->is_behind)) {
         out->condition = CLUSTER_NO_LEADER;
     } else if (!cluster->takes_changes && !cluster->is_behind) {
         out->condition = CLUSTER_NO_CHANGES;

@@ -158,7 +158,8 @@ static const char *fill_sentence(const struct finding *self, const char *pattern
     }
     while (text.length > 0 && text.data[text.length - 1] == ' ')
         text.length--;
-    const char *sentence = arena_text(arena, (const char *)text.data, text.length);
+    char *sentence = arena_text(arena, (const char *)text.data, text.length);
+    utf8_mend(sentence);
     bytes_done(&text);
     return sentence;
 }

@@ -31,7 +31,7 @@ def change(cluster: Cluster, path: str, body: dict[str, Any]) -> None:
 
 
 def a_release_waits_and_is_rolled_back(cluster: Cluster, hosts: Fleet, node: Node) -> None:
-    env = cli_env(cluster)
+    env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=node.url, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS="")
     change(cluster, "/v1/rollouts", {"plan_id": "p", "artifact": {"name": "web", "version": "2", "previous_version": "1"}, "stages": CANARY,
                                      "publish": True})
     waiting = row(node, "rollout/p", "waits for approval of stage lab, on 2 hosts so far")
@@ -39,11 +39,13 @@ def a_release_waits_and_is_rolled_back(cluster: Cluster, hosts: Fleet, node: Nod
     assert all(plan[key] == waiting[key] for key in ("subject", "rank", "text", "detail")), (plan, waiting)
     assert plan["nodes"] == [] and plan["nodes_cut"] and read(node, "/v1/rollouts/p")["nodes"], plan
     (listed,) = read(node, "/v1/artifacts?find=WE")["items"]
-    assert listed["versions"] == [{"version": "2", "hosts": 2}, {"version": "1", "hosts": 1}] and listed["newest"]["text"] == waiting["text"], listed
+    assert listed["versions"] == [{"version": "2", "hosts": 2}, {"version": "1", "hosts": 1}], listed
+    assert listed["newest"]["text"] == waiting["text"], listed
     assert read(node, "/v1/artifacts?find=db")["items"] == []
 
     sentence = f"web 2 {waiting['text']}"
-    assert sentence in cli(env, "attention").stdout and sentence in cli(env, "top", "--interval", "100ms").stdout
+    assert sentence in cli(env, "attention").stdout
+    wait_for("the same in top", lambda: sentence in cli(env, "top", "--interval", "500ms", check=False).stdout)
     assert waiting["text"] in [r["text"] for r in json.loads(cli(env, "attention", "--output", "json").stdout)["items"]]
     alone = wait_for("an answer in time", lambda: (run := cli(env, check=False)) and sentence in run.stderr and run)
     assert alone.returncode == 2 and alone.stdout == "" and alone.stderr.index(sentence) < alone.stderr.index("autonomy COMMAND"), alone
@@ -81,7 +83,8 @@ def nodes_die(cluster: Cluster, node: Node) -> None:
 
 def test_from_calm_to_no_majority() -> None:
     with Cluster(extra=QUICK) as cluster, Fleet(cluster, 3) as hosts:
-        node = next(n for n in cluster.nodes if n is not cluster.wait_leader())
+        leader = cluster.wait_leader()
+        node = next(n for n in cluster.nodes if n is not leader)
         wait_for("calm", lambda: read(node)["basis"] == "3 of 3 nodes and 3 of 3 hosts answer. No release is under way.")
         a_release_waits_and_is_rolled_back(cluster, hosts, node)
         many_readers_see_their_own_change(cluster, node)

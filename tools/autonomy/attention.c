@@ -87,7 +87,7 @@ void attention_print_brief(struct cli *cli, const json_t *answer, uint32_t lines
 
 /* --- the command --- */
 
-/* The command that shows the thing itself. @return NULL: its detail names one */
+/* The command that shows the thing itself. @return NULL: a newer node's kind of row */
 static const char *command_for(struct cli *cli, const json_t *row)
 {
     static const struct {
@@ -100,7 +100,7 @@ static const char *command_for(struct cli *cli, const json_t *row)
                     {"cluster/split-brain", "ha split-brain detect", false},
                     {"cluster", "ha status", false},
                     {"node/", "ha status", false},
-                    {"break-glass", "rbac list", false}};
+                    {"break-glass", "ha status", false}};
     const char *id = shown(cli, row, "id");
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         const size_t length = strlen(commands[i].id);

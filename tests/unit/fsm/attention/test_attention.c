@@ -1,0 +1,748 @@
+/* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
+ * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
+#include "support/fleet_fixture.h"
+
+#include "fsm/attention/conditions.h"
+#include "fsm/flags/kill_switch.h"
+
+#define MINUTE_MS 60000u
+#define MANUAL    "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"manual\"}]}]"
+#define OPEN      "[{\"stage_id\": \"all\"}]"
+#define HEALTH                                                                                               \
+    "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"health\"}]}, {\"stage_id\": \"end\", \"gates\": "     \
+    "[{\"kind\": \"manual\"}]}]"
+#define GOOD "\"requests\": 1000"
+#define BAD  "\"errors\": 140, \"requests\": 1000"
+#define SICK "\"probe_failures\": 1, \"worst\": [\"e1: the probe failed\"]"
+
+static bool seen[CONDITION_COUNT];
+static struct attention_cluster cluster;
+static uint64_t holds_until_ms; /* of the last survey */
+static unsigned checks;
+
+static int set_up(void **state)
+{
+    fixture_set_up(state);
+    fixture_found(*state, LEVEL_WANTED);
+    cluster = (struct attention_cluster){
+        .name = "n1",
+        .nodes = {{"n1", true, true, 0}, {"n2", true, true, 0}, {"n3", true, true, 0}},
+        .node_count = 3,
+        .has_majority = true,
+        .has_leader = true,
+        .takes_changes = true,
+        .leader_ms = FIXTURE_START_MS - HOUR_MS,
+        .stale_after_ms = MINUTE_MS};
+    return 0;
+}
+
+static const char *text_at(struct fixture *self, json_t *json, const char *path)
+{
+    const json_t *value = json_at(json, path);
+    if (json_is_string(value))
+        return fixture_copy(self, json_string_value(value));
+    char *dump = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+    const char *text = dump == NULL ? "missing" : fixture_copy(self, dump);
+    free(dump);
+    return text;
+}
+
+static json_t *attention_get(struct fixture *self)
+{
+    struct attention_time time = {self->log->wall_ms, UINT64_MAX};
+    struct attention_survey *survey = NULL;
+    struct error error = {0};
+    struct view *view = view_open(self->fsm);
+    if (attention_survey_new(view, &time, &survey, &error) != ERROR_OK)
+        fail_msg("%s", error.message);
+    view_close(view);
+    json_t *json = attention_json(survey, &cluster, time.now_ms);
+    attention_survey_free(survey);
+    holds_until_ms = time.holds_until_ms;
+    return json;
+}
+
+static const char *answer_at(struct fixture *self, const char *path)
+{
+    json_t *json = attention_get(self);
+    const char *text = text_at(self, json, path);
+    json_decref(json);
+    return text;
+}
+
+/* "rank: subject text | detail" */
+static const char *read_out(struct fixture *self, json_t *row)
+{
+    for (int i = 0; i < CONDITION_COUNT; i++)
+        seen[i] |= strcmp(condition_rule((enum condition)i)->name, text_at(self, row, "condition")) == 0;
+    return arena_printf(&self->arena, "%s: %s %s | %s", text_at(self, row, "rank"),
+                        text_at(self, row, "subject"), text_at(self, row, "text"),
+                        text_at(self, row, "detail"));
+}
+
+static const char *row_says(struct fixture *self, const char *id)
+{
+    json_t *json = attention_get(self), *row;
+    const char *text = "no row";
+    size_t i;
+    json_array_foreach(json_object_get(json, "items"), i, row)
+    {
+        if (strcmp(text_at(self, row, "id"), id) != 0)
+            continue;
+        assert_string_equal(text, "no row");
+        text = read_out(self, row);
+    }
+    json_decref(json);
+    return text;
+}
+
+static json_t *page_get(struct fixture *self, const char *plan_id)
+{
+    json_t *plan = plan_get(self, plan_id);
+    struct view *view = view_open(self->fsm);
+    attention_describe_plan(view, self->log->wall_ms, plan);
+    assert_int_equal(view_result(view, NULL), ERROR_OK);
+    view_close(view);
+    return plan;
+}
+
+static const char *page_at(struct fixture *self, const char *path)
+{
+    json_t *plan = page_get(self, "p");
+    const char *text = text_at(self, plan, path);
+    json_decref(plan);
+    return text;
+}
+
+/* Its page; the list has the same, or no row if the plan needs nobody. */
+static const char *plan_says(struct fixture *self, const char *plan_id)
+{
+    json_t *plan = page_get(self, plan_id);
+    const char *text = read_out(self, plan);
+    assert_string_equal(row_says(self, arena_printf(&self->arena, "rollout/%s", plan_id)),
+                        json_is_null(json_object_get(plan, "rank")) ? "no row" : text);
+    json_decref(plan);
+    return text;
+}
+
+static const char *alert_says(struct fixture *self, const char *type, const char *resource)
+{
+    const struct audit_record record = {.resource_type = type, .resource = resource};
+    struct view *view = view_open(self->fsm);
+    const char *text = attention_sentence(view, &record, self->log->wall_ms, &self->arena);
+    view_close(view);
+    return text == NULL ? "nothing" : text;
+}
+
+#define assert_plan(text)    assert_string_equal(plan_says(self, "p"), text)
+#define assert_row(id, text) assert_string_equal(row_says(self, id), text)
+#define assert_done(result)  assert_true(result_succeeded((result).code))
+
+/* --- plans with hosts --- */
+
+static void release_goes_its_way(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    assert_done(run(
+        self, "rollout.create",
+        "{\"plan_id\": \"p\", \"artifact\": {\"name\": \"web\", \"version\": \"2\"}, \"reason\": \"new "
+        "cart\", "
+        "\"start_at\": \"2026-01-01T00:10:00Z\", \"stages\": [{\"stage_id\": \"all\", \"gates\": [{\"kind\": "
+        "\"time_soak\", \"seconds\": 600}, {\"kind\": \"manual\"}]}]}"));
+    assert_plan("null: web 2 is a draft | oncall@example.com: new cart.");
+    assert_done(verb(self, "publish"));
+    assert_plan("null: web 2 starts at 2026-01-01 00:10:00Z | oncall@example.com: new cart.");
+    pass_time(self, 10 * MINUTE_MS);
+    tick(self);
+    fleet_settle(&fleet);
+    assert_plan("null: web 2 is on its way: 8 hosts run it | Stage all waits for time_soak (soaked 0 of 600 "
+                "s) manual "
+                "(waits for approval).");
+    assert_string_equal(answer_at(self, "basis"),
+                        "3 of 3 nodes and 8 of 8 hosts answer. 1 release is under way.");
+    assert_in_range(holds_until_ms - self->log->wall_ms, 9 * MINUTE_MS, 10 * MINUTE_MS + 1000);
+    self->log->wall_ms = holds_until_ms; /* nothing is written when the soak ends */
+    assert_plan(
+        "waits: web 2 waits for approval of stage all, on 8 hosts so far | oncall@example.com: new cart.");
+    assert_string_equal(answer_at(self, "verdict"), "No problems");
+    assert_done(verb(self, "pause"));
+    assert_plan("waits: web 2 is paused on 8 hosts | oncall@example.com: because.");
+    assert_string_equal(alert_says(self, "rollout_stage", "p/all"),
+                        "web 2 is paused on 8 hosts. oncall@example.com: because.");
+    assert_string_equal(alert_says(self, "rollout_plan", "gone"), "nothing");
+    assert_string_equal(alert_says(self, "host", "p"), "nothing");
+    assert_done(verb(self, "resume"));
+    assert_done(approve(self, "all"));
+    fleet_prove(&fleet);
+    assert_plan("null: web 2 is on 8 hosts | oncall@example.com: new cart.");
+    assert_done(verb(self, "halt"));
+    assert_plan("waits: web 2 is halted on 8 hosts | oncall@example.com: because.");
+    publish(self, "q", "3", "2", OPEN);
+    fleet_prove(&fleet);
+    assert_plan("null: web 2 is on 0 hosts | oncall@example.com: new cart.");
+}
+
+static void version_that_does_not_start_waits_until_someone_decides(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    fleet.broken = "2";
+    publish(self, "p", "2", "1", HEALTH);
+    fleet_settle(&fleet);
+    assert_plan("waits: web 2 doesn't start on 8 of 8 hosts | They still run 1. h0: it didn't come up.");
+    assert_string_equal(answer_at(self, "counts"), "{\"harm\":0,\"waits\":1,\"held\":0}");
+    assert_done(recover(self, "skip_failed"));
+    fleet_settle(&fleet);
+    assert_string_equal(page_at(self, "condition"), "approval");
+    assert_done(verb(self, "cancel"));
+    assert_plan("null: web 2 was cancelled | oncall@example.com: because.");
+}
+
+static void host_that_left_the_version_by_hand_lacks_it(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", OPEN);
+    fleet_prove(&fleet);
+    fleet.hosts[4].by_hand = true;
+    snprintf(fleet.hosts[4].version, sizeof fleet.hosts[4].version, "1");
+    fleet_settle(&fleet);
+    assert_plan("waits: web 2 is missing on 1 of 8 hosts | h4: it was changed on the host.");
+}
+
+static void rollback_is_a_problem_until_the_last_host_is_back(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", MANUAL);
+    fleet_settle(&fleet);
+    act(self, "p", "rollout.recover", ROLLBACK);
+    assert_plan("harm: web 2 is being rolled back: 8 of 8 hosts still run it | oncall@example.com: r.");
+    fleet.hosts[2].silent = true;
+    fleet_settle(&fleet);
+    assert_plan("harm: web 2 is being rolled back: 1 of 8 hosts still runs it | oncall@example.com: r.");
+    publish(self, "other", "3", "1",
+            "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"h7\"]}}]"); /* it isn't the newest */
+    fleet.hosts[2].silent = false;
+    fleet.broken = "1";
+    fleet_settle(&fleet);
+    assert_plan("harm: web 2 could not be rolled back on 1 of 8 hosts | h2: it didn't come up.");
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+    fleet.broken = NULL;
+    act(self, "p", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    assert_plan(
+        "null: web 2 was rolled back by oncall@example.com; 8 hosts went back to 1 | oncall@example.com: r.");
+}
+
+static void rollback_that_leaves_hosts_where_they_are(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", NULL, MANUAL);
+    fleet_settle(&fleet);
+    act(self, "p", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    assert_plan("harm: web 2 was rolled back, but 8 hosts still run it | Its plan names no previous version. "
+                "Publish a version "
+                "that works.");
+    publish(self, "q", "3", "2", MANUAL);
+    fleet_settle(&fleet);
+    assert_plan(
+        "null: web 2 was rolled back by oncall@example.com; no host runs it | oncall@example.com: r.");
+    act(self, "q", "rollout.recover", ROLLBACK ", \"policy\": \"keep\"");
+    fleet_settle(&fleet);
+    assert_string_equal(plan_says(self, "q"), "null: web 3 was rolled back by oncall@example.com; 8 hosts "
+                                              "keep it, as asked | oncall@example.com: r.");
+}
+
+static void release_stands_still(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    fleet.hosts[0].silent = true;
+    publish(self, "p", "2", "1", HEALTH);
+    fleet_prove(&fleet);
+    assert_string_equal(page_at(self, "condition"), "under_way");
+    pass_time(self, HOUR_MS);
+    tick(self);
+    assert_plan("waits: web 2 is stuck in stage all, on 7 hosts so far | Stage all waits for health (7 nodes "
+                "activated, 0 "
+                "failed, 1 have not answered).");
+    publish(self, "twin", "2", "1", "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"elsewhere\"]}}]");
+    act(self, "twin", "rollout.recover", ROLLBACK);
+    assert_plan("waits: web 2 is held back: another plan of this version was rolled back | It runs on 7 "
+                "hosts. Retry it to "
+                "continue, or roll it back.");
+}
+
+static void fail_with(struct fixture *self, unsigned number, const char *detail)
+{
+    assert_done(run(self, "rollout.node",
+                    "{\"plan_id\": \"p\", \"node_id\": \"e%02u\", \"state\": \"failed\", \"detail\": \"%s\"}",
+                    number, detail));
+}
+
+static void failures_are_grouped_by_their_reason(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "p", "2", "1", MANUAL);
+    assert_string_equal(page_at(self, "failures"), "[]");
+    for (unsigned i = 0; i < 12; i++)
+        fail_with(self, i,
+                  arena_printf(&self->arena, "it ended; last lines:\\nstarting\\nno table \\u001b%u\\n", i));
+    assert_plan("waits: web 2 doesn't start on 12 of 12 hosts | e00: it ended: no table ?0.");
+    for (unsigned i = 12; i < 40; i++)
+        fail_with(self, i, arena_printf(&self->arena, "reason %u", i));
+    assert_string_equal(page_at(self, "failures.0.detail"), "it ended");
+    assert_string_equal(page_at(self, "failures.0.output"), "starting\nno table \0330\n");
+    assert_string_equal(page_at(self, "failures.0.hosts"), "12");
+    assert_string_equal(page_at(self, "failures.0.names.9"), "e09");
+    assert_string_equal(page_at(self, "failures.0.names.10"), "missing");
+    assert_string_equal(page_at(self, "failures.20.hosts"), "9");
+    assert_done(report(self, "e99", "activated"));
+    fail_with(self, 99, "out of memory");
+    assert_plan("harm: web 2 fails on 1 of 41 hosts | e99: out of memory.");
+    assert_string_equal(page_at(self, "undo"), "true");
+}
+
+/* --- monitors --- */
+
+static void watch_with(struct fixture *self, const char *settings)
+{
+    assert_done(run(self, "rollout.create",
+                    "{\"plan_id\": \"p\", \"artifact\": {\"name\": \"web\", \"version\": \"2\", "
+                    "\"previous_version\": \"1\"}, "
+                    "\"stages\": " MANUAL ", \"publish\": true, \"monitor\": {}}"));
+    assert_done(report(self, "e1", "activated"));
+    assert_done(run(self, "monitor.start",
+                    "{\"plan_id\": \"p\", \"stage_id\": \"all\", \"settings\": {\"interval_ms\": 1000, "
+                    "\"fast_interval_ms\": 1000, "
+                    "\"error_rate_bps\": 2000, \"degraded_bps\": 1000, %s}}",
+                    settings));
+    checks = 0;
+}
+
+/* One a second. */
+static void check(struct fixture *self, unsigned count, const char *sums)
+{
+    for (unsigned i = 0; i < count; i++) {
+        assert_done(run(self, "monitor.check",
+                        "{\"plan_id\": \"p\", \"watch\": 1, \"number\": %u, \"sums\": {\"hosts\": 1, %s}}",
+                        ++checks, sums));
+        pass_time(self, 1000);
+    }
+}
+
+/* Its window has five checks, so the monitor itself has forgotten the bad ones after five seconds. */
+static void problem_stays_for_a_minute_after_the_last_bad_check(void **state)
+{
+    struct fixture *self = *state;
+    watch_with(self, "\"watch_ms\": 3600000");
+    check(self, 7, GOOD);
+    assert_string_equal(page_at(self, "condition"), "under_way");
+    check(self, 5, BAD);
+    assert_plan("harm: web 2 answers 14 % of its requests with errors | It runs on 1 host. Its monitor rolls "
+                "it back above 20 %.");
+    const char *since = page_at(self, "since");
+    assert_string_not_equal(since, "null");
+    check(self, 30, GOOD);
+    assert_plan("harm: web 2 had bad health checks less than a minute ago | It runs on 1 host. 0 of 5 checks "
+                "failed; error rate "
+                "11.2%.");
+    check(self, 5, BAD);
+    assert_string_equal(page_at(self, "since"), since);
+    for (unsigned second = 0; second < 60; second++) {
+        check(self, 1, GOOD);
+        assert_string_equal(page_at(self, "rank"), "harm");
+    }
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+    assert_int_equal(holds_until_ms, self->log->wall_ms + 1000);
+    pass_time(self, 1000);
+    assert_string_equal(answer_at(self, "verdict"), "No problems");
+    check(self, 5, BAD);
+    assert_string_not_equal(page_at(self, "since"), since);
+    assert_done(verb(self, "halt"));
+    pass_time(self, HOUR_MS);
+    assert_plan("harm: web 2 was stopped after a bad health check, and still runs on 1 host | Its monitor no "
+                "longer checks it. 0 of "
+                "5 checks failed; error rate 14.0%.");
+}
+
+static void failing_probes_end_in_an_escalation(void **state)
+{
+    struct fixture *self = *state;
+    watch_with(self, "\"watch_ms\": 3600000");
+    check(self, 1, SICK);
+    assert_plan("harm: web 2 has bad health checks | It runs on 1 host. 1 of 1 checks failed; error rate "
+                "unknown, without "
+                "requests.");
+    check(self, 2, SICK);
+    assert_plan("harm: web 2 was paused by its monitor, and still runs on 1 host | Failures in a row: 2 or "
+                "more (e1: the probe "
+                "failed).");
+}
+
+static void monitor_rolls_back(void **state)
+{
+    struct fixture *self = *state;
+    watch_with(self, "\"watch_ms\": 3600000");
+    for (unsigned i = 0; i < 5; i++) {
+        assert_done(fixture_run_as(
+            self, "monitor.check", "system", "",
+            arena_printf(&self->arena,
+                         "{\"plan_id\": \"p\", \"watch\": 1, \"number\": %u, \"sums\": {\"hosts\": 1, "
+                         "\"errors\": 500, \"requests\": 1000}}",
+                         i + 1)));
+        pass_time(self, 1000);
+    }
+    assert_done(report(self, "e1", "reverted"));
+    assert_plan("null: web 2 was rolled back by its monitor; 1 host went back to 1 | High error rate (50.0%) "
+                "with 5 failures.");
+    assert_row("switch/DISABLE_NEW",
+               "held: Kill switch DISABLE_NEW is on | All flags keep their safe value. High error rate "
+               "(50.0%) with 5 failures (version 2 of web, plan p).");
+}
+
+static void watch_that_ends_badly_waits_for_its_acknowledgement(void **state)
+{
+    struct fixture *self = *state;
+    watch_with(self, "\"watch_ms\": 6000");
+    check(self, 7, BAD);
+    assert_plan("harm: web 2 was not healthy when its watch ended | It runs on 1 host. 0 of 5 checks failed; "
+                "error rate 14.0%. Roll "
+                "it back, or acknowledge the monitor.");
+    act(self, "p", "monitor.acknowledge", "");
+    assert_string_equal(page_at(self, "condition"), "approval");
+}
+
+static void monitor_that_cannot_decide_waits(void **state)
+{
+    struct fixture *self = *state;
+    watch_with(self, "\"watch_ms\": 6000");
+    check(self, 8, "\"counting\": 1");
+    assert_plan("waits: web 2 has had too few requests to be judged | It runs on 1 host. Wait for more, or "
+                "acknowledge the monitor.");
+    act(self, "p", "monitor.stop", "");
+    assert_plan("waits: web 2 can't leave stage all: its monitor was stopped | oncall@example.com: r. Pause "
+                "and resume it to watch "
+                "it again, or skip the stage.");
+}
+
+/* --- hosts --- */
+
+static void host_says(struct fixture *self, const char *host_id, const char *members)
+{
+    assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"%s\", %s}]}", host_id, members));
+}
+
+static void each_trouble_of_hosts_is_one_row(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", OPEN);
+    fleet_prove(&fleet);
+    assert_string_equal(answer_at(self, "items"), "[]");
+    fleet.hosts[0].restarts = fleet.hosts[1].restarts = 3;
+    fleet.hosts[2].unwell = true;
+    fleet_settle(&fleet);
+    assert_row(
+        "hosts/crashing",
+        "harm: 2 of 8 hosts have a worker that keeps crashing: h0, h1 | web 2 on h0: it has ended 3 times.");
+    assert_row("hosts/unwell", "harm: 1 of 8 hosts has a worker that is not healthy: h2 | web 2 on h2.");
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"h0\", \"h1\", \"h2\", \"h3\", \"h4\"]}"));
+    assert_row("hosts/silent",
+               "harm: 5 of 8 hosts are silent: h0, h1, h2 and 2 more | Nobody knows what they run now.");
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+    assert_string_equal(answer_at(self, "basis"),
+                        "3 of 3 nodes and 3 of 8 hosts answer. No release is under way.");
+
+    host_says(self, "x",
+              "\"followed\": \"abc\", \"relay\": {\"deadletters\": 2}, \"artifacts\": [{\"name\": \"db\", "
+              "\"version\": "
+              "\"7\", \"changed_at\": \"2026-01-01T00:00:00Z\", \"detail\": \"1 file was changed\"}]");
+    assert_row("hosts/changed",
+               "waits: 1 of 9 hosts had files changed outside a release: x | db 7 on x: 1 file was changed.");
+    assert_row("hosts/relay", "waits: 1 of 9 hosts has a relay in trouble: x | x has 2 dead letters.");
+    assert_row(
+        "hosts/foreign",
+        "waits: 1 of 9 hosts follows another cluster: x | It gets nothing until you run: autonomy fleet "
+        "adopt abc");
+    assert_int_equal(holds_until_ms, FIXTURE_START_MS + 24 * HOUR_MS);
+    self->log->wall_ms = holds_until_ms;
+    assert_row("hosts/changed", "no row");
+}
+
+/* --- kill switches, and the cluster --- */
+
+static void kill_switch_is_held_until_its_reset_is_approved(void **state)
+{
+    struct fixture *self = *state;
+    static const char ask[] =
+        "{\"name\": \"cart\", \"reason\": \"fixed\", \"approver\": \"bob\", \"root_cause\": \"a typo\"}";
+    static const char on[] =
+        "held: Kill switch cart is on | The flags CART_* keep their safe value. oncall@example.com: errors.";
+    const struct switch_local acts[] = {{"a", "cart", "no quorum", "ann", 1},
+                                        {"b", "cart", "again", "bob", 2}};
+    assert_done(run(self, "switch.define", "{\"name\": \"cart\", \"prefix\": \"CART_\"}"));
+    cluster.local_acts = acts;
+    cluster.local_act_count = 2;
+    assert_row("switch/cart",
+               "held: Kill switch cart is on at node n1, and not on record yet | ann: no quorum.");
+    assert_done(run(self, "switch.activate", "{\"name\": \"cart\", \"reason\": \"errors\"}"));
+    assert_row("switch/cart", on);
+    cluster.local_act_count = 0;
+    assert_done(fixture_run_as(self, "switch.ask_reset", "ann", "", ask));
+    assert_row(
+        "switch/cart",
+        "waits: Kill switch cart is on, and its reset waits for approval | ann: fixed. Someone else can "
+        "approve it until 00:30:00Z.");
+    self->log->wall_ms = holds_until_ms + 1;
+    assert_row("switch/cart", on);
+    assert_result(fixture_run_as(self, "switch.approve_reset", "bob", "", "{\"name\": \"cart\"}"),
+                  RESULT_NOT_ASKED);
+    (void)fixture_run_as(self, "switch.ask_reset", "ann", "", ask);
+    assert_string_equal(answer_at(self, "items.0.condition"), "reset_asked");
+    self->log->wall_ms = holds_until_ms - 1;
+    assert_done(fixture_run_as(self, "switch.approve_reset", "bob", "", "{\"name\": \"cart\"}"));
+    assert_row("switch/cart", "no row");
+    assert_string_equal(alert_says(self, "kill_switch", "cart"), "Kill switch cart is off. ann: fixed.");
+    seen[SWITCH_OFF] = true;
+}
+
+static void cluster_says_what_stops_it(void **state)
+{
+    struct fixture *self = *state;
+    assert_string_equal(answer_at(self, "basis"),
+                        "3 of 3 nodes answer. No host has enrolled yet. No release is under way.");
+    cluster.is_copy = true;
+    assert_row("cluster", "waits: The cluster is a copy, restored from a backup | It sends no alerts, runs "
+                          "no monitors and gives "
+                          "hosts nothing until it is activated.");
+    cluster.nodes[2].reachable = false;
+    assert_row("node/n3", "waits: Node n3 doesn't answer | The others continue without it. If one more "
+                          "fails, nothing can be changed.");
+    cluster.disk_full = true;
+    assert_row("node/n1", "waits: Node n1 has a full disk | It can't store changes until space is freed.");
+    cluster.takes_changes = false;
+    assert_row("cluster",
+               "harm: The cluster takes no changes | The disk of n1 is full. Hosts keep what they run.");
+    cluster.has_leader = false;
+    assert_row("cluster", "harm: The cluster has no leader: nothing can be changed | An election usually "
+                          "takes less than a second. "
+                          "Hosts keep what they run. A kill switch can still be turned on.");
+    cluster.has_majority = cluster.nodes[1].reachable = false;
+    assert_row("cluster", "harm: The cluster has no majority: nothing can be changed | Node n1 can't reach "
+                          "n2, n3. Hosts keep what "
+                          "they run. A kill switch can still be turned on.");
+    assert_string_equal(
+        answer_at(self, "basis"),
+        "1 of 3 nodes answers. What node n1 knows may be out of date. No release is under way.");
+    cluster.outside = "it was removed";
+    assert_row("node/n1",
+               "harm: Node n1 is no longer part of the cluster: ask another node | It was removed.");
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+}
+
+static void split_brain_and_break_glass_are_rows(void **state)
+{
+    struct fixture *self = *state;
+    assert_done(run(self, "split_brain.detected",
+                    "{\"risk\": \"detected\", \"node\": \"n1\", \"findings\": [{\"key\": \"k\", \"detail\": "
+                    "\"n1 and n2 both lead\"}]}"));
+    assert_row("cluster/split-brain",
+               "harm: The cluster has nodes that contradict each other | n1 and n2 both lead.");
+    assert_done(run(self, "role.assign",
+                    "{\"principal\": \"oncall@example.com\", \"role\": \"admin\", \"reason\": \"r\"}"));
+    assert_done(
+        run(self, "role.assign", "{\"principal\": \"bob\", \"role\": \"auditor\", \"reason\": \"r\"}"));
+    assert_done(fixture_run_as(self, "break_glass.begin", "bob", "",
+                               "{\"reason\": \"checkout is down, nobody answers\"}"));
+    assert_row(
+        "break-glass",
+        "waits: Break-glass access was used by 1 person, and waits for review | Someone else has to look at "
+        "what was done with it.");
+}
+
+static void verdict_is_not_calm_while_silence_is_unknown(void **state)
+{
+    struct fixture *self = *state;
+    host_says(self, "a", "\"artifacts\": []");
+    host_says(self, "b", "\"artifacts\": []");
+    cluster.leader_ms = self->log->wall_ms;
+    assert_string_equal(answer_at(self, "verdict"), "No known problems");
+    assert_string_equal(answer_at(self, "basis"), "3 of 3 nodes answer. Whether all 2 hosts answer will be "
+                                                  "known at 00:05:01Z. No release is under way.");
+    pass_time(self, 6 * MINUTE_MS);
+    assert_string_equal(answer_at(self, "verdict"), "No problems");
+    assert_string_equal(answer_at(self, "hosts"),
+                        "{\"total\":2,\"silent\":0,\"known\":true,\"silent_known_at\":null}");
+    cluster.nodes[2] = (struct attention_node){"n3", true, false, FIXTURE_START_MS + 6 * MINUTE_MS};
+    assert_string_equal(answer_at(self, "hosts.silent_known_at"), "2026-01-01T00:11:01.000Z");
+    cluster.nodes[2].reachable = cluster.is_behind = true;
+    assert_row("node/n1",
+               "waits: Node n1 is behind the others | What it shows may be out of date. Ask another node.");
+    assert_string_equal(answer_at(self, "verdict"), "No known problems");
+}
+
+static void failed_read_is_no_answer(void **state)
+{
+    struct fixture *self = *state;
+    struct attention_time time = {self->log->wall_ms, UINT64_MAX};
+    struct attention_survey *survey = NULL;
+    struct error error = {0};
+    json_t *json = NULL;
+    put_raw(self, store_key1('h', span_text("h1")), span_text("no record"));
+    struct view *view = view_open(self->fsm);
+    assert_int_not_equal(attention_survey_new(view, &time, &survey, &error), ERROR_OK);
+    view_close(view);
+    view = view_open(self->fsm);
+    assert_int_not_equal(view_artifacts(view, NULL, &(struct page){.limit = 1}, &time, &json, &error),
+                         ERROR_OK);
+    view_close(view);
+}
+
+static void many_rows_hide_no_worse_one_and_no_kill_switch(void **state)
+{
+    struct fixture *self = *state;
+    for (unsigned i = 0; i < ATTENTION_ROWS_MAX + 10; i++) {
+        pass_time(self, 1000);
+        assert_done(run(self, "rollout.create",
+                        "{\"plan_id\": \"p%u\", \"artifact\": {\"name\": \"a%u\", \"version\": \"2\"}, "
+                        "\"stages\": " MANUAL ", \"publish\": true}",
+                        i, i));
+    }
+    act(self, "p99", "rollout.pause", "");
+    assert_done(run(self, "switch.activate", "{\"name\": \"DISABLE_NEW\", \"reason\": \"errors\"}"));
+    cluster.has_leader = false;
+    json_t *json = attention_get(self);
+    assert_string_equal(text_at(self, json, "counts"), "{\"harm\":1,\"waits\":210,\"held\":1}");
+    assert_string_equal(text_at(self, json, "more"), "12");
+    assert_string_equal(text_at(self, json, "items.0.id"), "cluster");
+    assert_string_equal(text_at(self, json, "items.1.id"), "rollout/p99");
+    assert_string_equal(text_at(self, json, "items.2.id"), "rollout/p0");
+    assert_string_equal(text_at(self, json, "items.198.id"), "rollout/p197");
+    assert_string_equal(text_at(self, json, "items.199.id"), "switch/DISABLE_NEW");
+    json_decref(json);
+}
+
+/* --- artifacts --- */
+
+static const char *artifacts_at(struct fixture *self, const char *find, struct page page, const char *path)
+{
+    struct attention_time time = {self->log->wall_ms, UINT64_MAX};
+    struct error error = {0};
+    json_t *json = NULL;
+    struct view *view = view_open(self->fsm);
+    const bool is_there = view_artifacts(view, find, &page, &time, &json, &error) == ERROR_OK;
+    view_close(view);
+    const char *text = is_there ? text_at(self, json, path) : fixture_copy(self, error.message);
+    json_decref(json);
+    return text;
+}
+
+static void artifacts_come_from_hosts_and_plans_page_by_page(void **state)
+{
+    struct fixture *self = *state;
+    static const char *const names[] = {"api", "cache", "db", "web"};
+    struct page page = {.limit = 1};
+    host_says(
+        self, "a",
+        "\"artifacts\": [{\"name\": \"db\", \"version\": \"7\"}, {\"name\": \"cache\", \"version\": \"1\"}]");
+    host_says(
+        self, "b",
+        "\"artifacts\": [{\"name\": \"db\", \"version\": \"8\"}, {\"name\": \"api\", \"version\": \"1\"}]");
+    host_says(self, "c", "\"artifacts\": [{\"name\": \"db\", \"version\": \"8\"}]");
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"c\"]}"));
+    publish(self, "p", "2", "1", MANUAL);
+    for (size_t i = 0; i < 4; i++) {
+        assert_string_equal(artifacts_at(self, NULL, page, "items.0.artifact"), names[i]);
+        page.cursor = artifacts_at(self, NULL, page, "next_cursor");
+    }
+    assert_string_equal(page.cursor, "null");
+    assert_string_equal(artifacts_at(self, NULL, page, "items"),
+                        "cursor: must come from an earlier answer of this list");
+    page.cursor = NULL;
+    assert_string_equal(artifacts_at(self, "DB", page, "items"),
+                        "[{\"artifact\":\"db\",\"hosts\":3,\"silent\":1,\"versions\":[{\"version\":\"8\","
+                        "\"hosts\":2},{\"version\":"
+                        "\"7\",\"hosts\":1}],\"newest\":null}]");
+    assert_string_equal(artifacts_at(self, "eb", page, "items.0.newest.text"), page_at(self, "text"));
+}
+
+/* --- words, and the whole table --- */
+
+static void numbers_read_well(void **state)
+{
+    struct arena *arena = &((struct fixture *)*state)->arena;
+    assert_string_equal(words_of(1005, 1000000, "host", arena), "1,005 of 1,000,000 hosts");
+    assert_string_equal(words_percent(1449, arena), "14 %");
+    assert_string_equal(words_percent(500, arena), "5 %");
+    assert_string_equal(words_percent(246, arena), "2.5 %");
+    assert_string_equal(words_percent(40, arena), "0.4 %");
+    assert_string_equal(words_percent(3, arena), "0.03 %");
+    assert_string_equal(words_sentence("config.yaml is\nmissing!", arena), "config.yaml is missing!");
+    assert_int_equal(strlen(words_line(arena_printf(arena, "%01000d", 1), arena)), 303);
+}
+
+static void each_condition_was_seen_and_is_in_the_manual(void **state)
+{
+    struct arena *arena = &((struct fixture *)*state)->arena;
+    char *manual = arena_new(arena, 1u << 16);
+    FILE *file = fopen("docs/watching.md", "r");
+    assert_non_null(file);
+    assert_true(fread(manual, 1, (1u << 16) - 1, file) > 0);
+    fclose(file);
+    for (int i = 0; i < CONDITION_COUNT; i++) {
+        const struct condition_rule *rule = condition_rule((enum condition)i);
+        const char *heading = rule->rank == RANK_NONE
+                                  ? "### Needs nobody"
+                                  : arena_printf(arena, "### `%s`", attention_rank_names[rule->rank]);
+        const char *section = strstr(manual, heading);
+        assert_non_null(section);
+        const char *row = strstr(section, arena_printf(arena, "\n| `%s` |", rule->name)),
+                   *end = strstr(section, "\n#");
+        if (!seen[i] || row == NULL || row > end)
+            fail_msg("%s: %s", rule->name,
+                     seen[i] ? "docs/watching.md doesn't list it under its rank" : "no test has seen it");
+    }
+}
+
+#define attention_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        attention_test(release_goes_its_way),
+        attention_test(version_that_does_not_start_waits_until_someone_decides),
+        attention_test(host_that_left_the_version_by_hand_lacks_it),
+        attention_test(rollback_is_a_problem_until_the_last_host_is_back),
+        attention_test(rollback_that_leaves_hosts_where_they_are),
+        attention_test(release_stands_still),
+        attention_test(failures_are_grouped_by_their_reason),
+        attention_test(problem_stays_for_a_minute_after_the_last_bad_check),
+        attention_test(failing_probes_end_in_an_escalation),
+        attention_test(monitor_rolls_back),
+        attention_test(watch_that_ends_badly_waits_for_its_acknowledgement),
+        attention_test(monitor_that_cannot_decide_waits),
+        attention_test(each_trouble_of_hosts_is_one_row),
+        attention_test(kill_switch_is_held_until_its_reset_is_approved),
+        attention_test(cluster_says_what_stops_it),
+        attention_test(split_brain_and_break_glass_are_rows),
+        attention_test(verdict_is_not_calm_while_silence_is_unknown),
+        attention_test(failed_read_is_no_answer),
+        attention_test(many_rows_hide_no_worse_one_and_no_kill_switch),
+        attention_test(artifacts_come_from_hosts_and_plans_page_by_page),
+        attention_test(numbers_read_well),
+        attention_test(each_condition_was_seen_and_is_in_the_manual),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

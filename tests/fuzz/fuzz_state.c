@@ -9,6 +9,7 @@
 #include "base/kv/kv.h"
 #include "base/schema/schema.h"
 #include "chaos/sim/fake_disk.h"
+#include "fsm/attention/attention.h"
 #include "fsm/fsm.h"
 #include "fuzz/fuzz.h"
 
@@ -234,6 +235,17 @@ static void shown(json_t **json, enum error_code code, const struct error *error
         view_close(view);                                                                                    \
     } while (0)
 
+static enum error_code survey(struct view *view, json_t **out, struct error *error)
+{
+    struct attention_survey *found = NULL;
+    const enum error_code code =
+        attention_survey_new(view, &(struct attention_time){START_MS, UINT64_MAX}, &found, error);
+    if (code == ERROR_OK)
+        *out = attention_json(found, &(struct attention_cluster){.name = "n1"}, START_MS);
+    attention_survey_free(found);
+    return code;
+}
+
 static void check_views(struct fsm *fsm)
 {
     static const struct audit_filter actor = {.actor = "ann"};
@@ -244,6 +256,8 @@ static void check_views(struct fsm *fsm)
     SHOW(view_gates(view, "p1", "s1", START_MS + 5000, &json, &error));
     SHOW(view_preview(view, "rollout_stage", "p1/s1", "halt", &json, &error));
     SHOW(view_preview(view, "rollout_plan", "p1", "rollback", &json, &error));
+    SHOW(survey(view, &json, &error));
+    SHOW(view_artifacts(view, NULL, &page, &(struct attention_time){START_MS, UINT64_MAX}, &json, &error));
     SHOW(view_flag(view, "f1", &json, &error));
     SHOW(view_flags(view, &page, &json, &error));
     SHOW(view_switch(view, "k1", &json, &error));

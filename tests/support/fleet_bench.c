@@ -8,13 +8,17 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "fsm/attention/attention.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan.h"
+#include "fsm/rollout/plan_view.h"
 #include "support/plan_fixture.h"
 
 #define ROLES       100u
 #define BATCH_HOSTS 100u /* in one report: about what fits a command */
 #define NAME_ROOM   32u
+#define BROKEN      "broken" /* a version that starts on no host */
 
 struct bench {
     struct fixture *fixture;
@@ -23,6 +27,7 @@ struct bench {
     struct arena arena;
     double total_ms, longest_ms; /* of the entries since stage_begin() */
     uint32_t entries;
+    bool watched; /* new plans have a monitor */
 };
 
 static double processor_ms(void)
@@ -92,7 +97,8 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
         const struct host_artifact *row = &host.artifacts[i];
         struct host_told told = row->told;
         if (host_end_of(row, &told) == HOST_UNDECIDED && row->version != NULL) {
-            told.version = row->version;
+            told.failed = strcmp(row->version, BROKEN) == 0;
+            told.version = told.failed ? told.version : row->version;
             told.offer_id = row->offer_id;
             is_new = true;
         }
@@ -188,6 +194,8 @@ static void publish(struct bench *self, const char *artifact, const char *versio
     const struct command_type *type = command_by_name("rollout.create");
     void *body = arena_new(&self->arena, type->schema->bytes);
     CHECK(json_parse(bytes_span(&text), &json, &error) == ERROR_OK, "%s", error.message);
+    if (self->watched)
+        json_object_set_new(json, "monitor", json_object());
     CHECK(schema_from_json(type->schema, json, &self->arena, body, &error) == ERROR_OK, "%s", error.message);
     apply_one(self, "rollout.create", body);
     json_decref(json);
@@ -212,12 +220,66 @@ static void finish(struct bench *self, uint32_t first, uint32_t step)
         ;
 }
 
+/* --- what a console asks --- */
+
+static void end_read(struct bench *self, double began, json_t *answer, const char *what)
+{
+    char *text = json_dumps(answer, JSON_COMPACT);
+    CHECK(text != NULL, "%s has no answer", what);
+    self->total_ms = self->longest_ms = processor_ms() - began;
+    stage_end(self, arena_printf(&self->arena, "GET %s, %zu bytes", what, strlen(text)));
+    free(text);
+    json_decref(answer);
+}
+
+static void read_as_console(struct bench *self, const char *plan_id)
+{
+    const struct attention_cluster cluster = {.name = "n1", .has_majority = true, .has_leader = true};
+    struct attention_time time = {self->fixture->log->wall_ms, UINT64_MAX};
+    struct attention_survey *survey = NULL;
+    struct error error = {0};
+    struct view *view = view_open(self->fixture->fsm);
+    json_t *json = NULL;
+    double began = processor_ms();
+    CHECK(attention_survey_new(view, &time, &survey, &error) == ERROR_OK, "%s", error.message);
+    end_read(self, began, attention_json(survey, &cluster, time.now_ms), "/v1/attention");
+    began = processor_ms();
+    end_read(self, began, attention_json(survey, &cluster, time.now_ms), "/v1/attention again");
+    attention_survey_free(survey);
+    began = processor_ms();
+    CHECK(view_artifacts(view, NULL, &(struct page){.limit = 200}, &time, &json, &error) == ERROR_OK, "%s",
+          error.message);
+    end_read(self, began, json, "/v1/artifacts");
+    began = processor_ms();
+    CHECK(view_plan_with(view, plan_id, time.now_ms, false, &json, &error) == ERROR_OK, "%s", error.message);
+    attention_describe_plan(view, time.now_ms, json);
+    end_read(self, began, json, "/v1/rollouts/ID");
+    view_close(view);
+}
+
+/* The worst case: each artifact has a release under way whose checks are bad, and one more starts on no host. */
+static void go_wrong(struct bench *self)
+{
+    self->watched = true;
+    publish_all(self, self->versions);
+    self->watched = false;
+    publish(self, "everywhere", BROKEN, "next", NULL);
+    finish(self, 0, 1);
+    for (uint32_t i = 0; i < self->artifacts; i++) {
+        const char *plan_id = arena_printf(&self->arena, "a%u-%u", i, self->versions);
+        apply_one(self, "monitor.start", &(struct monitor_start){.plan_id = plan_id, .stage_id = "first"});
+        apply_one(self, "monitor.check",
+                  &(struct monitor_report){plan_id, 1, 1, {.hosts = 1, .errors = 140, .requests = 1000}});
+    }
+    stage_begin(self);
+}
+
 static uint32_t number_of(int count, char **arguments, int at, uint32_t otherwise)
 {
     return count > at ? (uint32_t)strtoul(arguments[at], NULL, 10) : otherwise;
 }
 
-/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS]]], where each version of each artifact has a plan */
+/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong]]]], where each version of each artifact has a plan; `wrong` takes minutes */
 int main(int count, char **arguments)
 {
     struct bench self = {.fixture = fixture_new(),
@@ -252,6 +314,11 @@ int main(int count, char **arguments)
     stage_end(&self, "one plan for all");
     finish(&self, 0, 1);
     stage_end(&self, "and its end");
+    read_as_console(&self, "everywhere-next");
+    if (count > 4) {
+        go_wrong(&self);
+        read_as_console(&self, "everywhere-" BROKEN);
+    }
     arena_done(&self.arena);
     fixture_free(self.fixture);
     return 0;

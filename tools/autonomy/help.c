@@ -169,13 +169,14 @@ static bool is_needed_once(const char *word)
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strcmp(words[i], word) == 0)
             return true;
-    return strcmp(word, "relay") == 0; /* `fleet describe` shows it, too */
+    /* `fleet describe` and `top` show these, too */
+    return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0;
 }
 
 /* One screen for somebody who knows nothing but the program's name. */
 static void print_start(FILE *out, const char *next)
 {
-    static const char *const first_aid[] = {"top", "rollout undo", "kill-switch activate"};
+    static const char *const first_aid[] = {"attention", "top", "rollout undo", "kill-switch activate"};
     char head[64], before[64] = "";
     fputs("The control plane's command line: autonomy COMMAND [flags]\n\nWhen something is wrong:\n", out);
     for (size_t i = 0; i < sizeof first_aid / sizeof first_aid[0]; i++) {
@@ -189,7 +190,8 @@ static void print_start(FILE *out, const char *next)
         const char *path = command_table[i].path;
         const int length = (int)strcspn(path, " ");
         snprintf(head, sizeof head, "%.*s", length, path);
-        if (strcmp(head, before) != 0 && strcmp(head, first_aid[0]) != 0 && !is_needed_once(head))
+        if (strcmp(head, before) != 0 && strcmp(head, first_aid[0]) != 0 && strcmp(head, first_aid[1]) != 0 &&
+            !is_needed_once(head))
             print_row(out, head, 25, *help_word(head) ? help_word(head) : command_table[i].summary);
         memcpy(before, head, sizeof before);
     }

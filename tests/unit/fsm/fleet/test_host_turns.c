@@ -99,6 +99,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rollback_of_a_plan_out_of_sight_is_refused, set_up_wanted,
+                                        fixture_tear_down),
         cmocka_unit_test_setup_teardown(late_host_that_fails_again_is_left_alone, set_up_wanted,
                                         fixture_tear_down),
         cmocka_unit_test_setup_teardown(host_that_went_on_takes_no_turn, set_up_wanted, fixture_tear_down),

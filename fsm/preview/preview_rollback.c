@@ -81,6 +81,17 @@ static bool visit_node(void *context, struct span key, struct span value)
     return whole && !undo->is_cut;
 }
 
+/* Those that weren't looked at count as leaving, unless they were asked to stay. */
+static void count_the_rest(struct forecast *self)
+{
+    const uint64_t running = running_hosts(self->plan),
+                   rest = running > self->looked_at ? running - self->looked_at : 0;
+    if (self->plan->revert.state == REVERT_KEPT)
+        self->staying += rest;
+    else
+        self->leaving->total += rest;
+}
+
 /* --- sentences --- */
 
 /* "1,990 to 2.4.0, 10 to 2.3.0" */
@@ -139,9 +150,8 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
     if (after->level >= LEVEL_WANTED)
         undo_read_plans(&forecast.undo);
     reader_scan(self->after, &nodes, false, visit_node, &forecast);
-    if (forecast.undo.is_cut && running_hosts(after) > forecast.looked_at)
-        *(after->revert.state == REVERT_KEPT ? &forecast.staying : &hosts->total) +=
-            running_hosts(after) - forecast.looked_at;
+    if (forecast.undo.is_cut)
+        count_the_rest(&forecast);
 
     if (before->phase == PLAN_ROLLED_BACK)
         preview_say(self, "It was rolled back already, by %s.",

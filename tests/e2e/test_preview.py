@@ -5,6 +5,7 @@ from typing import Any
 
 from harness import LEAD, Cluster, Node, main, wait_for
 from hosts import Fleet
+from released import releases, unpack
 
 Json = dict[str, Any]
 RECOVER = "/v1/rollouts/p/recover"
@@ -63,6 +64,13 @@ def test_rollback_at_a_follower_happens_as_told_and_once() -> None:
         assert first.status == second.status == 200 and first.json() == second.json(), (first, second)
         assert [record["reason"] for record in records(follower, "rollout.recovered")] == ["typed afterwards"]
         wait_for("the hosts to go back", lambda: fleet.on("1") == 4)
+
+        for node in cluster.nodes:
+            if node is not follower:
+                node.kill()
+        question = {"method": "POST", "path": "/v1/kill-switches/DISABLE_NEW/activate", "body": REASON}
+        assert follower.ask("POST", "/v1/preview?timeout=200ms", question).status in (503, 504)
+        assert follower.ask("POST", "/v1/preview?consistency=stale", question).json()["title"] == "Turn kill switch DISABLE_NEW on?"
 
 
 def test_verdict_is_the_one_that_the_change_gets() -> None:
@@ -130,11 +138,26 @@ def test_header_is_refused_where_it_cannot_be_honoured() -> None:
         assert node.ask("GET", "/v1/rollouts").json()["items"] == []
         assert not node.ask("GET", "/v1/kill-switches/DISABLE_NEW").json()["active"]
 
-        for question in ({"method": "GET", "path": "/v1/rollouts"}, {"method": "POST", "path": "/v1/preview"}, {"method": "POST", "path": "/v1/none"},
-                         {"method": "POST", "path": "/v1/%zz"}, {"method": "POST", "path": RECOVER, "body": [1]}):
+        for question in ({"method": "GET", "path": "/v1/rollouts"}, {"method": "POST", "path": "/v1/preview"},
+                         {"method": "POST", "path": "/v1/none"}, {"method": "POST", "path": "/v1/%zz"},
+                         {"method": "POST", "path": RECOVER, "body": [1]}):
             assert refusal(node.ask("POST", "/v1/preview", question)) == (422, "invalid_field"), question
         foreign = node.ask("POST", "/v1/preview", {"method": "POST", "path": RECOVER}, {"Origin": "https://elsewhere.example"})
         assert refusal(foreign) == (403, "denied"), foreign
+
+
+def test_below_level_3_a_rollback_is_previewed_and_goes_without_a_token() -> None:
+    cluster = Cluster(1, extra="split_brain_search_ms: 0\n")
+    node = cluster.nodes[0]
+    unpack(next(release for release in releases() if release.name == "0.2.0"), "stopped.tar.xz", node.data)
+    with cluster:
+        assert node.ask("GET", "/v1/ha/level").json()["level"] < 3
+        assert node.ask("POST", "/v1/rollouts?publish=true", PLAN).status == 201
+        assert node.ask("POST", "/v1/rollouts/p/nodes/e1", {"state": "activated", "labels": {"site": "lab"}}).status == 200
+        told = preview(node, "POST", RECOVER, ROLLBACK)
+        assert (told["allowed"], told["token"], told["text"]) == (True, None, "1 host will stop running 2 at once: e1."), told
+        assert refusal(node.ask("POST", RECOVER, ROLLBACK, SOME_TOKEN)) == (409, "level_not_reached")
+        assert node.ask("POST", RECOVER, ROLLBACK).status == 200
 
 
 def test_roles_and_limits_hold_for_previews() -> None:

@@ -185,7 +185,7 @@ static void foreign_bytes_are_refused_with_their_reason(void **state)
         uint8_t value;
         const char *message;
     } rows[] = {
-        {0, 0x9b, "not a command"},      {1, 2, "of format 2"},         {6, 9, "of level 9"},
+        {0, 0x9c, "not a command"},      {1, 2, "of format 2"},         {6, 9, "of level 9"},
         {8, 0xff, "past the year 9999"}, {16, 127, "command type 127"}, {17, 7, "of version 7"},
     };
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "support/fleet_fixture.h"
+#include "support/preview_fixture.h"
 
 #include "chaos/sim/operator.h"
 
@@ -154,6 +155,16 @@ static const char *find_untruth(struct play *play, const struct fleet *before, c
     return NULL;
 }
 
+/* NULL: as many hosts have left the version as the preview of its only plan's rollback said. */
+static const char *find_false_preview(struct play *play, const struct fleet *before, const char *version,
+                                      const struct preview *preview)
+{
+    const uint32_t left = fleet_on(before, version) - hosts_gone(before, &play->fleet, version, version);
+    return left == preview->hosts.total ? NULL
+                                        : arena_printf(&play->fleet.fixture->arena,
+                                                       "previewed \"%s\", and %u left", preview->text, left);
+}
+
 /* How far the plans of other versions are. */
 static json_int_t progress_beside(struct play *play, const char *version)
 {
@@ -179,7 +190,7 @@ static void settle_all(struct play *play)
         settle(play);
 }
 
-/* What `undo` says is what hosts do then, if the plans of other versions stand still.
+/* What `undo` and a preview say is what hosts do then, if the plans of other versions stand still.
  * @param version  NULL: the one that it finds */
 static void undo(struct play *play, const char *version)
 {
@@ -197,11 +208,17 @@ static void undo(struct play *play, const char *version)
     }
     const char *taken_back = json_string_value(json_object_get(said, "version"));
     const json_int_t progress = progress_beside(play, taken_back);
+    const struct preview preview = preview_run(
+        play->fleet.fixture, "rollout.recover",
+        arena_printf(&play->fleet.fixture->arena, "{\"plan_id\": \"%s\", \"reason\": \"r\"" ROLLBACK "}",
+                     json_string_value(json_array_get(json_object_get(said, "plans"), 0))));
     json_array_foreach(json_object_get(said, "plans"), i, plan)
         act(play->fleet.fixture, json_string_value(plan), "rollout.recover", ROLLBACK);
     settle_all(play);
     const bool stood_still = progress_beside(play, taken_back) == progress;
     const char *untruth = stood_still ? find_untruth(play, &before, said) : NULL;
+    if (stood_still && untruth == NULL && i == 1)
+        untruth = find_false_preview(play, &before, taken_back, &preview);
     json_decref(said);
     play->undone += stood_still;
     if (untruth != NULL)

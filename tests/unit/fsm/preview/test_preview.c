@@ -404,7 +404,8 @@ static struct preview timed_preview(struct fixture *fixture, const char *name, c
  * token stale. Method: hosts times plans pass UNDO_LOOKS_MAX. */
 static void large_fleet_is_counted_and_partly_looked_at(void **state)
 {
-    const uint32_t hosts = getenv("HOSTS") != NULL ? (uint32_t)strtoul(getenv("HOSTS"), NULL, 10) : 1100;
+    const char *asked = getenv("HOSTS");
+    const uint32_t hosts = asked != NULL ? (uint32_t)strtoul(asked, NULL, 10) : 1100;
     struct fleet fleet = {.fixture = *state};
     for (uint32_t i = 0; i < hosts; i += 100)
         enrol(*state, i, 100);

@@ -71,7 +71,8 @@ static void preview_and_apply(struct fixture *fixture, struct counts *counts)
 static void preview_is_what_happens(void **state)
 {
     static const uint32_t levels[] = {LEVEL_PREVIEW, 1, LEVEL_PREVIEW, 2};
-    const uint64_t seeds = getenv("SEEDS") != NULL ? strtoull(getenv("SEEDS"), NULL, 10) : 4;
+    const char *asked = getenv("SEEDS");
+    const uint64_t seeds = asked != NULL ? strtoull(asked, NULL, 10) : 4;
     struct counts counts = {0};
     (void)state;
     for (uint64_t seed = 0; seed < seeds; seed++) {

@@ -235,8 +235,8 @@ static json_t *change_json(const struct change *row, struct arena *arena)
                               : NULL;
     return json_pack("{s:I, s:o, s:s?, s:s, s:I, s:s?, s:b}", "seq", (json_int_t)row->seq, "timestamp",
                      time_json(row->timestamp), "actor", row->actor, "text", change_text(row, arena),
-                     "records", (json_int_t)(row->count + row->also_count), "subject", subject, "automatic",
-                     text_same(row->actor, BY_ITSELF));
+                     "records", (json_int_t)row->count + (json_int_t)row->also_count, "subject", subject,
+                     "automatic", text_same(row->actor, BY_ITSELF));
 }
 
 enum error_code view_changes(struct view *self, uint32_t limit, struct json_t **out, struct error *error)

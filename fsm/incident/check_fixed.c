@@ -1,0 +1,73 @@
+/* `fixed`: for each attached plan, a later plan of its artifact has brought another version past its monitor. */
+#include "fsm/incident/inquiry.h"
+#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/wanted.h"
+
+/* Going back to the previous version stops the harm, and mends nothing. */
+static bool may_be_fix(const struct plan *bad, const struct plan *later)
+{
+    return later->stages[0].opened_ms > (bad->started ? bad->stages[0].opened_ms : bad->created_ms) &&
+           !version_same(later->artifact.version, bad->artifact.version) &&
+           !version_same(later->artifact.version, bad->artifact.previous_version) &&
+           later->phase != PLAN_ROLLED_BACK && later->phase != PLAN_CANCELLED && !plan_halted(later);
+}
+
+static struct finding judge_fix(struct inquiry *self, const struct plan *fix)
+{
+    const char *what = SAY(self, "%s %s (plan %s)", fix->artifact.name, fix->artifact.version, fix->plan_id);
+    const char *by_hand = inquiry_attach_command(self, "fix=WHERE");
+    struct monitor monitor;
+    if (fix->phase != PLAN_COMPLETED)
+        return (struct finding){ANSWER_OPEN, SAY(self, "The rollout of %s isn't completed yet.", what),
+                                .command =
+                                    SAY(self, "autonomy rollout plan describe --plan-id %s", fix->plan_id)};
+    if (plan_sum(fix, NODE_ACTIVATED) + plan_sum(fix, NODE_SUPERSEDED) == 0)
+        return (struct finding){ANSWER_OPEN, SAY(self, "No host runs %s.", what),
+                                .command =
+                                    SAY(self, "autonomy rollout plan nodes --plan-id %s", fix->plan_id)};
+    if (!monitor_read(self->reader, fix->plan_id, self->arena, &monitor))
+        return (struct finding){ANSWER_UNKNOWN,
+                                SAY(self, "Hosts run %s, but no monitor has watched it.", what),
+                                .command = by_hand};
+    if (monitor.watch.phase != MONITOR_PASSED || monitor.stage != fix->current)
+        return (struct finding){ANSWER_OPEN, SAY(self, "Hosts run %s, but its monitor hasn't passed.", what),
+                                .command = by_hand};
+    return (struct finding){ANSWER_MET, SAY(self, "Hosts run %s, and its monitor has passed.", what),
+                            .since_ms = inquiry_plan_time(self, fix->ended_ms),
+                            .seq =
+                                inquiry_last_seq(self, inquiry_stage_resource(self, fix), "monitor.passed")};
+}
+
+static void find_fix(struct inquiry *self, const char *plan_id, void *context)
+{
+    const char *ids[CHECK_PLANS_MAX];
+    struct plan bad, later;
+    (void)context;
+    if (!inquiry_plan(self, plan_id, &bad))
+        return;
+    struct finding best = {
+        ANSWER_OPEN,
+        SAY(self, "No version of %s after %s is in use.", bad.artifact.name, bad.artifact.version),
+        .command = inquiry_attach_command(self, "fix=WHERE")};
+    for (uint32_t i = plan_started(self->reader, bad.artifact.name, self->arena, CHECK_PLANS_MAX, ids);
+         i-- > 0 && best.answer != ANSWER_MET;) { /* the oldest first */
+        if (!plan_read_alone(self->reader, ids[i], self->arena, &later) || !may_be_fix(&bad, &later))
+            continue;
+        const struct finding finding = judge_fix(self, &later);
+        if (finding.answer <= best.answer)
+            best = finding;
+    }
+    inquiry_add(self, best);
+}
+
+void check_fixed(struct inquiry *self)
+{
+    if (inquiry_reference(self, "fix", "The fix"))
+        return;
+    inquiry_each(self, THING_PLAN, find_fix, NULL);
+    if (self->sum.answer == ANSWER_NONE && incident_count_things(self->incident, THING_SWITCH) > 0)
+        inquiry_add(self, (struct finding){ANSWER_OPEN,
+                                           "No plan is attached, and nothing says where it was mended.",
+                                           .command = inquiry_attach_command(self, "fix=WHERE")});
+}

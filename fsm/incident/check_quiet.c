@@ -1,0 +1,207 @@
+/* `quiet`: nothing that the incident is about has gone wrong for CHECK_QUIET_MS. The trail has what happened, and the state what
+ * still goes on. Texts name no durations, so that they stay the same while time passes. */
+#include <string.h>
+
+#include "fsm/incident/inquiry.h"
+#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/trail/audit_store.h"
+
+struct calm {
+    struct scope scope;
+    uint64_t trouble_ms, trouble_seq; /* the last that is known */
+    const char *trouble;
+    uint64_t blind_ms;         /* up to this time there may have been more */
+    struct name_list crashing; /* hosts, now */
+    struct name_list silent;
+};
+
+/* The records that tell of trouble. A monitor also leaves one when it finds health again: until then there was none. */
+static const struct {
+    const char *event_name;
+    const char *key, *value; /* what a field must say; NULL: anything */
+    const char *text;        /* the resource follows */
+} troubles[] = {
+    {"monitor.decision", NULL, NULL, "A health check failed in"},
+    {"monitor.expired", NULL, NULL, "A monitor ended degraded in"},
+    {"rollout.node.failed", NULL, NULL, "Hosts failed in"},
+    {"rollout.recovered", "strategy", "rollback", "There was a rollback of"},
+    {"rollout.stage.halted", "already_halted", "false", "There was a halt of"},
+    {"killswitch.activated", NULL, NULL, "There was an activation of"},
+    {"host.worker.ending", NULL, NULL, "Workers kept ending, first on"},
+    {"fleet.restart.failed", NULL, NULL, "A restart failed for"},
+    {"ha.quorum.restored", NULL, NULL, "There was no quorum in the"},
+};
+
+static void note_trouble(struct inquiry *self, struct calm *calm, uint64_t at_ms, uint64_t seq,
+                         const char *lead, const char *name)
+{
+    if (at_ms <= calm->trouble_ms)
+        return;
+    calm->trouble_ms = at_ms;
+    calm->trouble_seq = seq;
+    calm->trouble = arena_printf(self->kept, "%s %s", lead, name);
+}
+
+static void note_blind(struct calm *calm, uint64_t until_ms)
+{
+    calm->blind_ms = until_ms > calm->blind_ms ? until_ms : calm->blind_ms;
+}
+
+/* --- hosts, as they are now --- */
+
+static void add_once(struct name_list *list, const char *name)
+{
+    const size_t length = strlen(name);
+    for (const char *at = list->text; *at != '\0'; at += strcspn(at, ","), at += strspn(at, ", "))
+        if (strcspn(at, ",") == length && strncmp(at, name, length) == 0)
+            return;
+    if (list->shown < NAMES_SHOWN_MAX) /* the others can't be told apart, so they aren't counted */
+        names_add(list, name);
+}
+
+static void note_host(void *context, const struct plan_node *node, const struct host *host)
+{
+    struct calm *calm = context;
+    (void)node;
+    if (host == NULL)
+        return;
+    if (host->silent_ms != 0) {
+        add_once(&calm->silent, host->host_id);
+        return;
+    }
+    const bool attached = scope_has_thing(&calm->scope, THING_HOST, host->host_id);
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_told *told = &host->artifacts[i].told;
+        if (told->restarts != 0 && (attached || scope_has_artifact(&calm->scope, told->name)))
+            add_once(&calm->crashing, host->host_id);
+    }
+}
+
+static void look_at_host(struct inquiry *self, const char *host_id, void *context)
+{
+    struct arena one;
+    struct host host;
+    arena_init(&one, INCIDENT_ARENA_BYTES);
+    if (host_read(self->reader, host_id, &one, &host))
+        note_host(context, NULL, &host);
+    arena_done(&one);
+}
+
+/* --- the trail --- */
+
+/* A worker that keeps ending leaves a record only when that begins. */
+static void look_at_workers(struct inquiry *self, struct calm *calm, const struct audit_record *record)
+{
+    const char *at = audit_field(record, "workers");
+    char artifact[NAME_BYTES_MAX + 1], host_id[NAME_BYTES_MAX + 1];
+    while (at != NULL && ending_worker_next(&at, artifact, host_id))
+        if (scope_has_artifact(&calm->scope, artifact))
+            look_at_host(self, host_id, calm);
+    if (text_given(at) && calm->scope.artifact_count > 0)
+        note_blind(calm, record->timestamp);
+}
+
+static void read_troubles(struct inquiry *self, struct calm *calm, size_t kind)
+{
+    struct audit_record record = {0};
+    uint64_t seq = UINT64_MAX;
+    for (uint32_t i = 0; i < CHECK_RECORDS_MAX; i++) {
+        seq = audit_last_named(self->reader, troubles[kind].event_name, seq);
+        if (!inquiry_record(self, seq, &record) || record.timestamp < self->incident->since_ms)
+            return;
+        const char *said = troubles[kind].key != NULL ? audit_field(&record, troubles[kind].key) : NULL;
+        if (record.outcome == AUDIT_DENIED ||
+            (troubles[kind].key != NULL && (said == NULL || strcmp(said, troubles[kind].value) != 0)))
+            continue;
+        look_at_workers(self, calm, &record);
+        if (scope_has_record(&calm->scope, &record))
+            note_trouble(self, calm, record.timestamp, seq, troubles[kind].text, record.resource);
+    }
+    note_blind(calm, record.timestamp);
+}
+
+/* --- plans and kill switches --- */
+
+/* A monitor that stays degraded leaves no further record. */
+static void look_at_monitor(struct inquiry *self, struct calm *calm, const char *plan_id)
+{
+    struct monitor monitor;
+    if (!monitor_read(self->reader, plan_id, self->arena, &monitor))
+        return;
+    for (size_t i = 0; i < monitor.watch.window_count; i++)
+        if (monitor.watch.window[i].decision != MONITOR_HEALTHY)
+            note_trouble(self, calm,
+                         store_wall_ms(reader_meta(self->reader), monitor.watch.window[i].time_ms), 0,
+                         "A health check failed in", plan_id);
+}
+
+static void look_at_plan(struct inquiry *self, const char *plan_id, void *context)
+{
+    static const enum node_state states[] = {NODE_ACTIVATED, NODE_FAILED, NODE_REVERT_OFFERED, NODE_REVERTED,
+                                             NODE_REVERT_FAILED};
+    const char *ids[CHECK_PLANS_MAX];
+    struct plan plan;
+    if (!inquiry_plan(self, plan_id, &plan))
+        return;
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
+        (void)inquiry_hosts(self, &plan, states[i], note_host, context);
+    look_at_monitor(self, context, plan_id);
+    const uint32_t count = plan_started(self->reader, plan.artifact.name, self->arena, CHECK_PLANS_MAX, ids);
+    for (uint32_t i = 0; i < count; i++)
+        look_at_monitor(self, context, ids[i]);
+}
+
+static void look_at_switch(struct inquiry *self, const char *name, void *context)
+{
+    note_trouble(self, context,
+                 store_wall_ms(reader_meta(self->reader), monitor_unhealthy_ms(self->reader, name)), 0,
+                 "A health check failed for kill switch", name);
+}
+
+/* --- all of it --- */
+
+static void add_doubts(struct inquiry *self, const struct calm *calm)
+{
+    if (self->cut_off)
+        inquiry_add(self,
+                    (struct finding){ANSWER_UNKNOWN, "This node has no majority, and misses what happens.",
+                                     .command = "autonomy ha quorum status"});
+    if (calm->silent.count > 0)
+        inquiry_add(self, (struct finding){ANSWER_UNKNOWN,
+                                           SAY(self, "There is no word from %s.", calm->silent.text),
+                                           .command = "autonomy fleet list"});
+    if (calm->blind_ms + CHECK_QUIET_MS > self->now_ms)
+        inquiry_add(
+            self, (struct finding){ANSWER_UNKNOWN,
+                                   "Records of the last 15 minutes were pruned, or are too many to look at.",
+                                   .command = "autonomy audit query --start-time 15m"});
+}
+
+void check_quiet(struct inquiry *self)
+{
+    struct calm calm = {.trouble_ms = self->incident->since_ms,
+                        .trouble = "The incident began",
+                        .blind_ms = self->anchor.timestamp};
+    scope_init(&calm.scope, self->reader, self->incident, self->arena);
+    for (size_t i = 0; i < sizeof troubles / sizeof troubles[0]; i++)
+        read_troubles(self, &calm, i);
+    inquiry_each(self, THING_PLAN, look_at_plan, &calm);
+    inquiry_each(self, THING_SWITCH, look_at_switch, &calm);
+    inquiry_each(self, THING_HOST, look_at_host, &calm);
+    add_doubts(self, &calm);
+    if (calm.crashing.count > 0)
+        inquiry_add(self,
+                    (struct finding){ANSWER_OPEN, SAY(self, "Workers keep ending on %s.", calm.crashing.text),
+                                     .command = "autonomy fleet status"});
+    else if (calm.trouble_ms + CHECK_QUIET_MS > self->now_ms)
+        inquiry_add(self,
+                    (struct finding){ANSWER_OPEN, SAY(self, "%s less than 15 minutes ago.", calm.trouble),
+                                     .since_ms = calm.trouble_ms, .seq = calm.trouble_seq});
+    else
+        inquiry_add(self,
+                    (struct finding){
+                        ANSWER_MET, "Nothing attached has failed for 15 minutes, and the quorum has held.",
+                        .since_ms = CHECK_QUIET_MS +
+                                    (calm.blind_ms > calm.trouble_ms ? calm.blind_ms : calm.trouble_ms)});
+}

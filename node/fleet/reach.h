@@ -1,0 +1,15 @@
+/* Which programs have a kill switch that is attached to an open incident.
+ *
+ * Only the node that a host or a program asks knows whether it has the latest flags. So the leader asks all nodes, one switch a
+ * second, and commits what has changed. It stops once everybody has the switch, or no open incident needs to know.
+ *
+ * Threads: the loop thread. */
+#pragma once
+
+struct reach;
+struct service;
+
+struct reach *reach_open(struct service *service);
+/** Call it every PUBLISH_MS. */
+void reach_turn(struct reach *self);
+void reach_close(struct reach *self);

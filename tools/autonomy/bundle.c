@@ -16,6 +16,7 @@
 #include "base/hash.h"
 #include "tools/autonomy/config.h"
 #include "tools/autonomy/hints.h"
+#include "tools/autonomy/incident.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/redact.h"
 
@@ -172,5 +173,5 @@ enum cli_exit run_bundle(struct cli *cli)
         hint_say(cli, "repeat the command; --timeout says how long it may take in all");
     }
     json_decref(bundle.rows);
-    return exit;
+    return exit == CLI_DONE && cli_on(cli, "incident") ? incident_attach_bundle(cli, path) : exit;
 }

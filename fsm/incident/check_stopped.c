@@ -159,9 +159,8 @@ static struct finding find_reach(struct inquiry *self, const struct kill_switch 
                            is_stale ? "no longer asks" : "has yet to find out");
     } else if (reach.behind > 0) {
         finding.answer = ANSWER_OPEN;
-        finding.text =
-            SAY(self, "Kill switch %s is on, but has yet to reach %" PRIu64 " of those who need it%s%s.",
-                name, reach.behind, reach.lagging ? ": " : "", reach.lagging ? reach.lagging : "");
+        finding.text = SAY(self, "Kill switch %s is on, but not everywhere yet (%" PRIu64 " behind%s%s).",
+                           name, reach.behind, reach.lagging ? ": " : "", reach.lagging ? reach.lagging : "");
     } else if (text_given(reach.no_answer)) {
         finding.text =
             SAY(self, "Kill switch %s is on, but there is no word from %s, nor of the programs there.", name,

@@ -89,13 +89,6 @@ static const char *unless_blank(const char *text)
     return text == NULL || text_is_blank(text) ? NULL : text;
 }
 
-static bool check_text(struct apply *apply, const char *path, const char *text)
-{
-    if (unless_blank(text) == NULL)
-        apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: holds only blanks", path);
-    return !apply_refused(apply);
-}
-
 /* A time that is ahead only because clocks differ becomes now. @return 0 after a refusal */
 static uint64_t past_time_ms(struct apply *apply, const char *path, uint64_t given_ms, uint64_t back_ms)
 {
@@ -225,7 +218,7 @@ static void open_incident(struct apply *apply, const void *body)
                             .opened_ms = apply_wall_ms(apply),
                             .opened_by = apply->principal,
                             .opened_seq = next_seq(apply)};
-    if (!check_text(apply, "title", request->title))
+    if (apply_refused(apply))
         return;
     struct field_pair fields[] = {
         {0}, {"attached", attach_all(apply, &self, request)}, {"since", time_text(apply, self.since_ms)}};
@@ -256,7 +249,7 @@ static void add_note(struct apply *apply, const void *body)
                                        .seq = next_seq(apply),
                                        .actor = apply->principal,
                                        .text = request->text};
-    if (!check_text(apply, "text", request->text))
+    if (apply_refused(apply))
         return;
     const struct store_key key = incident_note_key(self.id, note.at_ms, note.number);
     struct field_pair fields[] = {{0}, {"at", time_text(apply, note.at_ms)}, {"text", note.text}};

@@ -50,7 +50,7 @@ const struct schema incident_note_schema = SCHEMA("stored note", struct incident
 
 struct store_key incident_prefix(bool only_open)
 {
-    return store_key1('j', span_text(only_open ? "o" : "i"));
+    return only_open ? store_key1('j', span_text("o")) : store_key1('j', span_text("i"));
 }
 
 static struct store_key incident_key(bool only_open, uint64_t id)

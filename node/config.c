@@ -42,7 +42,7 @@ struct raw_api {
     size_t names_count, proxies_count;
 };
 struct raw_tls {
-    const char *dir, *listen, *certificate, *key;
+    const char *dir, *listen, *certificate, *key, *advertise_url;
 };
 struct raw_wire {
     const char *listen, *advertise;
@@ -119,6 +119,7 @@ static const struct setting settings[] = {
     SETTING("security", KIND_SECURITY, security, security, 0, 0, "off", false),
     SETTING("tls.dir", KIND_TEXT, tls.dir, tls_dir, 1, 1024, NULL, false),
     SETTING("tls.listen", KIND_ADDRESS, tls.listen, tls_listen, 0, 0, NULL, false),
+    SETTING("tls.advertise_url", KIND_URL, tls.advertise_url, tls_advertise_url, 0, 0, NULL, false),
     SETTING("tls.certificate", KIND_TEXT, tls.certificate, tls_certificate, 1, 1024, NULL, false),
     SETTING("tls.key", KIND_TEXT, tls.key, tls_key, 1, 1024, NULL, false),
     SETTING("insecure", KIND_BOOL, insecure, insecure, 0, 1, "false", false),
@@ -179,7 +180,8 @@ SECTION_SCHEMA(api);
 static const struct field wire_fields[] = {WRITTEN(raw_wire, listen), WRITTEN(raw_wire, advertise)};
 SECTION_SCHEMA(wire);
 static const struct field tls_fields[] = {WRITTEN(raw_tls, dir), WRITTEN(raw_tls, listen),
-                                          WRITTEN(raw_tls, certificate), WRITTEN(raw_tls, key)};
+                                          WRITTEN(raw_tls, certificate), WRITTEN(raw_tls, key),
+                                          WRITTEN(raw_tls, advertise_url)};
 SECTION_SCHEMA(tls);
 static const struct field audit_fields[] = {WRITTEN(raw_audit, segment_bytes)};
 SECTION_SCHEMA(audit);
@@ -460,6 +462,7 @@ static void derive_addresses(struct source *source, struct config *out)
         out->api_advertise_url = (char *)bytes_take(&url, NULL);
     }
     drop_last_slashes(out->api_advertise_url);
+    drop_last_slashes(out->tls_advertise_url);
     if (!out->wire_advertise && address_is_any(out->wire_listen))
         refuse(source, "wire.listen", "wire.listen: other nodes can't reach %s; set wire.advertise",
                out->wire_listen);

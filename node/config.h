@@ -37,7 +37,8 @@ struct config {
     char *security;                 /* "on" or "off": see config_is_secure() */
     char *tls_dir;                  /* the folder with the cluster's authority; the node writes there, too */
     char *tls_listen, *tls_certificate,
-        *tls_key; /* HTTPS with a certificate of the operator's own; NULL: none */
+        *tls_key;            /* HTTPS with a certificate of the operator's own; NULL: none */
+    char *tls_advertise_url; /* how browsers reach this node; NULL: at api_advertise_url */
     uint32_t election_timeout_ms, heartbeat_ms, slow_turn_ms;
     uint32_t snapshot_entries, trailing_entries;
     uint32_t split_brain_search_ms; /* between two searches that nobody asked for; 0: none */

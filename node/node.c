@@ -24,6 +24,7 @@
 #include "node/audit/mirror_feed.h"
 #include "node/backup/jobs.h"
 #include "node/fleet/hosts.h"
+#include "node/fleet/reach.h"
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
 #include "node/local_acts.h"
@@ -224,6 +225,7 @@ void node_on_publish(uv_timer_t *handle)
     leader_turn(self->leader);
     hosts_turn(self->hosts);
     silence_turn(self->silence);
+    reach_turn(self->reach);
     local_acts_turn(self->local_acts);
     if (bootstrap_check_asks(self->bootstrap_check))
         bootstrap_check_turn(self->bootstrap_check);

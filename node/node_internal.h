@@ -34,6 +34,7 @@ struct issuers;
 struct join;
 struct leader;
 struct monitors;
+struct reach;
 struct shares;
 struct moved;
 struct quorum;
@@ -59,6 +60,7 @@ struct node {
     struct flush *flush;
     struct hosts *hosts;
     struct silence *silence;
+    struct reach *reach;
     struct local_switches *local_switches; /* activated here, and not on record yet */
     struct local_acts *local_acts;
     struct damage damage;

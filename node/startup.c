@@ -23,6 +23,7 @@
 #include "node/client/client.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/hosts.h"
+#include "node/fleet/reach.h"
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
 #include "node/local_acts.h"
@@ -513,6 +514,7 @@ static enum error_code fetching_open(struct node *self, struct error *error)
     PART(issuers, issuers, self->issuers = issuers_open(service))                                            \
     PART(hosts, hosts, self->hosts = hosts_open(service, self->monitors, self->local_switches))              \
     PART(silence, silence, self->silence = silence_open(service, self->hosts))                               \
+    PART(reach, reach, self->reach = reach_open(service))                                                    \
     PART(shares, shares, self->shares = shares_open(service))                                                \
     PART(local_acts, local_acts, self->local_acts = local_acts_open(service, self->local_switches))          \
     PART(join, join, self->join = join_open(service, on_joined, self))                                       \
@@ -583,6 +585,7 @@ static enum error_code http_start(struct node *self, struct error *error)
         .own_tls = identity_own_tls(self->identity),
         .own_listen_address = config->tls_listen,
         .advertise_url = config->api_advertise_url,
+        .browser_url = config->tls_advertise_url,
         .origins = config->ofrep_origins,
         .ofrep_url = config->ofrep_url,
         .names = (const char *const *)config->api_names,

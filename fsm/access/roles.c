@@ -39,6 +39,7 @@ static const struct permission {
     {"killswitch:activate", OPERATOR, true, "activate a kill switch", TO_OPERATORS},
     {"killswitch:reset", OPERATOR, true, "reset a kill switch", TO_OPERATORS},
     {"killswitch:approve", OPERATOR | APPROVER, true, "approve a reset", "an approver, operator or admin"},
+    {"incident:write", OPERATOR | APPROVER, true, "work on incidents", "an operator, approver or admin"},
     {"ha:write", OPERATOR, false, "change the cluster", TO_OPERATORS},
     {"alerts:hook", OPERATOR | ROLE_BIT(ROLE_ALERTMANAGER), true, "call the webhook",
      "the role alertmanager"},

@@ -9,6 +9,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/incident/incident.h"
 #include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/rollback.h"
@@ -229,6 +230,33 @@ static const char *new_restart(const struct touch *self)
     return beyond;
 }
 
+/* --- incidents: anyone with the role may write down what they see, but closes only what is theirs --- */
+
+static const char *nothing(const struct touch *self)
+{
+    (void)self;
+    return NULL;
+}
+
+static const char *closed_incident(const struct touch *self)
+{
+    struct incident found;
+    const char *beyond = NULL, *name;
+    if (!incident_find(self->reader, text_of(self, "incident_id"), self->arena, &found))
+        return NULL;
+    for (size_t i = 0; i < found.attached_count; i++) {
+        if ((name = attachment_thing(&found.attached[i], THING_PLAN)) != NULL)
+            beyond = plan_beyond(self, name);
+        else if ((name = attachment_thing(&found.attached[i], THING_SWITCH)) != NULL)
+            beyond = switch_beyond(self, name);
+        else if ((name = attachment_thing(&found.attached[i], THING_FLAG)) != NULL)
+            beyond = flag_beyond(self, name);
+        if (beyond != NULL)
+            return arena_printf(self->arena, "this incident is also about %s", found.attached[i].name);
+    }
+    return NULL;
+}
+
 static const char *no_part(const struct touch *self)
 {
     (void)self;
@@ -255,6 +283,8 @@ static const struct {
     {" rollback.execute ", rolled_back},
     {" fleet.restart ", new_restart},
     {" fleet.restart.stop fleet.restart.resume ", one_restart},
+    {" incident.open incident.note incident.attach ", nothing},
+    {" incident.close ", closed_incident},
     {" host.remove fleet.adopt break_glass.acknowledge ", no_part},
 };
 

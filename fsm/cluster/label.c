@@ -22,7 +22,7 @@ static const struct field row_fields[] = {
     ROW(label_row, colour, FIELD_ENUM, .names = label_colour_names, .names_count = LABEL_COLOUR_COUNT),
     ROW(label_row, url, FIELD_TEXT, .max = LABEL_URL_BYTES_MAX),
 };
-const struct schema label_schema = SCHEMA("label", struct label_row, row_fields);
+static const struct schema label_schema = SCHEMA("label", struct label_row, row_fields);
 
 struct label_set { /* what is absent stays as it is */
     const char *name, *colour, *url, *reason;
@@ -103,7 +103,7 @@ static bool take_url(struct apply *apply, const char *url, struct label_row *row
                           "url: write it like https://autonomy.example.com, without a user, a query or a #");
         return false;
     }
-    while (host[length - 1] == '/')
+    while (length > 0 && host[length - 1] == '/')
         length--;
     if (length > strlen(CONSOLE) && strncmp(host + length - strlen(CONSOLE), CONSOLE, strlen(CONSOLE)) == 0)
         length -= strlen(CONSOLE);

@@ -2,8 +2,9 @@
  * reach it. It is part of the state, so a restore brings back the backup's. */
 #pragma once
 
+#include <stdint.h>
+
 #include "base/limits.h"
-#include "base/schema/schema.h"
 
 #define LABEL_URL_BYTES_MAX 255u
 
@@ -29,5 +30,3 @@ struct reader;
 struct cluster_label label_read(struct reader reader);
 /** Its name, or else one made of the cluster's id: "cluster-9f86d081". */
 void label_name(const struct cluster_label *self, const char *cluster_id, char out[NAME_BYTES_MAX + 1]);
-
-extern const struct schema label_schema; /* the row */

@@ -6,7 +6,7 @@
  *
  * Invariants:
  *   (1) the anchor only moves forwards, and never past what is to stay: the newest AUDIT_KEEP_MIN records,
- *       what open plans, active kill switches and open actions have left since they began, and for some days
+ *       what open plans, incidents and actions and active kill switches have left since they began, and for some days
  *       what an alert target has yet to get;
  *   (2) rows up to `swept_seq` are gone, those behind the anchor are all there;
  *   (3) the record that an anchor came with lies behind it. */
@@ -19,6 +19,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/incident/incident.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
@@ -205,11 +206,20 @@ static void hold_for_alerts(struct held *held)
         hold_record(held, seq, by);
 }
 
+static void hold_for_incidents(struct held *held)
+{
+    const char *by = NULL;
+    const uint64_t since_ms = incident_held_ms(held->reader, held->arena, &by);
+    if (since_ms != 0)
+        hold_since(held, since_ms, by);
+}
+
 static bool find_held(struct held *held)
 {
     const struct store_key actions = store_key1('o', span_of(NULL, 0));
     hold_for_switches(held);
     hold_for_alerts(held);
+    hold_for_incidents(held);
     reader_scan(held->reader, &actions, false, action_visit, held);
     return hold_for_plans(held);
 }

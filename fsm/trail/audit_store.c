@@ -238,6 +238,27 @@ uint64_t audit_first_named(struct reader reader, const char *event_name, uint64_
     return first_in_index(reader, INDEX_EVENT, event_name, first_seq);
 }
 
+static uint64_t last_in_index(struct reader reader, enum index_kind kind, const char *value,
+                              uint64_t limit_seq)
+{
+    uint64_t seq = 0;
+    const struct store_key first = index_prefix(kind, value);
+    struct store_key limit = first;
+    store_key_append_u64(&limit, limit_seq);
+    index_scan(reader, &first, &limit, true, first_of_visit, &seq);
+    return seq;
+}
+
+uint64_t audit_last_of(struct reader reader, const char *resource, uint64_t limit_seq)
+{
+    return last_in_index(reader, INDEX_RESOURCE, resource, limit_seq);
+}
+
+uint64_t audit_last_named(struct reader reader, const char *event_name, uint64_t limit_seq)
+{
+    return last_in_index(reader, INDEX_EVENT, event_name, limit_seq);
+}
+
 /* --- a period as a range of seqs --- */
 
 /* In a stretch without a clock that was set. */

@@ -22,6 +22,9 @@ uint64_t audit_seq_at(struct reader reader, uint64_t low, uint64_t high, uint64_
 uint64_t audit_first_of(struct reader reader, const char *resource, uint64_t first_seq);
 /** The same for an event's name. */
 uint64_t audit_first_named(struct reader reader, const char *event_name, uint64_t first_seq);
+/** The last record about a resource, or of an event, before `limit_seq`; 0: there is none. It may be a pruned one. */
+uint64_t audit_last_of(struct reader reader, const char *resource, uint64_t limit_seq);
+uint64_t audit_last_named(struct reader reader, const char *event_name, uint64_t limit_seq);
 
 /* --- pruning: audit_prune.c --- */
 

@@ -4,7 +4,7 @@
 #include "consensus/detect.h"
 #include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
-#include "fsm/trail/audit.h"
+#include "fsm/trail/record_text.h"
 
 const struct schema configuration_shape = {.name = "configuration"}; /* docs/reference/configuration.md */
 
@@ -173,7 +173,7 @@ const struct schema backup_restored_shape = SHAPE("backup restored", backup_rest
 
 /* --- the audit trail --- */
 
-static const struct field audit_page_fields[] = SHAPE_PAGE(audit_schema);
+static const struct field audit_page_fields[] = SHAPE_PAGE(record_shape);
 const struct schema audit_page_shape = SHAPE("audit page", audit_page_fields);
 
 /* --- between nodes --- */

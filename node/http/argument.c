@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/rollout/plan.h"
 #include "fsm/trail/audit_view.h"
+#include "fsm/trail/changes_view.h"
 #include "fsm/view.h"
 #include "node/http/request.h"
 #include "node/http/stream.h"
@@ -75,6 +76,7 @@ static const struct argument arguments[] = {
      .help = "next_cursor of the page before, of the same query"},
     {.name = "phase", .type = ARGUMENT_WORD, .of = &plan_schema, .field = "phase"},
     {.name = "state", .type = ARGUMENT_WORD, .of = &plan_node_schema, .field = "state"},
+    {.name = "state", .path = "/v1/incidents", .type = ARGUMENT_WORD, .words = {"open", "closed"}},
 
     {.name = "flagConfigEtag", .type = ARGUMENT_TEXT, .help = "of the event that the client asks again for"},
     {.name = "flagConfigLastModified", .type = ARGUMENT_TEXT, .help = "likewise"},
@@ -107,7 +109,19 @@ static const struct argument arguments[] = {
      .otherwise = "3600",
      .help = "how long a plan must not have moved"},
     {.name = "category", .type = ARGUMENT_WORD, .of = &audit_schema, .field = "category"},
-    {.name = "event_type", .type = ARGUMENT_TEXT, .help = "the record's event_name: rollout.recovered"},
+    {.name = "event_type",
+     .type = ARGUMENT_TEXT,
+     .help = "a comma list of event names: rollout.recovered,flags.set"},
+    {.name = "text",
+     .type = ARGUMENT_YES_NO,
+     .otherwise = "false",
+     .help = "add a sentence for people to each record"},
+    {.name = "limit",
+     .path = "/v1/changes",
+     .type = ARGUMENT_NUMBER,
+     .min = 1,
+     .max = CHANGES_LIMIT_MAX,
+     .otherwise = "8"},
     {.name = "actor", .type = ARGUMENT_TEXT},
     {.name = "outcome", .type = ARGUMENT_WORD, .of = &audit_schema, .field = "outcome"},
     {.name = "source", .type = ARGUMENT_WORD, .of = &audit_schema, .field = "source"},
@@ -155,6 +169,12 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_TEXT,
      .max = STREAM_EVENT_TYPE_BYTES,
      .help = "a comma list of event names"},
+    {.name = "status",
+     .path = "/v1/events",
+     .type = ARGUMENT_WORD,
+     .words = {"false", "true", "only"},
+     .otherwise = "false",
+     .help = "send `status` events too, or only those"},
     {.name = "last_event_id",
      .type = ARGUMENT_NUMBER,
      .max = INT64_MAX,

@@ -175,7 +175,7 @@ void flow_act_answer(struct request *request)
 
 /* How old an unconfirmed answer may be: since when this node last knew that it was up to date. While it knows
  * of no leader, that was before it lost contact with the majority. */
-static uint64_t age_ms(const struct service_status *node, uint64_t now_ms)
+uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms)
 {
     const struct consensus_status *status = &node->consensus;
     uint64_t taken_ms = now_ms > node->monotonic_ms ? now_ms - node->monotonic_ms : 0;
@@ -196,7 +196,7 @@ uint64_t flow_age_ms(struct request *request)
 {
     struct service_status *node = arena_new(&request->arena, sizeof(*node));
     service_status(request->service, node);
-    return age_ms(node, service_now_ms(request->service));
+    return flow_age_of(node, service_now_ms(request->service));
 }
 
 static void add_age(struct request *request)

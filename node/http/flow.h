@@ -21,6 +21,8 @@ void flow_act(struct request *request);
 void flow_act_answer(struct request *request);
 /** How old this node's state may be; UINT64_MAX: it can't tell. */
 uint64_t flow_age_ms(struct request *request);
+/** The same of a status; any thread. */
+uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms);
 /** Does a read as the query says: at once, or after leadership was confirmed, or when something newer is
  * there. */
 void flow_read(struct request *request);

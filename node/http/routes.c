@@ -8,13 +8,16 @@
 #include "fsm/rollout/plan_draft.h"
 #include "fsm/rollout/rollback.h"
 #include "fsm/trail/alert.h"
-#include "fsm/trail/audit.h"
+#include "fsm/trail/changes_view.h"
+#include "fsm/trail/record_text.h"
 #include "node/http/answers.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/metrics.h"
 #include "node/http/openapi.h"
 #include "node/http/router.h"
+#include "node/http/routes_cluster.h"
+#include "node/http/routes_incidents.h"
 #include "node/http/stream.h"
 #include "node/requests/outcome.h"
 
@@ -95,6 +98,13 @@ static const struct route routes[] = {
      ANSWERS(&ha_member_page_shape)},
     LOCAL("/v1/ha/epochs", ha_epochs, .query = "limit", .id = "list_epochs",
           .about = "The history of leaders, newest first.", ANSWERS(&ha_epoch_page_shape)),
+    READ("/v1/cluster", cluster_view, NULL, .id = "get_cluster",
+         .about = "The cluster's name, colour and URL.", ANSWERS(&cluster_shape)),
+    CHANGE("PUT", "/v1/cluster", "label.set", .id = "set_cluster",
+           .about = "Sets the cluster's name, colour or URL; what is left out stays as it is.",
+           ANSWERS(&cluster_set_shape),
+           EXAMPLE("{\"name\": \"shop-eu\", \"colour\": \"blue\", \"url\": \"https://autonomy.example.com\", "
+                   "\"reason\": \"production\"}")),
     READ("/v1/ha/level", ha_level, NULL, .id = "get_level",
          .about = "The cluster's level, and the level each member supports.", ANSWERS(&level_shape)),
     CHANGE("POST", "/v1/ha/level", "level.raise", .id = "raise_level",
@@ -501,6 +511,40 @@ static const struct route routes[] = {
            .about = "Lets a stage pass although its watch expired as degraded.",
            ANSWERS(&monitor_changed_shape), REASON_EXAMPLE),
 
+    LIST("/v1/incidents", incident_list, "state limit cursor", .id = "list_incidents",
+         .about = "Incidents, newest first.", ANSWERS(&incident_page_shape)),
+    CHANGE("POST", "/v1/incidents", "incident.open", .id = "open_incident", .location = "/v1/incidents",
+           .about = "Opens an incident.", ANSWERS(&incident_shape),
+           EXAMPLE("{\"title\": \"checkout errors\", \"attach\": [\"switch/DISABLE_NEW\"]}")),
+    {.method = "GET",
+     .path = "/v1/incidents/{incident_id}",
+     .kind = ROUTE_SCAN,
+     .view = incident_get,
+     .not_found = "incident_not_found",
+     .id = "get_incident",
+     .about = "One incident, with what its checks say now.",
+     ANSWERS(&incident_shape)},
+    {.method = "GET",
+     .path = "/v1/incidents/{incident_id}/timeline",
+     .kind = ROUTE_SCAN,
+     .view = incident_timeline,
+     .prepare = query_page,
+     .not_found = "incident_not_found",
+     .query = "limit cursor",
+     .id = "list_incident_timeline",
+     .permission = "audit:read",
+     .about = "The audit trail of an incident's time with its notes between, oldest first.",
+     ANSWERS(&timeline_page_shape)},
+    CHANGE("POST", "/v1/incidents/{incident_id}/notes", "incident.note", .id = "note_incident",
+           .about = "Adds a note, also to a closed incident.", ANSWERS(&incident_noted_shape),
+           EXAMPLE("{\"text\": \"the payment provider sees it, too\"}")),
+    CHANGE("POST", "/v1/incidents/{incident_id}/attachments", "incident.attach", .id = "attach_to_incident",
+           .about = "Attaches things of the cluster, references and files, also to a closed incident.",
+           ANSWERS(&incident_shape), EXAMPLE("{\"attach\": [\"review=https://wiki.example.com/1220\"]}")),
+    CHANGE("POST", "/v1/incidents/{incident_id}/close", "incident.close", .id = "close_incident",
+           .about = "Closes an incident, and records the answer of every check.", ANSWERS(&incident_shape),
+           EXAMPLE("{\"cause\": \"a leak in the new worker\", \"reason\": \"the review is on Monday\"}")),
+
     LIST("/v1/alerts/targets", alert_target_list, "limit cursor", .id = "list_alert_targets",
          .about = "Alert targets, and the progress of delivery to each.", ANSWERS(&alert_target_page_shape)),
     CHANGE("PUT", "/v1/alerts/targets/{name}", "alert.target.set", .id = "define_alert_target",
@@ -541,12 +585,22 @@ static const struct route routes[] = {
      .view = audit_query,
      .prepare = audit_query_check,
      .query = "category event_type actor outcome source resource start_time end_time limit cursor order "
-              "format",
+              "format text",
      .id = "list_audit_records",
      .permission = "audit:read",
      .about = "Audit records that match all the given filters.",
      ANSWERS(&audit_page_shape),
      .contents = audit_content},
+    {.method = "GET",
+     .path = "/v1/changes",
+     .kind = ROUTE_SCAN,
+     .view = audit_changes,
+     .prepare = audit_changes_check,
+     .query = "limit",
+     .id = "list_changes",
+     .permission = "audit:read",
+     .about = "What people and monitors have decided lately, newest first.",
+     ANSWERS(&changes_shape)},
     {.method = "GET",
      .path = "/v1/audit/verify",
      .kind = ROUTE_WALK,
@@ -574,10 +628,10 @@ static const struct route routes[] = {
         .about = "A ticket for GET /v1/events, valid for a minute: for browsers, which can't send a header "
                  "with that request.",
         ANSWERS(&ticket_shape)),
-    LOCAL("/v1/events", events_stream, .query = "category event_type last_event_id ticket",
+    LOCAL("/v1/events", events_stream, .query = "category event_type last_event_id status ticket",
           .permission = "audit:read", .id = "follow_events",
           .about = "Every audit record as this node applies it, as an endless stream of server-sent events.",
-          .content = EVENTS_CONTENT_TYPE, ANSWERS(&audit_schema)),
+          .content = EVENTS_CONTENT_TYPE, ANSWERS(&record_shape, &stream_status_shape)),
 
     {.method = "POST",
      .path = "/v1/internal/local-switches",

@@ -1,20 +1,25 @@
 #include "node/http/routes_cluster.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "fsm/view.h"
 #include "node/http/status.h"
 
+#define COPY_OF "copy-of-"
+
 struct cluster_label cluster_shown(const struct service_status *node, const struct cluster_label *label)
 {
-    char name[NAME_BYTES_MAX + 1];
-    struct cluster_label shown = node->copy ? (struct cluster_label){0} : *label;
+    char name[NAME_BYTES_MAX + 1] = "";
+    struct cluster_label shown = {.colour = LABEL_GREY};
     label_name(label, node->consensus.cluster_id, name);
-    if (node->copy)
-        snprintf(shown.name, sizeof shown.name, "copy-of-%.*s", (int)(sizeof shown.name - sizeof "copy-of-"),
+    if (node->copy) {
+        snprintf(shown.name, sizeof shown.name, COPY_OF "%.*s", (int)(sizeof shown.name - sizeof COPY_OF),
                  name);
-    else
-        snprintf(shown.name, sizeof shown.name, "%s", name);
+    } else {
+        shown = *label;
+        memcpy(shown.name, name, sizeof name);
+    }
     return shown;
 }
 

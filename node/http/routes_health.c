@@ -5,15 +5,21 @@
 #include "node/http/answers.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
+#include "node/http/routes_cluster.h"
 #include "node/http/status.h"
 
 static const char *const ok_names[] = {"ok"};
-#define HEALTH(ROW) ROW(WORD, "status", json_string(ok_names[0]), ok_names)
+#define HEALTH(ROW)                                                                                          \
+    ROW(WORD, "status", json_string(ok_names[0]), ok_names)                                                  \
+    ROW(TEXT, "cluster", json_string(label.name))                                                            \
+    ROW(WORD, "colour", json_string(label_colour_names[label.colour]), label_colour_names)
 static const struct field health_fields[] = {HEALTH(DESCRIBED)};
 const struct schema health_shape = SHAPE("health", health_fields);
 
 void health_ok(struct request *request)
 {
+    const struct service_status *node = status_take(request);
+    const struct cluster_label label = cluster_shown(node, &node->label);
     json_t *json = json_object();
     HEALTH(SHOWN)
     answer_json(request, 200, json);

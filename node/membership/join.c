@@ -54,11 +54,13 @@ static json_t *own_record(const struct service *service)
     return record;
 }
 
-/** A cluster of level 1 has no place for a key. */
+/** A cluster of level 1 has no place for a key, and one below 3 none for a browser's URL. */
 static json_t *without_key(const struct service *service, json_t *record)
 {
     if (service->level < 2)
         json_object_del(record, "key");
+    if (service->level < 3)
+        json_object_del(record, "browser_url");
     return record;
 }
 
@@ -180,7 +182,9 @@ static bool is_recorded(const struct service *service)
     const struct member_row *row = members_find(&service->members, service->now.node_id);
     return row && strcmp(row->name, config->name) == 0 && strcmp(row->url, config->api_advertise_url) == 0 &&
            strcmp(row->address, config->wire_advertise) == 0 && strcmp(row->version, NODE_VERSION) == 0 &&
-           row->level == FSM_LEVEL && key_is_recorded(service, row);
+           row->level == FSM_LEVEL && key_is_recorded(service, row) &&
+           (service->level < 3 ||
+            strcmp(row->browser_url, config->tls_advertise_url ? config->tls_advertise_url : "") == 0);
 }
 
 static void announce(struct join *self)
@@ -194,10 +198,14 @@ static void announce(struct join *self)
     char random[33];
     random_id(random);
     snprintf(request_id, sizeof request_id, "announce/%s", random);
+    json_t *record = own_record(service);
+    if (service->config
+            ->tls_advertise_url) /* not in a request to join, which an older node may have to read */
+        json_object_set_new(record, "browser_url", json_string(service->config->tls_advertise_url));
     self->announcing = true;
     self->announce_at_ms = now + backoff_ms(ANNOUNCE_MIN_MS, ANNOUNCE_MAX_MS, self->announce_failures);
-    change_by_node(service, "member.add", request_id, SYSTEM_PRINCIPAL,
-                   without_key(service, own_record(service)), on_announced, self);
+    change_by_node(service, "member.add", request_id, SYSTEM_PRINCIPAL, without_key(service, record),
+                   on_announced, self);
 }
 
 struct join *join_open(struct service *service, void (*joined)(void *context), void *context)

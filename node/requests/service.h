@@ -13,6 +13,7 @@
 #include "base/error.h"
 #include "base/histogram.h"
 #include "consensus/consensus.h"
+#include "fsm/cluster/label.h"
 #include "fsm/fsm.h"
 
 struct service;
@@ -201,9 +202,11 @@ struct service_status {
         uint64_t node_id;
         char name[NAME_BYTES_MAX + 1];
         char url[ADDRESS_BYTES_MAX];
+        char browser_url[ADDRESS_BYTES_MAX]; /* "": `url` */
         char version[32];
     } members[NODES_MAX];
     uint32_t member_count;
+    struct cluster_label label;
     uint64_t monotonic_ms, wall_ms;       /* when this was taken */
     uint64_t write_lag_ms, replay_lag_ms; /* of the best possible successor; UINT64_MAX: unknown */
     uint32_t

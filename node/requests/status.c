@@ -335,8 +335,10 @@ static void fill_members(const struct service *self, struct service_status *out)
         out->members[at].node_id = row->node_id;
         memcpy(out->members[at].name, row->name, sizeof out->members[at].name);
         memcpy(out->members[at].url, row->url, sizeof out->members[at].url);
+        memcpy(out->members[at].browser_url, row->browser_url, sizeof out->members[at].browser_url);
         memcpy(out->members[at].version, row->version, sizeof out->members[at].version);
     }
+    out->label = self->members.label;
     snprintf(out->leader_name, sizeof out->leader_name, "%s", member_name(self, self->now.leader_id));
     snprintf(out->leader_url, sizeof out->leader_url, "%s", member_url(self, self->now.leader_id));
     if (leader_is_ready(self))

@@ -153,7 +153,8 @@ def text_is_what_chat_systems_take(alerts: Alerts) -> None:
     alerts.switch()
     wait_for("two texts", lambda: len(alerts.receiver.events(f"/services/{HIDDEN}")) == 2)
     first = alerts.receiver.events(f"/services/{HIDDEN}")[0]
-    assert first == {"text": f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"}, first
+    sentence = f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"
+    assert first == {"text": f"{sentence}\n{CONSOLE}#/switch/DISABLE_NEW"}, first
     assert "127.0.0.1" in alerts.run("alerts", "targets", "list").stdout
     alerts.run("alerts", "targets", "remove", "chat", "--reason", "enough")
 

@@ -247,6 +247,19 @@ def use_alerts(judge):
     ask("DELETE", "/v1/alerts/rules/errors?reason=r", None, 404)
 
 
+def use_incidents(judge):
+    ask = judge.ask
+    ask("POST", "/v1/incidents", {"title": "errors", "attach": ["switch/DISABLE_NEW"]}, 201)
+    ask("POST", "/v1/incidents/1/notes", {"text": "seen"}, 200)
+    ask("POST", "/v1/incidents/1/attachments", {"attach": ["review=there"], "files": [{"name": "a", "size": 1, "sha256": 64 * "0"}]}, 200)
+    ask("POST", "/v1/incidents/1/close", {}, 422)
+    ask("POST", "/v1/incidents/1/close", {"reason": "r"}, 200)
+    ask("POST", "/v1/incidents/1/close", {"reason": "r"}, 409)
+    for path in ("", "?state=closed", "/1", "/1/timeline"):
+        ask("GET", f"/v1/incidents{path}", status=200)
+    ask("GET", "/v1/incidents/2", status=404)
+
+
 def use_rollback(judge):
     ask = judge.ask
     ask("GET", "/v1/rollback/targets", status=200)
@@ -320,7 +333,7 @@ def use_the_rest(judge):
     ask("DELETE", "/v1/roles/ann@example.com/admin?reason=r", None, 409)
     for path in ("/health", "/v1/health", "/v1/health/read-ready", "/v1/health/write-ready", "/v1/health/quorum", "/v1/health/leader",
                  "/v1/health/audit", "/v1/version", "/v1/support/configuration", "/metrics", "/openapi.json", "/v1/ha/status",
-                 "/v1/ha/quorum", "/v1/ha/members", "/v1/ha/epochs?limit=1", "/v1/audit/verify"):
+                 "/v1/ha/quorum", "/v1/ha/members", "/v1/ha/epochs?limit=1", "/v1/audit/verify", "/v1/cluster"):
         ask("GET", path, status=200)
     for form in judge.document.find("GET", "/v1/audit")["parameters"]:
         for word in form.get("schema", {}).get("enum", []):
@@ -350,6 +363,8 @@ def use_the_rest(judge):
     ask("POST", "/v1/ha/split-brain/recover", {"strategy": "promote-leader", "force": True, "reason": "r"}, 200)
     level = ask("GET", "/v1/ha/level", status=200).json()["level"]
     ask("POST", "/v1/ha/level", {"level": level, "reason": "r"}, 200)
+    ask("PUT", "/v1/cluster", {"colour": "blue", "reason": "r"}, 200)
+    ask("PUT", "/v1/cluster", {"name": "shop", "url": "https://shop.example.com", "reason": "r"}, 200)
     schema = ask("GET", "/v1/ha/migration", status=200).json()["schema"]
     ask("POST", "/v1/ha/migration/rehearsal", {"reason": "r"}, 200)
     ask("POST", "/v1/ha/migration", {"schema": schema, "reason": "r"}, 200)
@@ -403,11 +418,13 @@ def use_prune(judge, cluster):
     ask("GET", f"/v1/audit?limit=1&order=asc&cursor={cursor}", status=410)
     ask("GET", "/v1/audit/verify", status=200)
     ask("GET", "/v1/audit/verify?limit=2", status=200)
+    ask("GET", "/v1/audit?text=true", status=200)
+    ask("GET", "/v1/changes", status=200)
 
 
 def check_events(judge, path, operation, wanted):
     """The data of events is what the document says of them."""
-    content = judge.document.find("GET", path)["responses"]["200"]["content"]
+    content = judge.document.find("GET", path.split("?")[0])["responses"]["200"]["content"]
     (kind, media), = content.items()
     connection = http.client.HTTPConnection("127.0.0.1", judge.node.port, timeout=30)
     connection.request("GET", path, headers={"Last-Event-ID": "0"})
@@ -582,11 +599,13 @@ def test_answers_and_refusals_are_as_the_document_says():
         use_rollouts(judge)
         use_monitors(judge)
         use_alerts(judge)
+        use_incidents(judge)
         use_rollback(judge)
         use_the_rest(judge)
         use_backups(judge, cluster.folder)
         use_what_is_between_nodes(judge)
         check_events(judge, "/v1/events", "follow_events", 10)
+        check_events(judge, "/v1/events?status=only", "follow_events", 1)
         check_events(judge, "/ofrep/v1/events", "follow_flags", 1)
         use_prune(judge, cluster)
         bodies, arguments = check_spoiled_bodies(judge, False), check_spoiled_arguments(judge)

@@ -106,7 +106,7 @@ def test_only_the_proven_are_served():
         late = short.replace(short.split("-")[1], "1700000000")
         ticket = json.loads(ask(node, tester, "/v1/events/ticket", "POST")[1])["ticket"]
         assert ask(node, tester)[0] == ask(node, short)[0] == 200
-        assert ask(node, None, "/v1/health") == (200, '{"status":"ok"}\n')
+        assert json.loads(ask(node, None, "/v1/health")[1]).keys() == {"status", "cluster", "colour"}
         for token, path, headers, status, code in [
                 (None, "/v1/ha/status", {}, 401, "unproven"), (None, "/metrics", {}, 401, "unproven"),
                 (None, "/v1/ha/status", {"Authorization": "Basic YTpi"}, 401, "unproven"),

@@ -170,6 +170,30 @@ FIXTURE_FN const char *random_invitation(const struct draws *a, char *json, size
     return "invitation.use";
 }
 
+/* Incidents about the plans, switches and hosts of the other commands. */
+FIXTURE_FN const char *random_incident(const struct draws *a, char *json, size_t bytes)
+{
+    const uint32_t id = 1 + a->d[1] % 6;
+    switch (a->d[0] % 5) {
+    case 0:
+        snprintf(json, bytes, "{\"title\": \"t\", \"attach\": [\"switch/DISABLE_NEW\"]}");
+        return "incident.open";
+    case 1:
+        snprintf(json, bytes, "{\"incident_id\": \"%u\", \"text\": \"t\"}", id);
+        return "incident.note";
+    case 2:
+        snprintf(json, bytes, "{\"incident_id\": \"%u\", \"attach\": [\"%s%u\"]}", id,
+                 PICK(a->d[2], "plan/p", "plan/p", "switch/k", "host/e", "fix="), a->d[3] % 6);
+        return "incident.attach";
+    case 3:
+        snprintf(json, bytes, "{\"incident_id\": \"%u\"%s}", id, PICK(a->d[2], "", ", \"reason\": \"r\""));
+        return "incident.close";
+    default:
+        snprintf(json, bytes, "{\"name\": \"DISABLE_NEW\", \"behind\": %u}", a->d[2] % 2);
+        return "incident.reach";
+    }
+}
+
 /* Issuers, sessions, limits, and the tokens of hosts. */
 FIXTURE_FN const char *random_identity(const struct draws *a, const struct fixture_log *log, char *json,
                                        size_t bytes)
@@ -377,6 +401,13 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
     const unsigned flag = random_below(r, 4);
     if (r->level >= 3 && a.d[9] % 24 == 1)
         return random_invitation(&a, json, bytes);
+    if (r->level >= 3 && a.d[9] % 24 == 2) {
+        snprintf(json, bytes, "{\"name\": \"shop\", \"colour\": \"%s\", \"url\": \"%s\", \"reason\": \"r\"}",
+                 PICK(a.d[0], "blue", "red", "pink"), PICK(a.d[1], "", "https://a/", "a"));
+        return "label.set";
+    }
+    if (r->level >= 3 && a.d[9] % 6 == 5)
+        return random_incident(&a, json, bytes);
     if (r->level >= 2 && a.d[9] % 3 == 0)
         return random_removal(r, json, bytes);
     switch (random_below(r, 6)) {

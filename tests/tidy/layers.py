@@ -16,7 +16,7 @@ MAY_INCLUDE = {
     "base": [],
     "fsm": ["base/", "fsm/trail/audit.h"],  # itself; of its rooms it knows no more than what a record looks like
     "consensus": ["base/"],
-    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/rollout/monitor_rule.h", "fsm/rollout/plan.h", "fsm/rollout/targets.h"],
+    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/record_text.h", "fsm/rollout/monitor_rule.h", "fsm/rollout/plan.h", "fsm/rollout/targets.h"],
     "chaos": ["base/", "fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h"],
 }
 
@@ -36,12 +36,13 @@ MAY_INCLUDE["node/serve"] = ["base/"]
 
 # The rooms of fsm/, and which others each may include; what stands in fsm/ itself is for all of them, and brings them together.
 FSM_ROOMS = {
-    "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/"],  # keys of members; what commands touch
+    "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],  # keys of members; what commands touch
     "fsm/cluster": [],
     "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],
     "fsm/fleet": ["fsm/rollout/"],
-    "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/"],
+    "fsm/incident": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],
+    "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/incident/incident.h"],
 }
 for room, others in FSM_ROOMS.items():
     MAY_INCLUDE[room] = ["base/", *others]

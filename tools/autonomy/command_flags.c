@@ -299,6 +299,21 @@ const struct flag with_level_raise[] = {
      .help = "the new level; when absent, the highest that any member supports"},
     {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"},
     {0}};
+const struct flag with_cluster_set[] = {
+    {.name = "name", .type = FLAG_WORD, .value = "NAME", .help = "what people call the cluster: shop-eu"},
+    {.name = "colour",
+     .also = "color",
+     .type = FLAG_CHOICE,
+     .value = "COLOUR",
+     .choices = "grey|blue|green|red|violet|orange",
+     .help = "of the console's top bar"},
+    {.name = "url",
+     .type = FLAG_WORD,
+     .blank = true,
+     .value = "URL",
+     .help = "where browsers reach the cluster, for the links in alerts; \"\" removes it"},
+    REASON_ROW(true),
+    {0}};
 const struct flag with_drill[] = {REASON_ROW(true), {0}};
 const struct flag with_reason[] = {REASON_ROW(false), {0}};
 const struct flag with_reason_must[] = {REASON_ROW(true), {0}};
@@ -632,7 +647,7 @@ const struct flag with_alert_rule[] = {
         {.name = "event-type",                                                                               \
          .type = FLAG_WORD,                                                                                  \
          .value = "EVENT",                                                                                   \
-         .help = "only this event: rollback.executed"},                                                      \
+         .help = "only these events: rollback.executed,flags.set"},                                          \
         {.name = "actor",                                                                                    \
          .type = FLAG_WORD,                                                                                  \
          .value = "ID",                                                                                      \
@@ -742,6 +757,11 @@ const struct flag with_bundle[] = {
      .repeat = true,
      .value = "FILE",
      .help = "a log whose end is included, redacted; when absent, `log` beside the configuration file"},
+    {.name = "incident",
+     .type = FLAG_NUMBER,
+     .optional = true,
+     .value = "[NUMBER]",
+     .help = "attach the bundle to this incident, or to the only open one"},
     {0}};
 const struct flag with_artifact_build[] = {
     {.name = "archive",

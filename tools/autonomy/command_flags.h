@@ -29,6 +29,7 @@ extern const struct flag with_rollback_preview[];
 extern const struct flag with_rollback_execute[];
 extern const struct flag with_failover[];
 extern const struct flag with_level_raise[];
+extern const struct flag with_cluster_set[];
 extern const struct flag with_drill[];
 extern const struct flag with_flags_remove[];
 extern const struct flag with_reason[];

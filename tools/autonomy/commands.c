@@ -1,4 +1,5 @@
 /* Every command there is: one row each. */
+#include "tools/autonomy/cluster_label.h"
 #include "tools/autonomy/command_flags.h"
 
 #include <stddef.h>
@@ -6,6 +7,7 @@
 #include "tools/autonomy/access_commands.h"
 #include "tools/autonomy/alerts.h"
 #include "tools/autonomy/artifact_commands.h"
+#include "tools/autonomy/incident.h"
 #include "tools/autonomy/restarts.h"
 #include "tools/autonomy/switches.h"
 
@@ -287,6 +289,19 @@ const struct command command_table[] = {
                "Send it to the copy itself, with --orchestrator-url.",
      .example = "autonomy ha backup activate --orchestrator-url http://127.0.0.1:9101 --reason \"the site "
                 "burnt down\""},
+    {.path = "cluster show",
+     .summary = "The cluster's name, colour and URL",
+     .run = run_cluster_show,
+     .sets = {with_server_read, with_output_text},
+     .example = "autonomy cluster show"},
+    {.path = "cluster set",
+     .summary = "Name the cluster, and say where alerts link to",
+     .run = run_cluster_set,
+     .sets = {with_cluster_set, with_server_write, with_output_text},
+     .needs_operator = true,
+     .detail = "The console shows the name on the colour, so that nobody mistakes one cluster for another. "
+               "What you leave out stays as it is.",
+     .example = "autonomy cluster set --name shop-eu --colour blue --reason \"production\""},
     {.path = "migrate plan",
      .summary = "The schema of the stored data, and the steps to the next one",
      .run = run_migrate_plan,
@@ -522,6 +537,7 @@ const struct command command_table[] = {
          "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors it "
          "says how often such a version would be rolled back. docs/monitor.md has the settings.",
      .example = "autonomy monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%"},
+    INCIDENT_COMMANDS,
     ALERT_COMMANDS,
     ACCESS_COMMANDS,
     {.path = "audit query",
@@ -627,10 +643,12 @@ const struct command_group command_groups[] = {
     {"relay", "Files that hosts send elsewhere"},
     {"rollback", "Preview and execute rollbacks of any kind"},
     {"ha", "Leadership, quorum, members and backups"},
+    {"cluster", "The name, colour and URL by which people know it"},
     {"migrate", "Bring stored data to a new release's schema"},
     {"flags", "Settings that programs read while they run"},
     {"kill-switch", "Set flags to their safe values in an emergency"},
     {"monitor", "Health monitors that roll back automatically"},
+    {"incident", "Notes, timeline, and what is still missing"},
     {"alerts", "Who is told what, and what Alertmanager may halt"},
     {"rbac", "Who may do what, and how they prove who they are"},
     {"audit", "The trail of every change: query, export, verify"},

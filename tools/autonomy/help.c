@@ -164,8 +164,8 @@ static const struct command *command_at(const char *path)
 /** `help all` has it. */
 static bool is_needed_once(const char *word)
 {
-    static const char *const words[] = {"alerts", "artifact", "completion", "config",
-                                        "logout", "mcp",      "migrate",    "version"};
+    static const char *const words[] = {"alerts", "artifact", "cluster", "completion", "config",
+                                        "logout", "mcp",      "migrate", "version",    "support-bundle"};
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strcmp(words[i], word) == 0)
             return true;

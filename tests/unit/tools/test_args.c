@@ -316,7 +316,8 @@ static void every_example_parses(void **state)
         struct cli cli = {.err = stderr, .out = stdout, .argument_count = (uint32_t)words.we_wordc - 1};
         bool help = false;
         arena_init(&cli.arena, 1u << 20);
-        cli.arguments = (const char **)words.we_wordv + 1;
+        cli.arguments = arena_new(&cli.arena, words.we_wordc * sizeof(char *)); /* parsing rewrites times */
+        memcpy((void *)cli.arguments, (void *)(words.we_wordv + 1), cli.argument_count * sizeof(char *));
         assert_int_equal(args_parse(&cli, &help), CLI_DONE);
         assert_false(help);
         assert_string_equal(cli.command->path, command_table[i].path);

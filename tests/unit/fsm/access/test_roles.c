@@ -89,6 +89,7 @@ static void roles_have_what_they_are_for(void **state)
         {"killswitch:activate", "operator"},
         {"killswitch:reset", "operator"},
         {"killswitch:approve", "operator approver"},
+        {"incident:write", "operator approver"},
         {"ha:write", "operator"},
         {"alerts:write", ""},
         {"audit:prune", ""},

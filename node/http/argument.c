@@ -81,6 +81,7 @@ static const struct argument arguments[] = {
          "only hosts that are silent, or on which something has failed, keeps ending or has changed files"},
     {.name = "phase", .type = ARGUMENT_WORD, .of = &plan_schema, .field = "phase"},
     {.name = "state", .type = ARGUMENT_WORD, .of = &plan_node_schema, .field = "state"},
+    {.name = "state", .path = "/v1/incidents", .type = ARGUMENT_WORD, .words = {"open", "closed"}},
 
     {.name = "flagConfigEtag", .type = ARGUMENT_TEXT, .help = "of the event that the client asks again for"},
     {.name = "flagConfigLastModified", .type = ARGUMENT_TEXT, .help = "likewise"},

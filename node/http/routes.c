@@ -20,6 +20,7 @@
 #include "node/http/router.h"
 #include "node/http/routes_attention.h"
 #include "node/http/routes_cluster.h"
+#include "node/http/routes_incidents.h"
 #include "node/http/routes_preview.h"
 #include "node/http/stream.h"
 #include "node/requests/outcome.h"
@@ -551,6 +552,40 @@ static const struct route routes[] = {
     CHANGE("POST", "/v1/monitors/{plan_id}/acknowledge", "monitor.acknowledge", .id = "acknowledge_monitor",
            .about = "Lets a stage pass although its watch expired as degraded.",
            ANSWERS(&monitor_changed_shape), REASON_EXAMPLE),
+
+    LIST("/v1/incidents", incident_list, "state limit cursor", .id = "list_incidents",
+         .about = "Incidents, newest first.", ANSWERS(&incident_page_shape)),
+    CHANGE("POST", "/v1/incidents", "incident.open", .id = "open_incident", .location = "/v1/incidents",
+           .about = "Opens an incident.", ANSWERS(&incident_shape),
+           EXAMPLE("{\"title\": \"checkout errors\", \"attach\": [\"switch/DISABLE_NEW\"]}")),
+    {.method = "GET",
+     .path = "/v1/incidents/{incident_id}",
+     .kind = ROUTE_SCAN,
+     .view = incident_get,
+     .not_found = "incident_not_found",
+     .id = "get_incident",
+     .about = "One incident, with what its checks say now.",
+     ANSWERS(&incident_shape)},
+    {.method = "GET",
+     .path = "/v1/incidents/{incident_id}/timeline",
+     .kind = ROUTE_SCAN,
+     .view = incident_timeline,
+     .prepare = query_page,
+     .not_found = "incident_not_found",
+     .query = "limit cursor",
+     .id = "list_incident_timeline",
+     .permission = "audit:read",
+     .about = "The audit trail of an incident's time with its notes between, oldest first.",
+     ANSWERS(&timeline_page_shape)},
+    CHANGE("POST", "/v1/incidents/{incident_id}/notes", "incident.note", .id = "note_incident",
+           .about = "Adds a note, also to a closed incident.", ANSWERS(&incident_noted_shape),
+           EXAMPLE("{\"text\": \"the payment provider sees it, too\"}")),
+    CHANGE("POST", "/v1/incidents/{incident_id}/attachments", "incident.attach", .id = "attach_to_incident",
+           .about = "Attaches things of the cluster, references and files, also to a closed incident.",
+           ANSWERS(&incident_shape), EXAMPLE("{\"attach\": [\"review=https://wiki.example.com/1220\"]}")),
+    CHANGE("POST", "/v1/incidents/{incident_id}/close", "incident.close", .id = "close_incident",
+           .about = "Closes an incident, and records the answer of every check.", ANSWERS(&incident_shape),
+           EXAMPLE("{\"cause\": \"a leak in the new worker\", \"reason\": \"the review is on Monday\"}")),
 
     LIST("/v1/alerts/targets", alert_target_list, "limit cursor", .id = "list_alert_targets",
          .about = "Alert targets, and the progress of delivery to each.", ANSWERS(&alert_target_page_shape)),

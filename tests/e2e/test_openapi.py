@@ -249,6 +249,19 @@ def use_alerts(judge):
     ask("DELETE", "/v1/alerts/rules/errors?reason=r", None, 404)
 
 
+def use_incidents(judge):
+    ask = judge.ask
+    ask("POST", "/v1/incidents", {"title": "errors", "attach": ["switch/DISABLE_NEW"]}, 201)
+    ask("POST", "/v1/incidents/1/notes", {"text": "seen"}, 200)
+    ask("POST", "/v1/incidents/1/attachments", {"attach": ["review=there"], "files": [{"name": "a", "size": 1, "sha256": 64 * "0"}]}, 200)
+    ask("POST", "/v1/incidents/1/close", {}, 422)
+    ask("POST", "/v1/incidents/1/close", {"reason": "r"}, 200)
+    ask("POST", "/v1/incidents/1/close", {"reason": "r"}, 409)
+    for path in ("", "?state=closed", "/1", "/1/timeline"):
+        ask("GET", f"/v1/incidents{path}", status=200)
+    ask("GET", "/v1/incidents/2", status=404)
+
+
 def use_rollback(judge):
     ask = judge.ask
     ask("GET", "/v1/rollback/targets", status=200)
@@ -591,6 +604,7 @@ def test_answers_and_refusals_are_as_the_document_says():
         use_rollouts(judge)
         use_monitors(judge)
         use_alerts(judge)
+        use_incidents(judge)
         use_rollback(judge)
         use_the_rest(judge)
         use_backups(judge, cluster.folder)

@@ -36,14 +36,15 @@ MAY_INCLUDE["node/serve"] = ["base/"]
 
 # The rooms of fsm/, and which others each may include; what stands in fsm/ itself is for all of them, and brings them together.
 FSM_ROOMS = {
-    "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/"],  # keys of members; what commands touch
+    "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],  # keys of members; what commands touch
     "fsm/attention": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h"],
     "fsm/cluster": [],
     "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
     "fsm/preview": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],
     "fsm/fleet": ["fsm/rollout/"],
-    "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/"],
+    "fsm/incident": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],
+    "fsm/trail": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/incident/incident.h"],
 }
 for room, others in FSM_ROOMS.items():
     MAY_INCLUDE[room] = ["base/", *others]

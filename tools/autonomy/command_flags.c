@@ -757,6 +757,11 @@ const struct flag with_bundle[] = {
      .repeat = true,
      .value = "FILE",
      .help = "a log whose end is included, redacted; when absent, `log` beside the configuration file"},
+    {.name = "incident",
+     .type = FLAG_NUMBER,
+     .optional = true,
+     .value = "[NUMBER]",
+     .help = "attach the bundle to this incident, or to the only open one"},
     {0}};
 const struct flag with_artifact_build[] = {
     {.name = "archive",

@@ -8,6 +8,7 @@
 #include "tools/autonomy/access_commands.h"
 #include "tools/autonomy/alerts.h"
 #include "tools/autonomy/artifact_commands.h"
+#include "tools/autonomy/incident.h"
 #include "tools/autonomy/restarts.h"
 #include "tools/autonomy/switches.h"
 
@@ -537,6 +538,7 @@ const struct command command_table[] = {
          "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors it "
          "says how often such a version would be rolled back. docs/monitor.md has the settings.",
      .example = "autonomy monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%"},
+    INCIDENT_COMMANDS,
     ALERT_COMMANDS,
     ACCESS_COMMANDS,
     {.path = "audit query",
@@ -656,6 +658,7 @@ const struct command_group command_groups[] = {
     {"flags", "Settings that programs read while they run"},
     {"kill-switch", "Set flags to their safe values in an emergency"},
     {"monitor", "Health monitors that roll back automatically"},
+    {"incident", "Notes, timeline, and what is still missing"},
     {"alerts", "Who is told what, and what Alertmanager may halt"},
     {"rbac", "Who may do what, and how they prove who they are"},
     {"audit", "The trail of every change: query, export, verify"},

@@ -21,6 +21,7 @@ struct name {
     uint64_t began_ms;             /* the look-up under way, or the last one */
     uint64_t ended_ms;             /* the last one; 0: none has */
     int failure;                   /* what the last one said: 0 or EAI_... */
+    bool doubted;                  /* since the last one began */
     bool busy;                     /* a thread looks it up: this place can't be given away */
 };
 
@@ -200,6 +201,7 @@ static void begin(struct name *name, uint64_t now)
     if (name->busy || busy_count == RESOLVER_LOOKUPS_MAX)
         return;
     name->busy = true;
+    name->doubted = false;
     name->began_ms = now;
     busy_count++;
     if (pthread_create(&thread, NULL, run, name) == 0) {
@@ -222,7 +224,9 @@ static enum error_code judge(struct name *name, uint64_t now, struct error *erro
 {
     const bool known = name->answer.count > 0, ended = name->ended_ms > 0,
                failed = ended && name->failure != 0;
-    const uint64_t kept_ms = failed ? RESOLVER_RETRY_MS : RESOLVER_FRESH_MS;
+    const uint64_t kept_ms = failed          ? RESOLVER_RETRY_MS
+                             : name->doubted ? RESOLVER_DOUBT_MS
+                                             : RESOLVER_FRESH_MS;
     if (!name->busy && ended && now - name->ended_ms < kept_ms)
         return known ? ERROR_OK : say_failure(name->host, name->failure, error);
     begin(name, now);
@@ -249,4 +253,13 @@ enum error_code resolver_find(const char *host, struct resolver_answer *out, str
         *out = name->answer;
     pthread_mutex_unlock(&lock);
     return code;
+}
+
+void resolver_doubt(const char *host)
+{
+    pthread_mutex_lock(&lock);
+    for (uint32_t i = 0; i < RESOLVER_NAMES_MAX; i++)
+        if (strcmp(names[i].host, host) == 0)
+            names[i].doubted = true;
+    pthread_mutex_unlock(&lock);
 }

@@ -6,6 +6,7 @@
  *
  * What is known:
  *   - an answer of the last RESOLVER_FRESH_MS is taken as it is; later the name is looked up anew;
+ *   - one that has led nowhere is taken for RESOLVER_DOUBT_MS only: a container has a new address at every start;
  *   - while that is under way, the last good answer stands in after RESOLVER_PATIENCE_MS, and at once when
  * the look-up before it failed: servers that are dead cost nothing;
  *   - the last good answer stays, however often the name isn't found afterwards, and over a restart. It may
@@ -22,6 +23,7 @@
 #include "base/error.h"
 
 #define RESOLVER_FRESH_MS      5000u
+#define RESOLVER_DOUBT_MS      100u  /* so a host that is down costs ten look-ups a second at most */
 #define RESOLVER_PATIENCE_MS   100u  /* a server that is well answers sooner */
 #define RESOLVER_RETRY_MS      1000u /* a name that wasn't found is looked up again after so long */
 #define RESOLVER_ASK_AGAIN_MS  5u    /* what a caller sensibly waits after ERROR_BUSY */
@@ -38,6 +40,8 @@ struct resolver_answer {
  * @return ERROR_OK; ERROR_BUSY: it is being looked up, ask again; ERROR_NOT_FOUND: there is no such name;
  *         ERROR_UNAVAILABLE: no server says */
 enum error_code resolver_find(const char *host, struct resolver_answer *out, struct error *error) MUST_USE;
+/** What was found for this host refused, was silent, or was somebody else: the next caller has it looked up anew. */
+void resolver_doubt(const char *host);
 
 #define RESOLVER_TEXT_BYTES 46u /* an IPv6 address with its NUL */
 /** "192.0.2.7", "2001:db8::7" */

@@ -32,6 +32,8 @@ void link_close(struct wire_link *link)
         return;
     if (link->state == LINK_OPEN)
         wire_seen_alive(&wire->seen, link->node_id, wire_now(wire));
+    else if (link->peer != NULL)
+        wire_stream_doubt(link->stream);
     link->state = LINK_ENDED;
     if (link->peer != NULL) {
         CHECK(link->peer->link == link, "a peer with another link than its own");

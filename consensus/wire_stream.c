@@ -338,6 +338,11 @@ struct wire_stream *wire_stream_connect(uv_loop_t *loop, struct tls *tls, const 
     return self;
 }
 
+void wire_stream_doubt(const struct wire_stream *self)
+{
+    resolver_doubt(self->host);
+}
+
 struct wire_stream *wire_stream_accept(uv_loop_t *loop, struct tls *tls, uv_stream_t *listener,
                                        const struct wire_stream_events *events, void *context)
 {

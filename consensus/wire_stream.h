@@ -35,6 +35,8 @@ struct wire_stream_events {
 struct wire_stream *wire_stream_connect(uv_loop_t *loop, struct tls *tls, const char *address,
                                         uint32_t attempt, const struct wire_stream_events *events,
                                         void *context) __attribute__((returns_nonnull));
+/** Of an outgoing one: the peer wasn't at the address that its name led to. */
+void wire_stream_doubt(const struct wire_stream *self);
 /** Takes the connection that waits at the listener and begins to read. */
 struct wire_stream *wire_stream_accept(uv_loop_t *loop, struct tls *tls, uv_stream_t *listener,
                                        const struct wire_stream_events *events, void *context)

@@ -203,6 +203,8 @@ static void finish_calls(struct client *self)
             continue;
         }
         describe(call, code, &answer);
+        if (answer.status == 0)
+            locate_doubt(call->url);
         finish(call, &answer);
     }
 }

@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <stdio.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/limits.h"
 #include "base/resolver.h"
@@ -57,4 +58,11 @@ enum error_code locate(void *easy, const char *url, struct curl_slist **kept, st
     curl_free(port);
     curl_url_cleanup(parts);
     return code;
+}
+
+void locate_doubt(const char *url)
+{
+    char host[ADDRESS_BYTES_MAX];
+    address_host(url, host);
+    resolver_doubt(host);
 }

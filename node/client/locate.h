@@ -13,3 +13,5 @@ struct curl_slist;
  * @param kept  what the handle borrows from now on, or NULL; free it after the handle
  * @return what resolver_find() returns; ERROR_INVALID for what is no URL */
 enum error_code locate(void *easy, const char *url, struct curl_slist **kept, struct error *error) MUST_USE;
+/** A request to this URL got no answer: its host may have moved. */
+void locate_doubt(const char *url);

@@ -117,6 +117,7 @@ static void describe(struct outside_post *post, CURLcode code)
         post->answer.cut = code == CURLE_WRITE_ERROR;
         post->answer.retry_after_ms = retry_after_s > 0 ? (uint64_t)retry_after_s * 1000u : 0;
     } else {
+        locate_doubt(post->url);
         snprintf(post->answer.detail, sizeof post->answer.detail, "%s",
                  post->fault[0] ? post->fault : curl_easy_strerror(code));
     }

@@ -157,6 +157,8 @@ static enum error_code perform(struct exchange *self, const char *url, const cha
                       : detail[0] != 0                    ? detail
                                                           : curl_easy_strerror(code);
     (void)curl_easy_getinfo(self->easy, CURLINFO_RESPONSE_CODE, status);
+    if (*status == 0)
+        locate_doubt(url);
     if (atomic_load(self->closing))
         return error_set(error, ERROR_CLOSED, "this node is stopping");
     if (self->silent)

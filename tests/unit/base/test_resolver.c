@@ -185,6 +185,29 @@ static void last_good_answer_stands_in(void **state)
         assert_int_equal(find("moved.example", &answer, &error), ERROR_OK);
 }
 
+/* Goal: an address that led nowhere is looked up anew, however fresh; doubts without end make no storm. */
+static void doubted_answer_is_looked_up_anew(void **state)
+{
+    (void)state;
+    struct resolver_answer answer;
+    assert_int_equal(find("pod.example", &answer, NULL), ERROR_OK);
+    address = 0x0a000002;
+    resolver_doubt("pod.example");
+    let_pass(RESOLVER_DOUBT_MS + 1);
+    assert_int_equal(resolver_find("pod.example", &answer, NULL), ERROR_BUSY);
+    do
+        assert_int_equal(find("pod.example", &answer, NULL), ERROR_OK);
+    while (found_address(&answer) != 0x0a000002);
+
+    const uint64_t began_ms = clock_monotonic_ms();
+    asked = 0;
+    while (asked < 3) {
+        resolver_doubt("pod.example");
+        assert_int_equal(find("pod.example", &answer, NULL), ERROR_OK);
+    }
+    assert_true(clock_monotonic_ms() - began_ms >= 2 * RESOLVER_DOUBT_MS);
+}
+
 /* Goal: names that hang are bounded, and cost names in figures or known ones nothing. */
 static void many_hanging_names_are_bounded(void **state)
 {
@@ -247,6 +270,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(name_is_looked_up_once_for_many, set_up, tear_down),
         cmocka_unit_test_setup_teardown(missing_name_says_so_and_is_asked_for_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(last_good_answer_stands_in, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(doubted_answer_is_looked_up_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(answers_outlive_the_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(many_hanging_names_are_bounded, set_up, tear_down),
     };

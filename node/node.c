@@ -269,6 +269,7 @@ static void describe(void *context, struct service_status *out)
     struct node *self = context;
     out->backup_newest_ms = backup_jobs_newest_ms(self->backups);
     out->alert_targets_failing = alerts_failing(self->alerts);
+    out->hang_ms = supervisor_hang_ms(&self->supervisor);
     quorum_look(self->quorum);
     trust_follow(self);
 }

@@ -14,6 +14,8 @@
 #include "node/node_internal.h"
 #include "node/requests/status.h"
 
+#define HANG_MS 15000u /* half of WatchdogSec in autonomyd.service */
+
 static void tell(const struct supervisor *self, const char *state)
 {
 #ifdef AUTONOMY_HAVE_SYSTEMD
@@ -113,6 +115,11 @@ void supervisor_describe(const struct node *node, char out[SUPERVISOR_LINE_BYTES
 }
 
 /* --- that it lives --- */
+
+uint64_t supervisor_hang_ms(const struct supervisor *self)
+{
+    return self->every_ms != 0 ? self->every_ms : HANG_MS;
+}
 
 static bool disk_moves(struct supervisor *self, uint64_t busy_ms)
 {

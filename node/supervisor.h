@@ -7,7 +7,7 @@
  * other nodes go on. A full disk is no reason: the node serves reads, and refuses writes until there is
  * space.
  *
- * Without a supervisor all of this does nothing.
+ * Without a supervisor all of this does nothing. One that asks instead gets the same verdict from /v1/health/live.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -34,6 +34,8 @@ void supervisor_ready(struct supervisor *self);
 /** Called every PUBLISH_MS: says what the node does, and that it lives. */
 void supervisor_turn(struct supervisor *self, const struct node *node);
 void supervisor_stopping(struct supervisor *self);
+/** A turn of the loop or a write that takes this long hangs. Without a watchdog: as with that of the package. */
+uint64_t supervisor_hang_ms(const struct supervisor *self);
 
 /** What supervisor_turn() says: role, cluster and what is wrong. */
 void supervisor_describe(const struct node *node, char out[SUPERVISOR_LINE_BYTES]);

@@ -46,26 +46,52 @@ static bool is_removed(const struct service_status *node)
     return node->removed != NULL && node->removed[0] != '\0';
 }
 
-void health_read_ready(struct request *request)
+/* Why this node has no state to read from; "" when it has. */
+static const char *read_obstacle(struct request *request, const struct service_status *node)
 {
-    struct service_status *node = status_take(request);
     struct error error = {0};
     struct view *view = NULL;
-    if (node->stopping) {
-        answer_ready(request, "this node is shutting down");
-    } else if (!node->joined) {
-        answer_ready(request, absence(node));
-    } else if (is_removed(node)) {
-        answer_ready(request, node->removed);
-    } else if (service_view(request->service, &view, &error) != ERROR_OK) {
-        answer_ready(request, error.message);
-    } else {
-        service_view_close(request->service, view);
-        /* Until then it evaluates no flags: a load balancer has to know. */
-        answer_ready(request, service_caught_up(request->service)
-                                  ? ""
-                                  : "this node has started and is still catching up");
-    }
+    if (node->stopping)
+        return "this node is shutting down";
+    if (!node->joined)
+        return absence(node);
+    if (is_removed(node))
+        return node->removed;
+    if (service_view(request->service, &view, &error) != ERROR_OK)
+        return arena_printf(&request->arena, "%s", error.message);
+    service_view_close(request->service, view);
+    /* Until then it evaluates no flags: a load balancer has to know. */
+    return service_caught_up(request->service) ? "" : "this node has started and is still catching up";
+}
+
+void health_read_ready(struct request *request)
+{
+    answer_ready(request, read_obstacle(request, status_take(request)));
+}
+
+/* A lost quorum doesn't end it: an orchestrator would take every node out of service, though each can still be read. */
+void health_joined(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    const char *obstacle = read_obstacle(request, node);
+    if (obstacle[0] == '\0' && !node->settled)
+        obstacle = node->consensus.quorum ? "this node is still catching up, or waits to become a voter"
+                                          : "no leader has reached this node since it started";
+    answer_ready(request, obstacle);
+}
+
+/* The rule of node/supervisor.h. The loop publishes the status, so an old one tells of a loop that hangs. */
+void health_live(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    const uint64_t loop_ms = service_now_ms(request->service) - node->monotonic_ms,
+                   disk_ms = node->consensus.disk_busy_ms;
+    const char *what = loop_ms >= disk_ms ? "this node's loop" : "a write to the disk";
+    const unsigned long long stuck_ms = loop_ms >= disk_ms ? loop_ms : disk_ms;
+    if (node->hang_ms == 0 || stuck_ms < node->hang_ms)
+        answer_ready(request, "");
+    else
+        answer_ready(request, arena_printf(&request->arena, "%s has been stuck for %llu ms", what, stuck_ms));
 }
 
 /* Why this node isn't the write authority; "" when it is. */

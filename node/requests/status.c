@@ -32,6 +32,7 @@ struct status {
     uint64_t published_ms, doubt_until_ms; /* the last look; this node doesn't claim to lead before */
     bool removed;                          /* as it was logged */
     bool complete;                         /* this state had all that was committed, once since the start */
+    bool settled;                          /* see struct service_status */
     bool confirming;
     struct service_call confirm;
 
@@ -428,6 +429,17 @@ static void note_catching_up(struct service *self)
                                             up_ms > LEADER_TIMEOUTS * self->config->election_timeout_ms));
 }
 
+/** Would the cluster lose nothing by counting on this node? A follower hears its leader only over a connection that
+ * the leader has made, and answers over one of its own. */
+static bool takes_part(const struct service *self)
+{
+    const struct consensus_member *own = member_configured(self, self->now.node_id),
+                                  *leader = member_configured(self, self->now.leader_id);
+    const struct member_row *row = members_find(&self->members, self->now.node_id);
+    return self->status->complete && self->now.quorum && leader && leader->connected && own && row &&
+           (row->stays_standby || (own->role == MEMBER_VOTER && row->role == MEMBER_VOTER));
+}
+
 void status_publish(struct service *self)
 {
     status_refresh(self);
@@ -442,6 +454,7 @@ void status_publish(struct service *self)
     out.started_wall_ms = self->status->started_wall_ms;
     out.backup_every_ms = self->config->backup_every_ms;
     out.joined = self->joined;
+    out.settled = self->status->settled = self->status->settled || takes_part(self);
     if (self->founding)
         snprintf(out.founding, sizeof out.founding, "%016" PRIx64, self->now.node_id);
     out.fenced = self->fenced;

@@ -306,4 +306,5 @@ def test_the_filter_lets_a_whole_life_through():
         assert used <= allowed, sorted(used - allowed)
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

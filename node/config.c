@@ -16,6 +16,8 @@
 #include "base/check.h"
 #include "base/document.h"
 #include "base/network.h"
+#include "base/variables.h"
+#include "node/config_rules.h"
 #include "node/config_text.h"
 
 /* --- the settings --- */
@@ -42,7 +44,7 @@ struct raw_api {
     size_t names_count, proxies_count;
 };
 struct raw_tls {
-    const char *dir, *listen, *certificate, *key;
+    const char *dir, *authority_key, *listen, *certificate, *key;
 };
 struct raw_wire {
     const char *listen, *advertise;
@@ -63,9 +65,10 @@ struct raw_backup {
     const char *dir, *every, *keep;
 };
 struct raw {
-    const char *name, *data_dir, *bootstrap, *stay_standby, *replace_dead_after, *insecure, *security,
-        *election_timeout_ms, *heartbeat_ms, *snapshot_entries, *trailing_entries, *split_brain_search_ms,
-        *reserve_bytes, *transfer_bytes_per_s, *slow_turn_ms, *log_level;
+    const char *name, *data_dir, *bootstrap, *stay_standby, *replace_dead_after, *remove_dead_after,
+        *rejoin_when_removed, *memory_bytes, *insecure, *security, *election_timeout_ms, *heartbeat_ms,
+        *snapshot_entries, *trailing_entries, *split_brain_search_ms, *reserve_bytes, *transfer_bytes_per_s,
+        *slow_turn_ms, *log_level;
     struct raw_api api;
     struct raw_wire wire;
     struct raw_tls tls;
@@ -97,7 +100,7 @@ struct setting {
     }
 
 static const struct setting settings[] = {
-    SETTING("name", KIND_NAME, name, name, 1, NAME_BYTES_MAX, NULL, true),
+    SETTING("name", KIND_NAME, name, name, 1, NAME_BYTES_MAX, NULL, false),
     SETTING("data_dir", KIND_TEXT, data_dir, data_dir, 1, 1024, NULL, true),
     SETTING("api.listen", KIND_ADDRESS, api.listen, api_listen, 0, 0, "127.0.0.1:7101", false),
     SETTING("api.advertise_url", KIND_URL, api.advertise_url, api_advertise_url, 0, 0, NULL, false),
@@ -116,8 +119,12 @@ static const struct setting settings[] = {
     SETTING("stay_standby", KIND_BOOL, stay_standby, stay_standby, 0, 1, "false", false),
     SETTING("replace_dead_after", KIND_DURATION, replace_dead_after, replace_dead_after_ms, 0,
             720ull * HOUR_MS, "0", false),
+    SETTING("remove_dead_after", KIND_DURATION, remove_dead_after, remove_dead_after_ms, 0, 720ull * HOUR_MS,
+            "0", false),
+    SETTING("rejoin_when_removed", KIND_BOOL, rejoin_when_removed, rejoin_when_removed, 0, 1, "false", false),
     SETTING("security", KIND_SECURITY, security, security, 0, 0, "off", false),
     SETTING("tls.dir", KIND_TEXT, tls.dir, tls_dir, 1, 1024, NULL, false),
+    SETTING("tls.authority_key", KIND_TEXT, tls.authority_key, tls_authority_key, 1, 1024, NULL, false),
     SETTING("tls.listen", KIND_ADDRESS, tls.listen, tls_listen, 0, 0, NULL, false),
     SETTING("tls.certificate", KIND_TEXT, tls.certificate, tls_certificate, 1, 1024, NULL, false),
     SETTING("tls.key", KIND_TEXT, tls.key, tls_key, 1, 1024, NULL, false),
@@ -129,6 +136,7 @@ static const struct setting settings[] = {
     SETTING("trailing_entries", KIND_U32, trailing_entries, trailing_entries, 0, 100000000, "8192", false),
     SETTING("split_brain_search_ms", KIND_U32, split_brain_search_ms, split_brain_search_ms, 0, 86400000,
             "60000", false),
+    SETTING("memory_bytes", KIND_BYTES, memory_bytes, memory_bytes, 0, 1024 * GIB, "0", false),
     SETTING("reserve_bytes", KIND_BYTES, reserve_bytes, reserve_bytes, 1 * MIB, 1024 * GIB, "64MiB", false),
     SETTING("transfer_bytes_per_s", KIND_BYTES, transfer_bytes_per_s, transfer_bytes_per_s, 0, 1024 * GIB,
             "0", false),
@@ -178,8 +186,9 @@ static const struct field api_fields[] = {WRITTEN(raw_api, listen),
 SECTION_SCHEMA(api);
 static const struct field wire_fields[] = {WRITTEN(raw_wire, listen), WRITTEN(raw_wire, advertise)};
 SECTION_SCHEMA(wire);
-static const struct field tls_fields[] = {WRITTEN(raw_tls, dir), WRITTEN(raw_tls, listen),
-                                          WRITTEN(raw_tls, certificate), WRITTEN(raw_tls, key)};
+static const struct field tls_fields[] = {WRITTEN(raw_tls, dir), WRITTEN(raw_tls, authority_key),
+                                          WRITTEN(raw_tls, listen), WRITTEN(raw_tls, certificate),
+                                          WRITTEN(raw_tls, key)};
 SECTION_SCHEMA(tls);
 static const struct field audit_fields[] = {WRITTEN(raw_audit, segment_bytes)};
 SECTION_SCHEMA(audit);
@@ -199,6 +208,9 @@ static const struct field raw_fields[] = {
     WRITTEN(raw, bootstrap),
     WRITTEN(raw, stay_standby),
     WRITTEN(raw, replace_dead_after),
+    WRITTEN(raw, remove_dead_after),
+    WRITTEN(raw, rejoin_when_removed),
+    WRITTEN(raw, memory_bytes),
     WRITTEN(raw, insecure),
     WRITTEN(raw, security),
     WRITTEN(raw, election_timeout_ms),
@@ -221,15 +233,6 @@ static const struct field raw_fields[] = {
     LISTED(raw, join, CONFIG_JOIN_MAX),
 };
 static const struct schema raw_schema = SCHEMA("configuration", struct raw, raw_fields);
-
-/* What is wrong, a line each. */
-struct source {
-    const struct document *document;
-    struct bytes faults;
-};
-
-#define refuse(source, setting, ...)                                                                         \
-    document_fault((source)->document, setting, &(source)->faults, __VA_ARGS__)
 
 /* --- values --- */
 
@@ -350,125 +353,7 @@ static void setting_apply(struct source *source, const struct setting *setting, 
     }
 }
 
-/* --- what must hold between settings --- */
-
-static void check_exposure(struct source *source, const struct config *config)
-{
-    const char *exposed = !address_is_loopback(config->api_listen)    ? "api.listen"
-                          : !address_is_loopback(config->wire_listen) ? "wire.listen"
-                                                                      : NULL;
-    if (exposed && !config->insecure && !config_is_secure(config))
-        refuse(source, exposed,
-               "%s: listening beyond loopback is refused without proof of identity: set `security: on` (see "
-               "autonomyd init --help), or `insecure: true` if everybody who can reach this address may do "
-               "everything",
-               exposed);
-}
-
-/* Nodes that speak differently never find together: one sentence now instead of a riddle later. */
-static void check_scheme(struct source *source, const struct config *config, const char *setting,
-                         const char *url)
-{
-    const char *scheme = config_is_secure(config) ? "https://" : "http://";
-    if (strncmp(url, scheme, strlen(scheme)) != 0)
-        refuse(source, setting, "%s: with `security: %s`, %s must begin with %s", setting, config->security,
-               url, scheme);
-}
-
-static void check_schemes(struct source *source, const struct config *config)
-{
-    if (config->api_advertise_url)
-        check_scheme(source, config, "api.advertise_url", config->api_advertise_url);
-    for (uint32_t i = 0; i < config->join_count; i++)
-        check_scheme(source, config, "join", config->join[i]);
-}
-
-/** What was written may be an address to listen on, which nobody can dial. */
-static void check_dialled(struct source *source, const struct config *config)
-{
-    const char *url = config->api_advertise_url, *host = url ? strstr(url, "://") : NULL;
-    const bool url_is_any = host && address_is_any(host + 3);
-    const char *setting = url_is_any ? "api.advertise_url" : "wire.advertise";
-    if (url_is_any || (config->wire_advertise && address_is_any(config->wire_advertise)))
-        refuse(source, setting,
-               "%s: %s means every address of this host; write the name or address that the other nodes use",
-               setting, url_is_any ? url : config->wire_advertise);
-}
-
-/* No shell reads the file: "~" and "$HOME" would be names of folders. */
-static void check_path(struct source *source, const char *setting, const char *path, bool absolute)
-{
-    if (!path || path[0] == '/')
-        return;
-    if (path[0] == '~' || strchr(path, '$'))
-        refuse(source, setting,
-               "%s: \"%.80s\" isn't expanded here; write the whole path, such as /home/NAME/data", setting,
-               path);
-    else if (absolute)
-        refuse(source, setting, "%s: \"%.80s\" must be an absolute path, beginning with /", setting, path);
-}
-
-/** A certificate of one's own needs all three, and somebody to prove who he is. */
-static void check_own_tls(struct source *source, const struct config *config)
-{
-    const bool some = config->tls_listen || config->tls_certificate || config->tls_key;
-    if (some && !(config->tls_listen && config->tls_certificate && config->tls_key))
-        refuse(source, "tls", "tls: listen, certificate and key go together: one of them is missing");
-    else if (some && !config_is_secure(config))
-        refuse(source, "tls.listen", "tls.listen: it needs `security: on`");
-}
-
-static void check_times(struct source *source, const struct config *config)
-{
-    if (config->heartbeat_ms * 3 > config->election_timeout_ms)
-        refuse(source, "heartbeat_ms", "heartbeat_ms: %u must be at most a third of election_timeout_ms (%u)",
-               config->heartbeat_ms, config->election_timeout_ms);
-    if (config->replace_dead_after_ms != 0 &&
-        config->replace_dead_after_ms < 10ull * config->election_timeout_ms)
-        refuse(source, "replace_dead_after",
-               "replace_dead_after: a restart takes longer than this; use at least ten election timeouts (%u "
-               "ms), or 0",
-               10 * config->election_timeout_ms);
-}
-
-static void derive_tls_dir(struct config *out)
-{
-    struct bytes path;
-    if (out->tls_dir || !out->data_dir)
-        return;
-    bytes_init(&path, 0);
-    bytes_printf(&path, "%s/security", out->data_dir);
-    out->tls_dir = (char *)bytes_take(&path, NULL);
-}
-
-/** Paths are appended to it. @param url  may be NULL */
-static void drop_last_slashes(char *url)
-{
-    for (size_t length = url ? strlen(url) : 0; length > 8 && url[length - 1] == '/';)
-        url[--length] = 0;
-}
-
-static void derive_addresses(struct source *source, struct config *out)
-{
-    if (!out->api_advertise_url && address_is_any(out->api_listen)) {
-        refuse(source, "api.listen", "api.listen: other nodes can't reach %s; set api.advertise_url",
-               out->api_listen);
-    } else if (!out->api_advertise_url) {
-        struct bytes url;
-        bytes_init(&url, 0);
-        bytes_printf(&url, "%s://%s", config_is_secure(out) ? "https" : "http", out->api_listen);
-        out->api_advertise_url = (char *)bytes_take(&url, NULL);
-    }
-    drop_last_slashes(out->api_advertise_url);
-    if (!out->wire_advertise && address_is_any(out->wire_listen))
-        refuse(source, "wire.listen", "wire.listen: other nodes can't reach %s; set wire.advertise",
-               out->wire_listen);
-    else if (!out->wire_advertise)
-        out->wire_advertise = text_copy(out->wire_listen);
-    if (strcmp(out->api_listen, out->wire_listen) == 0)
-        refuse(source, "wire.listen", "wire.listen: %s is also api.listen; each needs its own port",
-               out->wire_listen);
-}
+/* --- all of them --- */
 
 static void join_apply(struct source *source, const struct raw *raw, struct config *out)
 {
@@ -478,7 +363,7 @@ static void join_apply(struct source *source, const struct raw *raw, struct conf
             continue;
         }
         out->join[out->join_count] = text_copy(raw->join[i]);
-        drop_last_slashes(out->join[out->join_count++]);
+        url_drop_last_slashes(out->join[out->join_count++]);
     }
 }
 
@@ -505,7 +390,7 @@ static void proxies_apply(struct source *source, const struct raw_api *raw, stru
     if (out->ofrep_url && strpbrk(out->ofrep_url, "?#\r\n"))
         refuse(source, "ofrep.url",
                "ofrep.url: it must end with its path, like https://shop.example.com/flags");
-    drop_last_slashes(out->ofrep_url);
+    url_drop_last_slashes(out->ofrep_url);
 }
 
 static void convert(struct source *source, const struct raw *raw, struct config *out)
@@ -522,15 +407,38 @@ static void convert(struct source *source, const struct raw *raw, struct config 
     }
     join_apply(source, raw, out);
     proxies_apply(source, &raw->api, out);
-    if (source->faults.length > 0)
-        return; /* what else must hold is asked of whole settings */
-    check_dialled(source, out);
-    check_schemes(source, out);
-    derive_tls_dir(out);
-    derive_addresses(source, out);
-    check_times(source, out);
-    check_exposure(source, out);
-    check_own_tls(source, out);
+    if (source->faults.length == 0) /* what else must hold is asked of whole settings */
+        config_complete(source, out);
+}
+
+/* --- variables --- */
+
+static void fill_value(struct source *source, const char *setting, const char **text, struct arena *arena)
+{
+    char name[NAME_BYTES_MAX + 1];
+    /* A file or folder may really be called so. If a variable took its place, a node would leave its data behind. */
+    if (!*text || !strstr(*text, "${") || ((*text)[0] == '/' && access(*text, F_OK) == 0))
+        return;
+    if (variables_fill(text, "", arena, name))
+        return;
+    refuse(source, setting, "%s: the environment variable %s %s", setting, arena_printf(arena, "%.80s", name),
+           getenv(name) ? "is too long, or holds ${ itself" : "isn't set");
+    *text = NULL;
+}
+
+/** @return false: a variable is missing */
+static bool fill_all(struct source *source, struct raw *raw, struct arena *arena)
+{
+    const size_t before = source->faults.length;
+    for (size_t i = 0; i < SETTINGS_COUNT; i++)
+        fill_value(source, settings[i].path, (const char **)((char *)raw + settings[i].raw), arena);
+    for (size_t i = 0; i < raw->join_count; i++)
+        fill_value(source, "join", &raw->join[i], arena);
+    for (size_t i = 0; i < raw->api.names_count; i++)
+        fill_value(source, "api.names", &raw->api.names[i], arena);
+    for (size_t i = 0; i < raw->api.proxies_count; i++)
+        fill_value(source, "api.proxies", &raw->api.proxies[i], arena);
+    return source->faults.length == before;
 }
 
 /* --- loading --- */
@@ -560,10 +468,13 @@ static enum error_code take(const struct document *document, struct config *out,
     arena_init(&arena, 4u * CONFIG_BYTES_MAX);
     bytes_init(&source.faults, 0);
     (void)document_take(document, document->json, &raw_schema, &arena, &raw, &source.faults);
-    check_path(&source, "data_dir", raw.data_dir, false);
-    check_path(&source, "backup.dir", raw.backup.dir, true);
-    check_path(&source, "tls.dir", raw.tls.dir, true);
-    convert(&source, &raw, &config);
+    const bool filled = fill_all(&source, &raw, &arena);
+    config_check_path(&source, "data_dir", raw.data_dir, false);
+    config_check_path(&source, "backup.dir", raw.backup.dir, true);
+    config_check_path(&source, "tls.dir", raw.tls.dir, false);
+    config_check_path(&source, "tls.authority_key", raw.tls.authority_key, true);
+    if (filled)
+        convert(&source, &raw, &config);
     enum error_code code = ERROR_OK;
     if (source.faults.length > 0)
         code = tell_faults(&source.faults, error);

@@ -14,10 +14,11 @@
 
 struct json_t;
 
-#define CONFIG_JOIN_MAX    NODES_MAX
-#define CONFIG_NAMES_MAX   8u /* the node's own names take the other half of its certificate */
-#define CONFIG_PROXIES_MAX 32u
-#define CONFIG_BYTES_MAX   (64u * 1024u) /* of the file: a configuration is a page, not a book */
+#define CONFIG_JOIN_MAX         NODES_MAX
+#define CONFIG_NAMES_MAX        8u /* the node's own names take the other half of its certificate */
+#define CONFIG_PROXIES_MAX      32u
+#define CONFIG_BYTES_MAX        (64u * 1024u) /* of the file: a configuration is a page, not a book */
+#define CONFIG_MEMORY_BYTES_MIN (256u << 20)  /* docs/install.md names it, and a test holds a node to it */
 
 struct config {
     char *name;
@@ -33,14 +34,18 @@ struct config {
     uint32_t join_count;
     bool stay_standby;              /* it joins to stay a standby, until somebody promotes it */
     uint64_t replace_dead_after_ms; /* 0: never */
-    bool insecure;                  /* listening beyond loopback without proof of identity is wanted */
-    char *security;                 /* "on" or "off": see config_is_secure() */
-    char *tls_dir;                  /* the folder with the cluster's authority; the node writes there, too */
+    uint64_t remove_dead_after_ms;  /* 0: never, nor one that has lost its data */
+    bool rejoin_when_removed;
+    bool insecure;           /* listening beyond loopback without proof of identity is wanted */
+    char *security;          /* "on" or "off": see config_is_secure() */
+    char *tls_dir;           /* the folder with the cluster's authority; the node writes there, too */
+    char *tls_authority_key; /* a mounted authority.key, for a node without a cluster; NULL: none */
     char *tls_listen, *tls_certificate,
         *tls_key; /* HTTPS with a certificate of the operator's own; NULL: none */
     uint32_t election_timeout_ms, heartbeat_ms, slow_turn_ms;
     uint32_t snapshot_entries, trailing_entries;
     uint32_t split_brain_search_ms; /* between two searches that nobody asked for; 0: none */
+    uint64_t memory_bytes;          /* 0: the control group's limit */
     uint64_t reserve_bytes;
     uint64_t transfer_bytes_per_s; /* 0: no bound */
     uint64_t audit_segment_bytes;

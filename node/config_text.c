@@ -88,3 +88,9 @@ bool level_valid(const char *text)
     return strcmp(text, "error") == 0 || strcmp(text, "warn") == 0 || strcmp(text, "info") == 0 ||
            strcmp(text, "debug") == 0;
 }
+
+void url_drop_last_slashes(char *url)
+{
+    for (size_t length = url ? strlen(url) : 0; length > 8 && url[length - 1] == '/';)
+        url[--length] = 0;
+}

@@ -14,3 +14,5 @@ bool address_is_any(const char *address);
 bool host_valid(const char *text);
 bool url_valid(const char *url);
 bool level_valid(const char *text); /* of the log */
+/** Paths are appended to it. @param url  may be NULL */
+void url_drop_last_slashes(char *url);

@@ -28,10 +28,6 @@ static void check_again(const json_t *shown)
     struct error error = {0};
     json_t *settings = json_deep_copy(shown);
     drop_empty(settings);
-    json_t *tls = json_object_get(settings, "tls");
-    const char *folder = json_string_value(json_object_get(tls, "dir"));
-    if (folder != NULL && folder[0] != '/') /* the default under a relative data_dir: a file can't say that */
-        json_object_del(tls, "dir");
     char *text = json_dumps(settings, JSON_INDENT(1));
     const enum error_code code = config_parse("shown", text, strlen(text), &back, &error);
     CHECK(code == ERROR_OK, "%s\n%s", error.message, text);
@@ -49,6 +45,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     struct error error = {0};
     if (length > CONFIG_BYTES_MAX)
         return 0;
+    (void)setenv("AUTONOMY_HOST", "n1.example.net", 0); /* no name server is asked */
     const enum error_code code = config_parse("node.yaml", (const char *)data, length, &config, &error);
     if (code != ERROR_OK) {
         check_error(&error, code);

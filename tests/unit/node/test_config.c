@@ -126,10 +126,14 @@ static void mistakes_are_refused_with_their_line(void **state)
          "c.yaml:2: data_dir: \"~/data\" isn't expanded here; write the whole path, such as "
          "/home/NAME/data\n"
          "c.yaml:3: backup.dir: \"backups\" must be an absolute path"},
-        {HEAD "backup: {dir: '${HOME}/b'}\n", "c.yaml:3: backup.dir: \"${HOME}/b\" isn't expanded here"},
+        {HEAD "backup: {dir: '$HOME/b'}\n", "c.yaml:3: backup.dir: \"$HOME/b\" isn't expanded here"},
+        {HEAD "tls: {dir: keys}\n", "c.yaml:3: tls.dir: \"keys\" must be an absolute path"},
+        {HEAD "tls: {authority_key: /k}\n", "c.yaml:3: tls.authority_key: it needs `security: on`"},
+        {HEAD "rejoin_when_removed: true\n", "c.yaml:3: rejoin_when_removed: it needs `join`"},
+        {HEAD "remove_dead_after: 2s\n", "c.yaml:3: remove_dead_after: a restart takes longer"},
+        {HEAD "memory_bytes: 128MiB\n", "c.yaml:3: memory_bytes: a node needs at least 256 MiB"},
         {HEAD "---\nbootstrap: true\n", "c.yaml:3: a second document begins here (---)"},
         {"name: '-x'\ndata_dir: /tmp/x\n", "c.yaml:1: name: \"-x\" is not a name"},
-        {"data_dir: /tmp/x\n", "c.yaml: name is missing"},
         {"", "c.yaml: the file is empty"},
         {"name: n1\n", "c.yaml: data_dir is missing: a text such as a path"},
         {HEAD "name: n2\n", "c.yaml:3: name is given twice"},
@@ -190,6 +194,7 @@ static void exposure_needs_insecure(void **state)
     assert_int_equal(parse(HEAD "api: {listen: '10.0.0.1:80'}\ninsecure: true\n", &config, &error), ERROR_OK);
     assert_true(config_is_exposed(&config));
     config_done(&config);
+    assert_int_equal(setenv("AUTONOMY_HOST", "no host", 1), 0);
     assert_int_equal(parse(HEAD "api: {listen: '0.0.0.0:80'}\ninsecure: true\n", &config, &error),
                      ERROR_INVALID);
     assert_non_null(strstr(error.message, "set api.advertise_url"));

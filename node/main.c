@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/document.h"
 #include "base/logger.h"
+#include "base/memory_limit.h"
 #include "base/version.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/node.h"
@@ -186,6 +187,19 @@ static int confirm_founding(const struct config *config)
     return exit_code_of(error.code);
 }
 
+static void plan_memory(const struct config *config)
+{
+    const uint64_t bytes = config->memory_bytes != 0 ? config->memory_bytes : memory_limit_read("");
+    const unsigned percent = heap_open(bytes);
+    if (percent < 100)
+        log_info("node", "smaller caches, to fit the memory limit", "limit_mib=%llu percent=%u",
+                 (unsigned long long)(bytes >> 20), percent);
+    if (bytes != 0 && bytes < CONFIG_MEMORY_BYTES_MIN)
+        log_warn("node", "the memory limit is too low: under load the kernel may kill this node",
+                 "limit_mib=%llu needed_mib=%u", (unsigned long long)(bytes >> 20),
+                 CONFIG_MEMORY_BYTES_MIN >> 20);
+}
+
 static int run_once(struct config *config, struct error *error)
 {
     *error = (struct error){0};
@@ -236,7 +250,7 @@ int main(int argc, char **argv)
         return code;
     }
     set_log_level(config.log_level);
-    heap_open();
+    plan_memory(&config);
     do
         code = run_once(&config, &error);
     while (code == EXIT_AGAIN);

@@ -28,6 +28,7 @@
 
 #include "base/check.h"
 #include "base/disk.h"
+#include "base/kv/kv_memory.h"
 #include "base/kv/kv_wal.h"
 
 #define MEMORY_BYTES_DEFAULT  (64u * 1024u * 1024u)
@@ -53,6 +54,7 @@
 #define TABLE_FORMAT          5
 
 static _Atomic int stores_open;
+static _Atomic unsigned memory_percent = 100;
 
 struct kv {
     rocksdb_t *db;               /* NULL while a recovery has failed, */
@@ -179,9 +181,16 @@ static rocksdb_readoptions_t *read_options(const struct kv *self)
     return read;
 }
 
+void kv_memory_share(unsigned percent)
+{
+    CHECK(percent >= 1 && percent <= 100, "%u%% of the memory", percent);
+    memory_percent = percent;
+}
+
 static void options_make(struct kv *self, const struct kv_options *wanted)
 {
     size_t memory = wanted->memory_bytes ? wanted->memory_bytes : MEMORY_BYTES_DEFAULT;
+    memory = (size_t)((uint64_t)memory * memory_percent / 100);
     if (memory < MEMORY_BYTES_MIN)
         memory = MEMORY_BYTES_MIN;
     self->cache = rocksdb_cache_create_lru(memory / (WRITE_BUFFERS + 1));

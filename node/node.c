@@ -230,6 +230,7 @@ void node_on_publish(uv_timer_t *handle)
     else
         join_turn(self->join);
     moved_turn(self->moved);
+    removal_turn(&self->removal, &self->service);
     skip_report_turn(self->skip_report);
     if (!self->service.stopping)
         flush_turn(self->flush);

@@ -15,6 +15,7 @@
 #include "node/damage.h"
 #include "node/http/server.h"
 #include "node/node.h"
+#include "node/removal.h"
 #include "node/requests/internal.h"
 #include "node/state/applying.h"
 #include "node/supervisor.h"
@@ -62,6 +63,7 @@ struct node {
     struct local_switches *local_switches; /* activated here, and not on record yet */
     struct local_acts *local_acts;
     struct damage damage;
+    struct removal removal;
     struct applying applying;
     struct skip_report *skip_report;
     struct disk_lock *lock;

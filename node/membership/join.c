@@ -294,8 +294,11 @@ static bool join_check(struct operation *operation, uint64_t node_id, const char
             operation, 409, "member_name_taken",
             "the name %s belongs to node %016" PRIx64
             "; choose another one, or if that node is gone for good: autonomy ha members remove %s "
-            "--reason \"its data is lost\"",
-            name, same_name->node_id, name);
+            "--reason \"its data is lost\"%s",
+            name, same_name->node_id, name,
+            service->config->remove_dead_after_ms != 0 ? ". The leader does that itself once this node "
+                                                         "answers at that one's URL and a majority is well"
+                                                       : "");
         return false;
     }
     if (same_id && same_id->removed) {

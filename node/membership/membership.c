@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/logger.h"
 #include "fsm/result.h"
+#include "node/membership/away.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
@@ -20,6 +21,7 @@
 
 struct membership {
     struct service *service;
+    struct away *away;
     uint64_t term, since_ms;            /* in which this node leads, and since when */
     bool busy;                          /* a command, an alteration or a handover of ours is under way */
     uint64_t again_ms;                  /* not before */
@@ -237,7 +239,9 @@ static void work_on(struct membership *self, const struct member_change *change)
         refuse(self, change, self->handover);
         return;
     }
-    enum error_code code = membership_check(service, &voters, change, &step, &error);
+    enum error_code code = away_check(service, change, &error);
+    if (code == ERROR_OK)
+        code = membership_check(service, &voters, change, &step, &error);
     if (code == ERROR_OK)
         code = alter(self, &step, &error);
     if (code == ERROR_OK)
@@ -286,42 +290,18 @@ static void on_asked(void *context, const struct outcome *outcome)
     self->busy = false;
     later(self);
     if (outcome->error == ERROR_OK && outcome->code != RESULT_OK)
-        log_warn("membership", "can't ask for a replacement", "code=%s", result_name(outcome->code));
+        log_warn("membership", "can't ask for a change", "code=%s", result_name(outcome->code));
 }
 
 /** Asks for what an operator would ask for. */
-static void replace(struct membership *self, uint64_t node_id, uint64_t standby_id, uint64_t gone_ms)
+static void ask_about_absent(struct membership *self)
 {
-    char member[17], replacement[17], reason[100];
-    snprintf(member, sizeof member, "%016" PRIx64, node_id);
-    snprintf(replacement, sizeof replacement, "%016" PRIx64, standby_id);
-    snprintf(reason, sizeof reason, "out of contact for %" PRIu64 " s (replace_dead_after)", gone_ms / 1000);
+    char request_id[AWAY_REQUEST_ID_BYTES];
+    json_t *body = away_wish(self->away, request_id);
+    if (!body)
+        return;
     self->busy = true;
-    json_t *body = json_pack("{s:s, s:s, s:s, s:s}", "kind", member_change_kinds[MEMBER_CHANGE_REPLACE],
-                             "member", member, "replacement", replacement, "reason", reason);
-    change_by_node(self->service, "member.change", "", SYSTEM_PRINCIPAL, body, on_asked, self);
-}
-
-static void replace_dead(struct membership *self, const struct voters *voters)
-{
-    const struct service *service = self->service;
-    uint64_t after_ms = service->config->replace_dead_after_ms,
-             led_ms = clock_now_ms(&service->clock) - self->since_ms;
-    struct error error = {0};
-    for (uint32_t i = 0; after_ms != 0 && i < voters->count; i++) {
-        const struct consensus_member *dead = member_configured(service, voters->rows[i].node_id);
-        uint64_t gone_ms = dead->heard_ms < led_ms ? dead->heard_ms : led_ms; /* as this leader knows it */
-        if (dead->role != MEMBER_VOTER || voters->rows[i].reachable || gone_ms < after_ms ||
-            !is_recorded(service, dead->node_id))
-            continue;
-        for (uint32_t j = 0; j < voters->count; j++) {
-            if (voters->rows[j].role != MEMBER_STANDBY || !is_recorded(service, voters->rows[j].node_id) ||
-                can_vote(service, voters->rows[j].node_id, &error) != ERROR_OK)
-                continue;
-            replace(self, dead->node_id, voters->rows[j].node_id, gone_ms);
-            return;
-        }
-    }
+    change_by_node(self->service, "member.change", request_id, SYSTEM_PRINCIPAL, body, on_asked, self);
 }
 
 /** Takes out a standby that was let in by a leader that died before it recorded that, if the standby lost
@@ -359,6 +339,7 @@ struct membership *membership_open(struct service *service)
 {
     struct membership *self = memory_zero(1, sizeof *self);
     self->service = service;
+    self->away = away_open(service);
     return self;
 }
 
@@ -375,6 +356,7 @@ void membership_turn(struct membership *self)
         self->again_ms = self->held_id = self->ghost_id = 0; /* the change keeps its time */
         self->returned = 0;
     }
+    away_watch(self->away);
     if (self->busy || service->now.membership_pending || service->now.transferring ||
         clock_now_ms(&service->clock) < self->again_ms || record(self))
         return;
@@ -386,11 +368,13 @@ void membership_turn(struct membership *self)
     if (code == ERROR_OK)
         work_on(self, &change);
     else if (code == ERROR_NOT_FOUND && !promote(self, &voters) && !remove_ghost(self))
-        replace_dead(self, &voters);
+        ask_about_absent(self);
     arena_done(&arena);
 }
 
 void membership_close(struct membership *self)
 {
+    if (self)
+        away_close(self->away);
     free(self);
 }

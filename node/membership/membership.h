@@ -1,6 +1,6 @@
 /* The leader's care for the membership. It records what Raft's configuration has become, finishes what
  * somebody asked for (fsm/cluster/member_change.c), makes voters of standbys that have caught up, and, where that is
- * configured, replaces voters that stay away.
+ * configured, replaces or removes voters that stay away (away.h).
  *
  * It alters one thing at a time, and records that before the next one. All of it follows from the log's
  * configuration and the state, so a new leader goes on where the last one stopped, whatever that was doing.

@@ -1,7 +1,8 @@
-/* `autonomy ha members add|promote|demote|remove|replace`: who belongs to the cluster, and who votes. */
+/* `autonomy ha members add|promote|demote|remove|replace|leave`: who belongs to the cluster, and who votes. */
 #include <jansson.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/limits.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/hints.h"
@@ -35,7 +36,8 @@ static void print_changed(struct cli *cli, const json_t *answer, const char *don
 }
 
 /** @param body  taken over */
-static enum cli_exit change(struct cli *cli, const char *method, json_t *body, const char *done)
+static enum cli_exit change(struct cli *cli, const char *method, const char *name, json_t *body,
+                            const char *done)
 {
     json_t *answer = NULL;
     json_object_set_new(body, "reason", json_string(cli_value(cli, "reason")));
@@ -45,8 +47,7 @@ static enum cli_exit change(struct cli *cli, const char *method, json_t *body, c
         json_object_set_new(body, "dry_run", json_true());
     progress_say(&cli->progress, "changing the membership");
     enum cli_exit exit = cli_call(
-        cli, method, arena_printf(&cli->arena, "/v1/ha/members/%s", cli_escape(cli, cli->positional[0])),
-        body, &answer);
+        cli, method, arena_printf(&cli->arena, "/v1/ha/members/%s", cli_escape(cli, name)), body, &answer);
     progress_say(&cli->progress, "%s", "");
     json_decref(body);
     if (exit == CLI_DONE && cli->json)
@@ -60,21 +61,106 @@ static enum cli_exit change(struct cli *cli, const char *method, json_t *body, c
 enum cli_exit run_ha_role(struct cli *cli)
 {
     bool up = strstr(cli->command->path, "promote") != NULL;
-    return change(cli, "PATCH", json_pack("{s:s}", "role", up ? "voter" : "standby"),
+    return change(cli, "PATCH", cli->positional[0], json_pack("{s:s}", "role", up ? "voter" : "standby"),
                   up ? "Member promoted" : "Member demoted");
 }
 
-enum cli_exit run_ha_remove(struct cli *cli)
+/** @param with  its replacement; NULL: none */
+static enum cli_exit remove_member(struct cli *cli, const char *name, const char *with, const char *done)
 {
-    const char *name = cli->positional[0], *with = cli_value(cli, "with");
     if (!cli_on(cli, "dry-run")) {
         enum cli_exit exit = confirm(
             cli, arena_printf(&cli->arena, "takes node \"%s\" out of the cluster for good", name), name);
         if (exit != CLI_DONE)
             return exit;
     }
-    return change(cli, "DELETE", json_pack("{s:s*}", "replacement", with),
-                  with ? "Member replaced" : "Member removed");
+    return change(cli, "DELETE", name, json_pack("{s:s*}", "replacement", with), done);
+}
+
+enum cli_exit run_ha_remove(struct cli *cli)
+{
+    const char *with = cli_value(cli, "with");
+    return remove_member(cli, cli->positional[0], with, with ? "Member replaced" : "Member removed");
+}
+
+/* --- the one that is asked --- */
+
+/** Behind a load balancer's URL there is another node each time. */
+static bool names_one_node(struct cli *cli, const char *url, const json_t *status)
+{
+    char host[ADDRESS_BYTES_MAX];
+    const json_t *member;
+    size_t i;
+    address_host(url, host);
+    json_array_foreach(json_object_get(status, "members"), i, member)
+    {
+        if (strcmp(member_text(cli, member, "name"), member_text(cli, status, "node_id")) == 0 &&
+            strcmp(member_text(cli, member, "url"), url) == 0)
+            return true;
+    }
+    return strcmp(host, "localhost") == 0 || strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0;
+}
+
+/** The node that leaves may not hear how that ended: it is asked last. */
+static void ask_the_others(struct cli *cli, struct cluster_client *client, const json_t *status)
+{
+    const json_t *member;
+    struct error error = {0};
+    size_t i;
+    json_array_foreach(json_object_get(status, "members"), i, member)
+    {
+        if (strcmp(member_text(cli, member, "name"), member_text(cli, status, "node_id")) != 0)
+            (void)!cluster_client_add(client, member_text(cli, member, "url"), false, &error);
+    }
+    client->urls[0].avoid_until_ms = UINT64_MAX;
+}
+
+static enum cli_exit say_it_has_left(struct cli *cli, const char *name)
+{
+    json_t *answer = json_pack("{s:s, s:s}", "member", name, "role", "removed");
+    if (cli->json)
+        json_print(cli, answer);
+    else
+        fprintf(cli->out, "%s has left already\n", printable(cli, name));
+    json_decref(answer);
+    return CLI_DONE;
+}
+
+static enum cli_exit leave(struct cli *cli, struct cluster_client *client, const json_t *status)
+{
+    const char *name = member_text(cli, status, "node_id"), *url = client->urls[0].url;
+    if (!names_one_node(cli, url, status)) {
+        (void)cli_fail(
+            cli, CLI_FAILED,
+            "%s answered at %s, which is neither its own URL nor on this host; nothing was changed",
+            printable(cli, name), url);
+        hint_say(cli, "name the member: autonomy ha members remove NAME --reason REASON");
+        return CLI_FAILED;
+    }
+    if (json_is_string(json_object_get(status, "removed")))
+        return say_it_has_left(cli, name);
+    if (!json_is_string(json_object_get(status, "cluster_id")))
+        return cli_fail(cli, CLI_FAILED, "%s belongs to no cluster", printable(cli, name));
+    ask_the_others(cli, client, status);
+    return remove_member(cli, name, NULL, "The node has left: stop it");
+}
+
+enum cli_exit run_ha_leave(struct cli *cli)
+{
+    const char *urls = cli_value(cli, "orchestrator-url");
+    struct cluster_client *client = cli_client(cli);
+    json_t *status = NULL;
+    if (!client)
+        return CLI_USAGE;
+    if (urls && strchr(urls, ','))
+        return cli_fail(cli, CLI_USAGE, "which node shall leave? Give --orchestrator-url one URL");
+    client->url_count = 1; /* no other node may answer in its place */
+    client->member_sync = false;
+    enum cli_exit exit = cli_call(cli, "GET", "/v1/ha/status", NULL, &status);
+    if (exit == CLI_DONE)
+        exit = leave(cli, client, status);
+    json_decref(status);
+    return exit;
 }
 
 /* --- a new one --- */

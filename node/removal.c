@@ -1,0 +1,49 @@
+#include "node/removal.h"
+
+#include "base/logger.h"
+#include "node/requests/status.h"
+#include "node/split_brain/rejoin.h"
+
+/* In election timeouts. A leader waits for at least ten before it removes a voter by itself. */
+#define RECENT_TIMEOUTS 5u
+#define STALE_TIMEOUTS                                                                                       \
+    3u /* so long a leader that is long gone may seem to be there, by what waited in the sockets */
+#define AGAIN_MS 5000u
+
+static void note_contact(struct removal *self, const struct service *service, uint64_t now)
+{
+    const uint64_t timeout_ms = service->config->election_timeout_ms;
+    const struct consensus_member *leader = member_configured(service, service->now.leader_id);
+    if (self->turn_ms != 0 && now > self->turn_ms + RECENT_TIMEOUTS * timeout_ms)
+        self->woke_ms = now;
+    self->turn_ms = now;
+    if (service->now.quorum && leader && leader->connected &&
+        (self->woke_ms == 0 || now > self->woke_ms + STALE_TIMEOUTS * timeout_ms))
+        self->contact_ms = now;
+}
+
+void removal_turn(struct removal *self, struct service *service)
+{
+    const struct config *config = service->config;
+    const uint64_t now = clock_now_ms(&service->clock);
+    struct error error = {0};
+    if (!config->rejoin_when_removed || service->stopping || self->stays_out)
+        return;
+    note_contact(self, service, now);
+    if (!service->now.removed || now < self->again_ms)
+        return;
+    self->stays_out = self->contact_ms != 0 &&
+                      now < self->contact_ms + RECENT_TIMEOUTS * (uint64_t)config->election_timeout_ms;
+    if (self->stays_out) {
+        log_warn("join",
+                 "this node was removed while it took part: it joins again only when it is started again",
+                 "name=%s", config->name);
+        return;
+    }
+    self->again_ms = now + AGAIN_MS;
+    if (rejoin_ask(config->data_dir, (const char *const *)config->join, config->join_count, &error) !=
+        ERROR_OK)
+        log_error("join", "can't set the old data aside; this is tried again", "error=\"%s\"", error.message);
+    if (error.code == ERROR_OK || error.code == ERROR_UNKNOWN) /* the start finds out which */
+        service->ends.again(service->ends.context);
+}

@@ -1,6 +1,7 @@
 #include "base/authority_folder.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,14 +13,35 @@
 enum error_code authority_load(const char *folder, struct authority **out, struct error *error)
 {
     char path[PATH_TEXT_BYTES];
-    struct bytes pem;
     path_join(path, folder, AUTHORITY_KEY);
+    return authority_load_file(path, out, error);
+}
+
+enum error_code authority_load_file(const char *path, struct authority **out, struct error *error)
+{
+    struct bytes pem;
     bytes_init(&pem, 0);
     enum error_code code = file_read(path, &pem, error);
     if (code == ERROR_OK && authority_read(bytes_span(&pem), out, error) != ERROR_OK)
         code = error_prefix(error, "%s", path);
     bytes_forget(&pem);
     return code;
+}
+
+enum error_code authority_folder_check(const char *folder, struct error *error)
+{
+    static const char *const names[] = {AUTHORITY_KEY, AUTHORITY_CERTIFICATE};
+    char path[PATH_TEXT_BYTES];
+    struct statx about;
+    if (access(folder, W_OK | X_OK) != 0 && (errno == EROFS || errno == EACCES || errno == EPERM))
+        return error_set(error, ERROR_DENIED, "%.200s can't be written: %s", folder, strerror(errno));
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        path_join(path, folder, names[i]);
+        if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &about) == 0 &&
+            (about.stx_attributes & (STATX_ATTR_MOUNT_ROOT | STATX_ATTR_IMMUTABLE)))
+            return error_set(error, ERROR_DENIED, "%.200s is mounted there, or immutable", path);
+    }
+    return ERROR_OK;
 }
 
 enum error_code authority_folder_make(const char *folder, struct error *error)

@@ -8,6 +8,11 @@
 
 /** @return ERROR_INVALID, or as file_read(): the message names the file */
 enum error_code authority_load(const char *folder, struct authority **out, struct error *error) MUST_USE;
+/** The same of an authority.key anywhere. */
+enum error_code authority_load_file(const char *path, struct authority **out, struct error *error) MUST_USE;
+/** Could another authority ever be saved there? Nothing is written.
+ * @return ERROR_DENIED: the folder is read-only, or one of its files is mounted there */
+enum error_code authority_folder_check(const char *folder, struct error *error) MUST_USE;
 /** Makes a folder in which everybody may read, if it is missing; like disk_folder_make(). */
 enum error_code authority_folder_make(const char *folder, struct error *error) MUST_USE;
 /** Makes the folder if it is missing.

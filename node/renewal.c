@@ -69,6 +69,7 @@ struct renewal { /* operation_own() */
     bool committing;
     struct asked asked[NODES_MAX];
     uint32_t count, waiting;
+    char obstacle[ERROR_MESSAGE_BYTES]; /* why a member can never keep it; "": none has said so */
 };
 
 static void cancel(struct operation *operation)
@@ -112,6 +113,25 @@ static void on_committed(void *context, const struct outcome *outcome)
     operation_drop(operation);
 }
 
+/** A node that kept the old key for good would go on believing whoever has that. */
+static void refuse_for_good(struct operation *operation, const char *why)
+{
+    operation_refuse(
+        operation, 409, "conflict",
+        "%.300s. The old authority holds. Give that node a tls.dir that it can write, and name a mounted "
+        "key in tls.authority_key",
+        why);
+}
+
+/** @return ERROR_DENIED, and a sentence that names this node */
+static enum error_code check_folder(const struct node *self, struct error *error)
+{
+    const struct config *config = self->service.config;
+    return authority_folder_check(config->tls_dir, error) == ERROR_OK
+               ? ERROR_OK
+               : error_prefix(error, "%s can't keep a new authority", config->name);
+}
+
 static void decide(struct renewal *self)
 {
     struct operation *operation = self->operation;
@@ -125,6 +145,10 @@ static void decide(struct renewal *self)
         if (!asked->has_it)
             snprintf(missing + strlen(missing), sizeof missing - strlen(missing), "%s%s",
                      *missing ? ", " : "", asked->name);
+    }
+    if (self->obstacle[0]) {
+        refuse_for_good(operation, self->obstacle);
+        return;
     }
     if (have_it * 2 <= voters) {
         operation_refuse(
@@ -140,12 +164,27 @@ static void decide(struct renewal *self)
         on_committed);
 }
 
+static void note_obstacle(struct renewal *self, const struct asked *asked, struct span problem)
+{
+    json_t *json = NULL;
+    struct error error = {0};
+    (void)!json_parse(problem, &json, &error);
+    const char *detail = json_string_value(json_object_get(json, "detail"));
+    if (detail && detail[0])
+        snprintf(self->obstacle, sizeof self->obstacle, "%s", detail);
+    else
+        snprintf(self->obstacle, sizeof self->obstacle, "%s takes no authority", asked->name);
+    json_decref(json);
+}
+
 static void on_offered(void *context, const struct client_answer *answered)
 {
     struct asked *asked = context;
     struct renewal *self = asked->renewal;
     asked->call = NULL;
     asked->has_it = answered->error == ERROR_OK && answered->status == 200;
+    if (answered->error == ERROR_OK && answered->status == 409)
+        note_obstacle(self, asked, answered->body);
     if (--self->waiting == 0)
         decide(self);
 }
@@ -227,7 +266,12 @@ void renewal_run(struct operation *operation)
         operation_refuse(operation, 503, "unavailable", "another renewal is under way");
         return;
     }
+    if (check_folder(node, &error) != ERROR_OK) {
+        refuse_for_good(operation, error.message);
+        return;
+    }
     cancel(operation);
+    self->obstacle[0] = '\0';
     self->operation = node->renewing = operation;
     operation->end = end;
     struct authority *fresh = authority_successor(identity_authority(node->identity));
@@ -271,10 +315,14 @@ void renewal_offer_run(struct operation *operation)
         operation_refuse(operation, 409, "conflict", "this node takes no authority");
         return;
     }
-    if (keep_offer(node, offered, &error) == ERROR_OK)
+    if (check_folder(node, &error) != ERROR_OK) {
+        authority_free(offered);
+        operation_refuse(operation, 409, "conflict", "%s", error.message);
+    } else if (keep_offer(node, offered, &error) == ERROR_OK) {
         operation_answer(operation, 200, json_object());
-    else
+    } else {
         operation_refuse(operation, 503, error_name(error.code), "%s", error.message);
+    }
 }
 
 /* --- each node takes it --- */
@@ -352,11 +400,37 @@ static bool is_zero(const uint8_t digest[DIGEST_BYTES])
     return memcmp(digest, nothing, DIGEST_BYTES) == 0;
 }
 
+/** No member gives the authority to a node that isn't one. So that takes the mounted one, also when it changes while the
+ * node waits to be let in; but not one that its own has taken over from. */
+static void follow_mounted(struct node *self, uint64_t now_ms)
+{
+    const struct authority *own = identity_authority(self->identity);
+    const char *path = self->service.config->tls_authority_key;
+    char own_pin[AUTHORITY_PIN_BYTES], pin[AUTHORITY_PIN_BYTES];
+    struct authority *mounted = NULL;
+    struct error error = {0};
+    if (!path || now_ms < self->authority_at_ms)
+        return;
+    self->authority_at_ms = now_ms + AGAIN_MS;
+    if (authority_load_file(path, &mounted, &error) != ERROR_OK) {
+        log_warn("security", "tls.authority_key can't be read", "error=\"%s\"", error.message);
+        return;
+    }
+    authority_pin(own, own_pin);
+    authority_pin(mounted, pin);
+    if (strcmp(own_pin, pin) != 0 && !authority_precedes(mounted, own))
+        take(self, mounted);
+    else
+        authority_free(mounted);
+}
+
 void renewal_turn(struct node *self)
 {
     struct service *service = &self->service;
     const uint64_t now_ms = clock_now_ms(&service->clock);
     struct fsm_state state;
+    if (self->identity && service->consensus && !consensus_has_cluster(service->consensus))
+        follow_mounted(self, now_ms);
     if (!self->identity || !service->joined || !service->state || !service->client)
         return;
     if (service->now.leader_id != 0)

@@ -4,7 +4,8 @@
  * has it on disk (security/offered/), it is committed, and each node takes it once it has applied that. So a leader
  * that dies in the middle leaves a few nodes with an offer that nothing comes of, and what was answered as done
  * outlives a crash of all. Who was away gets it from another node: the members
- * know each other by their keys, whichever authority they have.
+ * know each other by their keys, whichever authority they have. A member that says that it can never keep another one
+ * ends the renewal before its commit.
  *
  * Threads: the loop thread. */
 #pragma once

@@ -224,13 +224,32 @@ static void warn_of_exposed_keys(const struct config *config)
     }
 }
 
+/** The mounted one is only where a node begins: a renewal has to be able to replace what it keeps. */
+static enum error_code load_mounted(const struct config *config, bool starts, struct authority **out,
+                                    struct error *error)
+{
+    if (authority_load_file(config->tls_authority_key, out, error) != ERROR_OK) {
+        const struct error why = *error;
+        return error_set(error, ERROR_INVALID, "tls.authority_key: %.400s", why.message);
+    }
+    if (!starts || authority_save(*out, config->tls_dir, false, error) == ERROR_OK)
+        return ERROR_OK;
+    authority_free(*out);
+    *out = NULL;
+    return error_prefix(error, "tls.authority_key can't be copied into tls.dir");
+}
+
 /** @param starts  else nothing is written */
 static enum error_code read_files(struct identity *self, bool starts, struct error *error)
 {
     const struct config *config = self->config;
     struct authority *authority = NULL;
     bytes_init(&self->key, 0);
-    if (authority_load(config->tls_dir, &authority, error) == ERROR_NOT_FOUND) {
+    const bool is_missing = authority_load(config->tls_dir, &authority, error) == ERROR_NOT_FOUND;
+    if (is_missing && config->tls_authority_key) {
+        if (load_mounted(config, starts, &authority, error) != ERROR_OK)
+            return error->code;
+    } else if (is_missing) {
         const struct error missing = *error;
         return error_set(
             error, ERROR_INVALID,

@@ -9,6 +9,7 @@
 #include "base/document.h"
 #include "base/logger.h"
 #include "base/memory_limit.h"
+#include "base/reaper.h"
 #include "base/version.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/node.h"
@@ -250,6 +251,7 @@ int main(int argc, char **argv)
         return code;
     }
     set_log_level(config.log_level);
+    reaper_start();
     plan_memory(&config);
     do
         code = run_once(&config, &error);

@@ -15,6 +15,7 @@
 #include "base/exit_code.h"
 #include "base/file.h"
 #include "base/logger.h"
+#include "base/reaper.h"
 #include "node/edge/control.h"
 #include "node/edge/flags_http.h"
 #include "node/edge/group_limits.h"
@@ -170,6 +171,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     struct control *control = NULL;
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
+    reaper_start();
     export_values(settings); /* before there are other threads */
     keeper_log_export(settings->limits.log_bytes, settings->journal);
     (void)group_leave_home(0); /* before there are keepers */

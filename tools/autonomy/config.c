@@ -69,8 +69,11 @@ static enum cli_exit failed(struct cli *cli, const struct error *error)
 {
     const char *path = file_path(&cli->arena);
     (void)cli_fail(cli, CLI_FAILED, "%s", error->message);
-    hint_say(cli, "correct %s, or move it away and repeat: autonomy config set " KEY " URL",
-             path ? path : "the settings");
+    if (path && access(path, F_OK) == 0)
+        hint_say(cli, "correct %s, or move it away and repeat: autonomy config set " KEY " URL", path);
+    else
+        hint_say(cli, "set HOME to a folder that you can write, or do without settings: export "
+                      "AUTONOMY_ORCHESTRATOR_URL=URL");
     return CLI_FAILED;
 }
 
@@ -106,6 +109,21 @@ static enum error_code write_settings(struct arena *arena, const json_t *setting
     const enum error_code code = file_make(path, span_text(text), 0644, true, error);
     free(text);
     return code;
+}
+
+enum cli_exit config_check_home(struct cli *cli)
+{
+    const char *folder = user_folder(&cli->arena, "XDG_CONFIG_HOME", ".config");
+    if (folder)
+        folder_make(&cli->arena, file_path(&cli->arena));
+    if (folder && access(folder, W_OK | X_OK) == 0)
+        return CLI_DONE;
+    (void)cli_fail(cli, CLI_FAILED, "a login can't be kept here: %s",
+                   folder ? arena_printf(&cli->arena, "%s can't be written", folder)
+                          : "neither HOME nor XDG_CONFIG_HOME is set");
+    hint_say(cli,
+             "set HOME to a folder that you can write, or do without a login: export AUTONOMY_TOKEN=TOKEN");
+    return CLI_FAILED;
 }
 
 enum error_code config_url_save(struct arena *arena, const char *url, struct error *error)

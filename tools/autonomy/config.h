@@ -4,6 +4,7 @@
 #include "base/arena.h"
 
 #include "base/error.h"
+#include "tools/autonomy/cli.h"
 
 /** `orchestrator.url`.
  * @param url  NULL when the file or the setting isn't there
@@ -11,3 +12,5 @@
 enum error_code config_url(struct arena *arena, const char **url, struct error *error) MUST_USE;
 /** Keeps it; the file's other settings stay. */
 enum error_code config_url_save(struct arena *arena, const char *url, struct error *error) MUST_USE;
+/** Before a login makes a token that nobody could keep. @return CLI_FAILED after a sentence */
+enum cli_exit config_check_home(struct cli *cli) MUST_USE;

@@ -14,6 +14,7 @@
 #include "base/path.h"
 #include "base/schema/schema.h"
 #include "base/tarball_rules.h"
+#include "base/variables.h"
 
 #define WORDS_MAX           256u /* of a command */
 #define LINKS_MAX           256u
@@ -400,20 +401,13 @@ enum error_code artifact_read(const char *folder, struct arena *arena, struct ar
 
 static enum error_code fill_text(const char **text, struct arena *arena, struct error *error)
 {
-    char name[sizeof ARTIFACT_VALUE + NAME_BYTES_MAX];
-    for (const char *at; *text != NULL && (at = strstr(*text, "${")) != NULL;) {
-        const size_t length = strcspn(at + 2, "}");
-        snprintf(name, sizeof name, ARTIFACT_VALUE "%.*s",
-                 (int)(length < NAME_BYTES_MAX ? length : NAME_BYTES_MAX), at + 2);
-        const char *value = at[2 + length] == '}' ? getenv(name) : NULL;
-        if (value == NULL || strstr(value, "${") != NULL)
-            return error_set(error, ERROR_INVALID,
-                             "%s: \"%.80s\" needs a value that this host hasn't: write `values: {%.60s: "
-                             "...}` into edged.yaml",
-                             ARTIFACT_FILE, *text, name + strlen(ARTIFACT_VALUE));
-        *text = arena_printf(arena, "%.*s%s%s", (int)(at - *text), *text, value, at + 2 + length + 1);
-    }
-    return ERROR_OK;
+    char name[NAME_BYTES_MAX + 1] = "NAME";
+    if (variables_fill(text, ARTIFACT_VALUE, arena, name) && (*text == NULL || !strstr(*text, "${")))
+        return ERROR_OK;
+    return error_set(error, ERROR_INVALID,
+                     "%s: \"%.80s\" needs a value that this host hasn't: write `values: {%.60s: "
+                     "...}` into edged.yaml",
+                     ARTIFACT_FILE, *text, name);
 }
 
 enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct error *error)

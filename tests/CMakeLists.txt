@@ -88,7 +88,7 @@ endforeach()
 # The same with encryption and proven identities: every run has what goes over the network most, and `tools/test --secure` all but these.
 set(secure_always test_failover test_request_id test_membership)
 set(secure_never
-  test_security test_proxy test_sso test_openapi test_failing_calls # they make such clusters themselves
+  test_mounted_authority test_security test_proxy test_sso test_openapi test_failing_calls # they make such clusters themselves
   test_bench test_chaos test_drill test_install test_tools # their tools start nodes, or measure them, as they do by default
   test_clean_machine test_package # install.md's cluster is a secure one anyway
   test_chaos_page test_sim test_speed) # no node of theirs has a network

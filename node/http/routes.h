@@ -9,6 +9,8 @@
 /* routes_health.c, routes_ha.c: local state only, never waiting for anyone */
 void health_ok(struct request *request);
 void health_read_ready(struct request *request);
+void health_joined(struct request *request);
+void health_live(struct request *request);
 void health_write_ready(struct request *request);
 void health_leader(struct request *request);
 void health_audit(struct request *request);

@@ -217,6 +217,8 @@ struct service_status {
     bool write_ready;         /* this node leads and is ready, and may write */
     bool cluster_write_ready; /* a leader is known here, in contact with a quorum as far as this node knows */
     bool joined;
+    bool settled; /* since its start it has once been in contact with a leader, caught up, and in its role */
+    uint64_t hang_ms;    /* a loop or a write to the disk that takes this long hangs; 0: nobody has said */
     char founding[17];   /* its id as hex while it is about to make a new cluster; "": it isn't */
     const char *fenced;  /* why it takes part in nothing more, though it has a cluster; "": it may. Lives as
                             long as the service; NULL: "" */

@@ -68,6 +68,7 @@ WATCH_SETTINGS = [0, 1000, 1000, 2000, 500, 2, 1, 1, 1000]
 # One request for each row of the route table, in an order in which they succeed: (line, headers, body).
 ROUTES = [
     ("GET /v1/health", "", ""), ("GET /health", "", ""), ("HEAD /v1/health/read-ready", "", ""),
+    ("GET /v1/health/live", "", ""), ("GET /v1/health/joined", "", ""),
     ("GET /v1/health/read-ready", "", ""), ("GET /v1/health/write-ready", "", ""), ("GET /v1/health/quorum", "", ""),
     ("GET /v1/health/leader", "", ""), ("GET /v1/health/audit", "", ""), ("GET /v1/version", "", ""),
     ("GET /v1/support/configuration", "", ""), ("GET /metrics", "", ""), ("GET /v1/ha/status?timeout=1s", "", ""),

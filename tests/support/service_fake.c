@@ -266,6 +266,7 @@ static void fill_status(struct service_status *status)
         .write_ready = true,
         .cluster_write_ready = true,
         .joined = true,
+        .settled = true,
         .started_wall_ms = 1767323045678,
         .process = "p1",
     };

@@ -282,6 +282,7 @@ enum cli_exit run_backup_activate(struct cli *cli);
 enum cli_exit run_ha_add(struct cli *cli);
 enum cli_exit run_ha_role(struct cli *cli);   /* promote, demote: the path's last word */
 enum cli_exit run_ha_remove(struct cli *cli); /* remove, replace */
+enum cli_exit run_ha_leave(struct cli *cli);
 enum cli_exit run_migrate_plan(struct cli *cli);
 enum cli_exit run_migrate_rehearse(struct cli *cli);
 enum cli_exit run_migrate_apply(struct cli *cli);

@@ -224,6 +224,16 @@ const struct command command_table[] = {
      .detail = "The member's id is never used again. Started with an empty data folder, the node joins as a "
                "new member. If it leads, it hands leadership over first.",
      .example = "autonomy ha members remove n2 --reason \"its disk is lost\""},
+    {.path = "ha members leave",
+     .summary = "Remove the node that is asked from the cluster, for good",
+     .run = run_ha_leave,
+     .sets = {with_member_change, with_server_write_long, with_confirmed, with_output_text},
+     .needs_operator = true,
+     .detail =
+         "Like `remove`, for the node at --orchestrator-url: its own URL, or one on this host. Fallback "
+         "URLs don't count. Run it before you stop a node for good, such as when you scale down; not "
+         "before a restart. If the node has left already, it succeeds.",
+     .example = "autonomy ha members leave --reason \"scaling down to three\""},
     {.path = "ha level show",
      .summary = "The cluster's level, and the level each member supports",
      .run = run_level_show,

@@ -399,7 +399,8 @@ enum cli_exit run_login(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "%s",
                         url ? "a cluster to log in to has a URL that begins with https://"
                             : "the URL of a node is required: autonomy login URL");
-    if (way == BY_JWT)
+    exit = config_check_home(cli);
+    if (exit == CLI_DONE && way == BY_JWT)
         exit = read_jwt(cli, &body);
     if (exit == CLI_DONE)
         exit = find_authority(cli, url, &look);

@@ -50,6 +50,7 @@ const struct mcp_rule mcp_rules[] = {
     CHANGES("ha members demote", NULL),
     CHANGES("ha members replace", NULL),
     CHANGES("ha members remove", NULL),
+    LEFT_OUT("ha members leave", "`ha members remove` does the same, and names the node"),
     READS("ha level show"),
     CHANGES("ha level raise", NULL),
     ADDS("ha backup create", "ha backup list"),

@@ -232,6 +232,7 @@ void node_on_publish(uv_timer_t *handle)
     else
         join_turn(self->join);
     moved_turn(self->moved);
+    removal_turn(&self->removal, &self->service);
     skip_report_turn(self->skip_report);
     if (!self->service.stopping)
         flush_turn(self->flush);
@@ -271,6 +272,7 @@ static void describe(void *context, struct service_status *out)
     struct node *self = context;
     out->backup_newest_ms = backup_jobs_newest_ms(self->backups);
     out->alert_targets_failing = alerts_failing(self->alerts);
+    out->hang_ms = supervisor_hang_ms(&self->supervisor);
     quorum_look(self->quorum);
     trust_follow(self);
 }

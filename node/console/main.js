@@ -36,7 +36,7 @@ let spoken = "";
 /** Why the node's word can't be relied on. Without a majority it can: the screens say that themselves. */
 function lost() {
   if (silence() > SILENCE_MS) return `${status.node ?? "The node"} doesn't answer.`;
-  return status.quorum && status.age_ms > SILENCE_MS && `${status.node} has fallen behind.`;
+  return status.quorum && (status.age_ms ?? Infinity) > SILENCE_MS && `${status.node} has fallen behind.`;
 }
 
 function showDoubt() {
@@ -64,7 +64,7 @@ function showFrame() {
   if (!status.node) return;
   document.documentElement.dataset.colour = status.colour;
   show(element("#cluster"), [new Text(status.cluster)]);
-  show(element("#age"), [new Text(`As of ${clock(knownAt)}, from ${status.node}`)]);
+  show(element("#age"), [new Text(status.age_ms === null ? `Of unknown age, from ${status.node}` : `As of ${clock(knownAt)}, from ${status.node}`)]);
 }
 
 /** Another screen begins at its top, and with the focus there. */

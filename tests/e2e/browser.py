@@ -77,7 +77,7 @@ class Browser:
         self.open(url, place)
         self.type("answer", answer + "\n")
         self.sees("You are", "footer")
-        self.sees("As of", "header")
+        self.sees(", from ", "header")
 
     def go(self, place: str, words: str) -> None:
         self.run("location.hash = arguments[0]", f"#/{place}")

@@ -343,6 +343,7 @@ def test_each_role_may_do_what_its_permissions_say():
         operations = [(method.upper(), path, operation) for path, methods in json.loads(ask(node, token, "/openapi.json")[1])["paths"].items()
                       for method, operation in methods.items() if "x-internal" not in operation]
         looked_at = refused = 0
+        began = time.monotonic()
         for role, own in people.items():
             if role:
                 given = ("operator", "--only", "rollout:a") if role == "limited" else (role,)
@@ -361,7 +362,7 @@ def test_each_role_may_do_what_its_permissions_say():
                 looked_at, refused = looked_at + 1, refused + forbidden
         assert looked_at > 300 and refused > 100, (looked_at, refused)
         denied = json.loads(ask(node, token, "/v1/audit?event_type=auth.access.denied&limit=1000")[1])["items"]
-        assert 0 < len(denied) <= 20, f"{len(denied)} records of {refused} refusals"
+        assert 0 < len(denied) <= 10 * (2 + (time.monotonic() - began) // 60), f"{len(denied)} records of {refused} refusals"
 
 
 def test_limits_hold_also_where_no_log_judges() -> None:

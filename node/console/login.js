@@ -2,6 +2,7 @@
 import { ask, optional, pause, read } from "./api.js";
 import { actions, button, soft } from "./parts.js";
 import { h, show } from "./view.js";
+import { capital } from "./words.js";
 
 const OTHER_TABS_MS = 300;
 
@@ -32,7 +33,7 @@ function logOut() {
 function form(heading, fields, hint, enter, problem) {
   const submit = ({ target }) => enter(target.elements.answer.value.trim());
   show(document.querySelector("#screen"), [h("form", { on: { submit } },
-    h("h1", null, heading), h("p", { role: "alert" }, problem), fields, soft(hint), actions(h("button", { class: "safer" }, "Go on")))]);
+    h("h1", null, heading), h("p", { role: "alert" }, problem && capital(problem)), fields, soft(hint), actions(h("button", { class: "safer" }, "Go on")))]);
   document.title = heading;
   document.querySelector("#age").textContent = "";
   document.querySelector("[name=answer]").focus();

@@ -35,12 +35,12 @@ function deeds(plan) {
     (runs || phase === "completed" || (phase === "rolled_back" && !goesBackAtOnce(plan))) && button(target, () => rollBack(id, why), "safer"),
     runs && !halted && offer("Halt…", "halt", { why: plan.rank && sentence, done: `${plan.subject} is halted` }),
     phase === "published" && offer("Cancel the release…", "cancel", { done: `${plan.subject} is cancelled` }),
-    runs && waits && offer(`Approve ${stage.stage_id}…`, path`stages/${stage.stage_id}/gates/approve`, { exposes: true, done: `${stage.stage_id} is approved` }),
+    runs && waits && !failed && offer(`Approve ${stage.stage_id}…`, path`stages/${stage.stage_id}/gates/approve`, { exposes: true, done: `${stage.stage_id} is approved` }),
     phase === "paused" && offer("Resume…", "resume", { exposes: true, done: `${plan.subject} goes on` }),
     runs && (halted || failed) && [
       offer("Try again…", "recover", { ...recover(id, "retry"), exposes: true, done: `${plan.subject} is tried again` }),
       offer("Skip…", "recover", { ...recover(id, "skip_failed"), exposes: true, guard: artifact.name, done: "The stage is skipped" })],
-    phase === "rolled_back" && button("Open an incident…", () => openIncident({ title: sentence, planId: id, at: plan.ended_at })),
+    phase === "rolled_back" && button("Open an incident…", () => openIncident({ title: `${plan.subject} was rolled back`, planId: id, at: plan.ended_at })),
   ];
 }
 

@@ -24,7 +24,8 @@ function why(one) {
 /** A node knows only of those that ask it. */
 function reachText({ node, clients, behind, hosts, hosts_behind: hostsBehind }) {
   if (clients + hosts === 0) return `No program or host asks ${node} for flags`;
-  return `${number(clients - behind)} of ${count(clients, "program")} and ${number(hosts - hostsBehind)} of ${count(hosts, "host")} that ask ${node} know`;
+  const share = (all, lag, kind) => all > 0 && `${number(all - lag)} of ${count(all, kind)}`;
+  return `Of those that ask ${node}, it has reached ${[share(clients, behind, "program"), share(hosts, hostsBehind, "host")].filter(Boolean).join(" and ")}`;
 }
 
 function turnOn(name) {

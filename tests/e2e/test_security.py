@@ -16,6 +16,7 @@ import ssl
 import subprocess
 import tempfile
 import threading
+import time
 
 os.environ["AUTONOMY_SECURITY"] = "on"
 

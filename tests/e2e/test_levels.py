@@ -7,6 +7,7 @@ which behaves by its build instead of by the committed level shows as another di
 import threading
 
 from harness import Client, Cluster, cli, cli_env, main, make_records, wait_for
+from released import pages
 
 OLD, NEXT = "autonomyd", "autonomyd-next"
 SMALL = "snapshot_entries: 256\ntrailing_entries: 64\n"
@@ -84,6 +85,11 @@ def events(cluster, event):
     return cluster.wait_leader().ask("GET", f"/v1/audit?event_type={event}").json()["items"]
 
 
+def records_of_next(cluster):
+    """Only the next build writes these, so no filter knows their name."""
+    return [r for r in pages(cluster.wait_leader(), "/v1/audit?category=flags") if r["event_name"] == "next.flag.set"]
+
+
 def raise_level(cluster, *more, check=True):
     return cli(cli_env(cluster), "ha", "level", "raise", "--reason", "all run the next build", *more, check=check)
 
@@ -92,7 +98,7 @@ def test_upgrade_downgrade_and_raise_under_load():
     with Cluster(3, extra=SMALL) as cluster:
         with Load(cluster) as load:
             replace_all(cluster, NEXT, load)
-            assert not events(cluster, "next.flag.set"), "the next build behaves by the committed level"
+            assert not records_of_next(cluster), "the next build behaves by the committed level"
             replace_all(cluster, OLD, load)  # until the raise every step can be taken back
             replace_all(cluster, NEXT, load)
             assert "from level 3 to 4" in raise_level(cluster, "--dry-run").stdout
@@ -101,7 +107,7 @@ def test_upgrade_downgrade_and_raise_under_load():
             load.goes_on()
         load.check()
         cluster.wait_equal()
-        assert events(cluster, "next.flag.set"), "level 4 holds"
+        assert records_of_next(cluster), "level 4 holds"
         raised = events(cluster, "system.level.raised")
         assert [(r["outcome"], r["fields"]["level"]) for r in raised] == [("success", "4")], raised
         assert "nothing to raise" in raise_level(cluster).stdout
@@ -144,7 +150,8 @@ def test_the_stored_state_is_migrated_as_the_runbook_says():
             replace(node, NEXT)
         assert "Not yet: at level 3" in migrate(cluster, "plan").stdout
         assert "records" in migrate(cluster, "rehearse", "--reason", "before the raise").stdout.lower()
-        first, again = [cluster.client().change("POST", "/v1/ha/migration/rehearsal", {"reason": "asked twice"}, key="twice", start=i) for i in range(2)]
+        first, again = [cluster.client().change("POST", "/v1/ha/migration/rehearsal", {"reason": "asked twice"}, key="twice", start=i)
+                        for i in range(2)]
         assert first.status == again.status == 200 and first.json() == again.json(), (first, again)
         early = migrate(cluster, "apply", "--reason", "too early", check=False)
         assert early.returncode == 1 and "autonomy ha level raise" in early.stderr, early

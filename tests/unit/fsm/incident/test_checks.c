@@ -117,6 +117,38 @@ static void version_of_another_plan_counts_and_a_newer_one_ends_it(void **state)
     expect(self, "stopped", MET, "replaced by a newer one");
 }
 
+static void hosts_beyond_the_bound_are_counted(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "bad", "2", "1", ONE_STAGE);
+    for (uint32_t i = 0; i < CHECK_HOSTS_MAX + 44; i++)
+        fixture_append_command(
+            self->log, "rollout.node", "bob", "",
+            arena_printf(&self->arena,
+                         "{\"plan_id\": \"bad\", \"node_id\": \"e%u\", \"state\": \"activated\"}", i));
+    fixture_apply(self, CHECK_HOSTS_MAX + 44);
+    act(self, "bad", "rollout.halt", "");
+    open_with(self, "'plan/bad'");
+    expect(self, "stopped", OPEN, "and 295 more");
+}
+
+/* Plans count in the state's time, and the trail by the wall clock. */
+static void times_are_those_of_a_clock_that_was_set(void **state)
+{
+    struct fixture *self = *state;
+    DO(self, "clock.set", "{'ahead_ms': %llu}", 24 * HOUR_MS);
+    release_bad(self);
+    act(self, "bad", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    open_with(self, "'plan/bad'");
+    assert_in_range(expect(self, "stopped", MET, "no host").since_ms -
+                        last_record(self, "rollout.recovered")->timestamp,
+                    0, 1000);
+    expect(self, "quiet", OPEN, "rollback");
+    wait_minutes(self, 15);
+    expect(self, "quiet", MET, "Nothing");
+}
+
 static void deleted_plan_is_unknown(void **state)
 {
     struct fixture *self = *state;
@@ -439,6 +471,8 @@ int main(void)
         incident_test(plan_is_stopped_when_no_host_runs_it),
         incident_test(silent_host_may_have_taken_its_offer),
         incident_test(version_of_another_plan_counts_and_a_newer_one_ends_it),
+        incident_test(hosts_beyond_the_bound_are_counted),
+        incident_test(times_are_those_of_a_clock_that_was_set),
         incident_test(deleted_plan_is_unknown),
         incident_test(switch_is_stopped_when_everybody_has_it),
         incident_test(told_needs_a_target_that_took_it),

@@ -91,6 +91,7 @@ def test_every_question_is_answered() -> None:
             plain = [tool["name"] for tool in tools if not tool["inputSchema"]["required"]]
             of_plans = [tool["name"] for tool in tools if tool["inputSchema"]["required"] == ["plan_id"]]
             assert len(plain) > 15 and len(of_plans) > 5, (plain, of_plans)
+            cli(env, "incident", "open", "errors")  # which its tools are about
             for name in plain:
                 if name != "rollout_plan_create_preview":  # it needs an artifact, which a file could name
                     server.call(name)

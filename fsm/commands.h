@@ -54,7 +54,7 @@ struct command_entry {
     X(restart)      /* restart.c: 160 .. 162 */ \
     X(issuer)       /* issuer.c: 140 .. 142 */ \
     X(invitation)   /* invitation.c: 170, 171 */ \
-    X(incident)     /* incident.c: 180 .. 183 */ \
+    X(incident)     /* incident.c: 180 .. 184 */ \
     X(label)        /* label.c: 190 */
 /* clang-format on */
 #define COMMAND_MODULE_EXTERN(name)                                                                          \

@@ -207,7 +207,7 @@ NAMED_ROUTES = {
     "incident-3": ("POST /v1/incidents/1/attachments", OPERATOR, '{"files":[{"name":"a","size":1,"sha256":"%s"}]}' % (64 * "0")),
     "incident-4": ("GET /v1/incidents/1", "", ""), "incident-5": ("GET /v1/incidents/1/timeline?limit=3&cursor=1-0-0", "", ""),
     "incident-6": ("POST /v1/incidents/1/close", OPERATOR, '{"cause":"c","reason":"r"}'),
-    "incident-7": ("GET /v1/incidents?state=closed", "", ""), "incident-8": logged(184, ["DISABLE_NEW", 1]),
+    "incident-7": ("GET /v1/incidents?state=closed", "", ""), "incident-8": logged(184, "DISABLE_NEW", 1),
     "alerts-1": ("PUT /v1/alerts/targets/t1", OPERATOR,
                  '{"url":"https://h/x","form":"text","topics":["quorum"],"secret":"0123456789abcdef","reason":"r"}'),
     "alerts-2": ("POST /v1/alerts/targets/t1/test", OPERATOR, "{}"), "alerts-3": logged(115, [["t1", 7, 1, 1]]),

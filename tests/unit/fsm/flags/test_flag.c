@@ -543,8 +543,9 @@ static void bad_page_is_refused(void **state)
     struct fixture *fixture = *state;
     struct error error = {0};
     json_t *json = NULL;
-    static const struct page pages[] = {{0, NULL},  {1001, NULL}, {10, ""},
-                                        {10, "xy"}, {10, "2d"},   {10, "410"}};
+    static const struct page pages[] = {{.limit = 0, .cursor = NULL},  {.limit = 1001, .cursor = NULL},
+                                        {.limit = 10, .cursor = ""},   {.limit = 10, .cursor = "xy"},
+                                        {.limit = 10, .cursor = "2d"}, {.limit = 10, .cursor = "410"}};
     struct view *view = view_open(fixture->fsm);
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++)
         assert_int_equal(view_flags(view, &pages[i], &json, &error), ERROR_INVALID);

@@ -79,7 +79,8 @@ static void page_looks_at_a_bounded_number_of_records(void **state)
     struct view *view = view_open(self->fsm);
     static const char *const cursors[] = {"", "1", "1-2", "0-0-0", "1-2-3-4", "1--3", "a-b-c"};
     for (size_t i = 0; i < sizeof cursors / sizeof cursors[0]; i++)
-        assert_int_equal(view_incident_timeline(view, "1", &(struct page){10, cursors[i]}, &json, &error),
+        assert_int_equal(view_incident_timeline(view, "1", &(struct page){.limit = 10, .cursor = cursors[i]},
+                                                &json, &error),
                          ERROR_INVALID);
     assert_int_equal(view_incident_timeline(view, "2", &(struct page){.limit = 10}, &json, &error),
                      ERROR_NOT_FOUND);

@@ -46,7 +46,7 @@ function attachment({ name, value, sha256 }) {
 
 function timeline(page) {
   if (page.error) return unread(page.error);
-  const folded = ({ seq, records, timestamp }) => line({ id: seq, kind: "soft", text: count(records, "other record"), at: timestamp });
+  const folded = ({ seq, text, timestamp }) => line({ id: seq, kind: "soft", text, at: timestamp });
   return [lines(page.items.map(item => item.kind === "folded" ? folded(item) : recordLine(item, item.kind))), next(page, "Later")];
 }
 

@@ -25,7 +25,7 @@ function leave() {
   location.reload();
 }
 
-function logOut() {
+export function logOut() {
   tabs.postMessage({ leaves: true });
   leave();
 }

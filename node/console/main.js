@@ -1,10 +1,10 @@
 // Which screen is read when, and whether what it shows still holds.
 import { SILENCE_MS, listen, now, pause, silence, status } from "./api.js";
 import { incident, incidents } from "./incident.js";
-import { logIn } from "./login.js";
+import { logIn, logOut } from "./login.js";
 import { machines } from "./machines.js";
 import { overview } from "./now.js";
-import { place, soft, title } from "./parts.js";
+import { actions, button, place, soft, title } from "./parts.js";
 import { record } from "./record.js";
 import { release } from "./release.js";
 import { releases } from "./releases.js";
@@ -30,21 +30,28 @@ let whole = false; // it is that, and not an error in its place
 let doubt = null; // {since, why}, while that may be out of date
 let knownAt = now(); // when it was last known to hold
 let due = false; // the node has told of a change
-let reading = false, readFor = null, readAt = 0, restUntil = 0;
+let readingSince = null, readFor = null, readAt = 0, restUntil = 0;
 let spoken = "";
 
-/** Why the node's word can't be relied on. Without a majority it can: the screens say that themselves. */
+/** Why the screen can't be relied on. Without a majority it is still the best there is, and showDoubt() says so. */
 function lost() {
   if (silence() > SILENCE_MS) return `${status.node ?? "The node"} doesn't answer.`;
+  if (readingSince !== null && performance.now() - readingSince > SILENCE_MS) return `${status.node} is slow to answer.`;
   return status.quorum && (status.age_ms ?? Infinity) > SILENCE_MS && `${status.node} has fallen behind.`;
 }
+
+/** Up to when the node has told of all changes. */
+const toldUntil = () => now() - silence() - (status.age_ms ?? 0);
 
 function showDoubt() {
   const others = status.others.filter(other => /^https?:\/\//.test(other.url))
     .map(other => [h("a", { href: `${other.url}/console/${location.hash}` }, other.name), ", "]);
+  const elsewhere = ["Try ", others, others.length > 0 && "or ", "the command line."];
+  const alone = status.quorum === false && h("p", null, `${status.node} has no majority, so this may be out of date. `, elsewhere);
   document.documentElement.classList.toggle("doubt", Boolean(doubt));
-  show(element("#doubt"), doubt ? [title(`Unknown since ${clock(doubt.since)}`, "harm"),
-    h("p", null, `${doubt.why} Try `, others, others.length > 0 && "or ", "the command line. Below is what was known then.")] : []);
+  show(element("#doubt"), doubt
+    ? [title(`Unknown since ${clock(doubt.since)}`, "harm"), h("p", null, `${doubt.why} `, elsewhere, " Below is what was known then.")]
+    : [alone]);
 }
 
 /** The tab's title and screen readers get the heading; the latter only when more than a figure in it has changed. */
@@ -58,7 +65,7 @@ function announce() {
 
 function showFrame() {
   if (lost()) doubt = { since: knownAt, why: lost() };
-  if (!doubt) knownAt = now() - silence() - (status.age_ms ?? 0);
+  if (!doubt && !due && readingSince === null) knownAt = toldUntil();
   showDoubt();
   announce();
   if (!status.node) return;
@@ -77,7 +84,7 @@ function enter(children, tab) {
 }
 
 async function readScreen() {
-  const address = location.hash, here = address.split("?")[0] + (/[?&]cursor=[^&]*/.exec(address) ?? ""), sound = !lost();
+  const address = location.hash, here = address.split("?")[0] + (/[?&]cursor=[^&]*/.exec(address) ?? ""), sound = !lost(), holds = toldUntil();
   let children, failure, tab;
   try {
     const { screen: name, id, values } = place(), [read, under] = SCREENS.get(name) ?? [nowhere];
@@ -96,17 +103,17 @@ async function readScreen() {
   if (here === shown) update(screen, children);
   else enter(children, tab);
   [shown, whole] = [here, !failure];
-  if (sound) doubt = null;
+  if (sound) [doubt, knownAt] = [null, holds];
 }
 
 /** One reading at a time, then a rest that grows with what it has cost the node. Nothing puts a reading off, and going elsewhere ends the rest. */
 async function tend() {
   const began = performance.now(), moved = location.hash !== readFor;
   const wanted = due || (doubt && !lost()) || began - readAt > AGAIN_MS;
-  if (!reading && !document.hidden && (moved || (wanted && began >= restUntil))) {
-    [reading, due, readFor] = [true, false, location.hash];
+  if (readingSince === null && !document.hidden && (moved || (wanted && began >= restUntil))) {
+    [readingSince, due, readFor] = [began, false, location.hash];
     await readScreen();
-    [reading, readAt] = [false, performance.now()];
+    [readingSince, readAt] = [null, performance.now()];
     restUntil = readAt + Math.min(Math.max(REST_MS, 2 * (readAt - began)), AGAIN_MS / 2);
   }
   showFrame();
@@ -116,7 +123,8 @@ async function start() {
   try {
     if (!await logIn()) return;
   } catch (error) {
-    show(screen, [title("Unknown", "harm"), soft(error.message)]);
+    // Without a leader a node can't be sure that a token is bad, and doesn't say 401.
+    show(screen, [title("Unknown", "harm"), soft(error.message), sessionStorage.token && actions(button("Use another token", logOut))]);
     await pause(1000);
     return start();
   }

@@ -25,7 +25,7 @@ function group(all, rank, total) {
 
 function changeLine({ seq, timestamp, actor, text, subject, automatic }, mayOpen) {
   const offer = mayOpen && automatic && subject?.startsWith("rollout/") && /rolled back/.test(text)
-    && button("Open an incident…", () => openIncident({ title: text, planId: subject.slice("rollout/".length), at: timestamp }), "small");
+    && button("Open an incident…", () => openIncident({ title: text.split(":")[0], planId: subject.slice("rollout/".length), at: timestamp }), "small");
   return line({ id: seq, text: subject ? h("a", { href: linkTo(subject) }, text) : text, actor, at: timestamp, more: offer });
 }
 

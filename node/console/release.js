@@ -36,7 +36,7 @@ function deeds(plan) {
     runs && !halted && offer("Halt…", "halt", { why: plan.rank && sentence, done: `${plan.subject} is halted` }),
     phase === "published" && offer("Cancel the release…", "cancel", { done: `${plan.subject} is cancelled` }),
     runs && waits && !failed && offer(`Approve ${stage.stage_id}…`, path`stages/${stage.stage_id}/gates/approve`, { exposes: true, done: `${stage.stage_id} is approved` }),
-    phase === "paused" && offer("Resume…", "resume", { exposes: true, done: `${plan.subject} goes on` }),
+    phase === "paused" && offer("Resume…", "resume", { exposes: true, done: `${plan.subject} ${halted ? "is resumed, and still halted" : "goes on"}` }),
     runs && (halted || failed) && [
       offer("Try again…", "recover", { ...recover(id, "retry"), exposes: true, done: `${plan.subject} is tried again` }),
       offer("Skip…", "recover", { ...recover(id, "skip_failed"), exposes: true, guard: artifact.name, done: "The stage is skipped" })],

@@ -51,7 +51,7 @@ class Sheet {
     return { ...Object.fromEntries(typed), ...this.deed.body };
   }
 
-  /** @param agreed  the preview that somebody has agreed to, and that has gone stale */
+  /** @param agreed  the preview that somebody has agreed to, and that may not hold any more */
   async preview(agreed) {
     const { path, told, alone } = this.deed;
     if (told) return this.confirm(told);
@@ -72,7 +72,9 @@ class Sheet {
     const { guard, exposes } = this.deed;
     const submit = ({ target: { elements } }) => {
       for (const { name } of this.fields) this.values[name] = elements[name].value.trim();
-      this.send(preview);
+      // Below level 3 there is no token that holds the change to what was told: look once more.
+      if (preview.token || this.deed.told) this.send(preview);
+      else this.preview(preview);
     };
     const compare = ({ target }) => target.setCustomValidity(target.value.trim() === guard ? "" : `Type ${guard}`);
     const field = ({ name, label, optional: free, long }) => h("label", null, label, long
@@ -123,7 +125,7 @@ class Sheet {
     while (this.lives) {
       const progress = await optional(this.deed.follow()), { title, value, max, error } = progress ?? {};
       const bar = max > 0 && h("progress", { value, max, "aria-labelledby": "sheet-title" });
-      if (progress) this.show("end", error ? "It is on record. How far it has got is not known" : title, [soft(note), bar, actions(closer("Close"))]);
+      if (progress) this.show("end", error ? "It was carried out. How far it has got is not known" : title, [soft(note), bar, actions(closer("Close"))]);
       await pause(AGAIN_MS);
     }
   }

@@ -1,11 +1,12 @@
 // Switches: what programs get now, and why; and one kill switch.
-import { ask, optional, path, read, status } from "./api.js";
+import { ask, now, optional, path, read, status } from "./api.js";
 import { ROWS_MAX, actions, button, command, facts, line, lines, linkTo, next, row, rows, search, section, soft, title, unread } from "./parts.js";
 import { sheet } from "./sheet.js";
 import { h } from "./view.js";
 import { count, number, some, when, who } from "./words.js";
 
 const VALUE_LETTERS_MAX = 200;
+const ASKED_HOLDS_MS = 1800000; // then a reset has to be asked for again
 
 const isOn = one => one.active || Boolean(one.local);
 const sentence = one => `Kill switch ${one.name} is ${isOn(one) ? "on" : "not on"}`;
@@ -41,7 +42,7 @@ function turnOn(name) {
 
 function reset({ name }) {
   const fields = [{ name: "reason", label: "Why now? It goes on record." }, { name: "root_cause", label: "What was the cause?" },
-    ...sessionStorage.token ? [] : [{ name: "approver", label: "Who else has agreed?" }]];
+    { name: "approver", label: sessionStorage.token ? "Who is to approve it?" : "Who else has agreed?" }];
   const deed = { path: path`/v1/kill-switches/${name}/reset`, fields, exposes: true, done: `Kill switch ${name} is reset` };
   sheet({ ...deed, instead: { code: "unhealthy", label: "Reset anyway…", deed: { ...deed, body: { force: true }, guard: name } } });
 }
@@ -73,12 +74,12 @@ export async function switches({ find, cursor }) {
 
 export async function killSwitch(_, name) {
   const [one, reach] = await Promise.all([read(path`/v1/kill-switches/${name}`), optional(readReach(name))]);
-  const { reset_asked: asked, last_reset: last } = one;
+  const asked = now() - new Date(one.reset_asked?.at) < ASKED_HOLDS_MS ? one.reset_asked : null, last = one.last_reset;
   return [
     title(sentence(one)), h("p", null, why(one)),
     asked && h("p", null, `${who(asked.by)} asks for its reset${asked.force ? ", although things aren't quiet" : ""}: ${asked.reason}`),
     actions(!isOn(one) && button("Turn on…", () => turnOn(name), "safer"),
-      one.active && (asked ? button("Approve the reset…", () => approve(one), "exposes") : button("Reset…", () => reset(one), "exposes"))),
+      one.active && [asked && button("Approve the reset…", () => approve(one), "exposes"), button("Reset…", () => reset(one), "exposes")]),
     section("Who knows",
       reach.error ? unread(reach.error) : h("p", null, `${reachText(reach)}.`, reach.hosts_behind > 0 && ` These lag: ${some(reach.lagging, reach.hosts_behind)}.`),
       soft("This asks all nodes:"), command(`autonomy kill-switch status ${name}`)),

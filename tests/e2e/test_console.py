@@ -71,7 +71,7 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
     counter = Counter(cluster, "web-2.5.0", "h0", error_percent=15)
     browser.verdict("1 problem")
     browser.sees("% of its requests with errors")
-    assert browser.driver.title == "▲ 1 problem - shop-eu" and browser.text("#spoken") == "1 problem"
+    wait_for("the tab and a screen reader", lambda: (browser.driver.title, browser.text("#spoken")) == ("▲ 1 problem - shop-eu", "1 problem"))
     browser.look("now")
     browser.go("release/web-2.5.0", "Somebody approves it")
     browser.look("release")
@@ -97,7 +97,7 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
 
 
 def an_incident_is_opened_and_closed(browser: Browser, cluster: Cluster) -> None:
-    browser.go("release/web-2.5.0", "was rolled back")
+    browser.go("release/web-2.5.0", "Stages")
     browser.tap("Open an incident…")
     browser.tap("Open it in shop-eu")
     browser.verdict("Incident 1: web 2.5.0 was rolled back")
@@ -132,14 +132,13 @@ def a_switch_is_turned_on_and_reset(browser: Browser, cluster: Cluster) -> None:
     browser.look("switches")
     browser.go("switches?find=LIMI", "No kill switch has")
     assert "limit is 0" in browser.text() and "SANDBOX_MODE" not in browser.text()
-    browser.go("switch/checkout", MARKUP)
+    browser.go("switch/checkout", "Who knows")
+    assert MARKUP in browser.text()
     browser.look("switch")
     browser.tap("Reset…")
     browser.type("reason", "mended")
     browser.type("root_cause", "a leak")
-    if not cluster.security:
-        browser.type("approver", "lead@example.com")
-    browser.run("document.querySelector('dialog form').requestSubmit()")
+    browser.type("approver", "lead@example.com\n")
     browser.sheet("It waits for a second person" if cluster.security else "Kill switch checkout is reset")
 
 
@@ -184,7 +183,7 @@ def test_a_day_with_a_bad_release() -> None:
         change(cluster, "PUT", "/v1/cluster", name="shop-eu", colour="blue", reason="a name")
         enter(browser, cluster.nodes[0])
         browser.sees("4 hosts")
-        assert browser.text("main h1") == "No known problems", "so soon after an election nobody knows which hosts are silent"
+        browser.verdict("No known problems")  # so soon after an election nobody knows which hosts are silent
         browser.look("calm")
         keys_end_a_bad_release(browser, cluster, fleet)
         an_incident_is_opened_and_closed(browser, cluster)
@@ -195,7 +194,7 @@ def test_a_day_with_a_bad_release() -> None:
 
 def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
     """The click comes in the very turn in which the row does, so no speed matters."""
-    browser.go("releases", "web")
+    browser.go("releases", "Releases")
     browser.run("""new MutationObserver((_, observer) => {
         const link = document.querySelector("[data-id^=new-] a");
         if (!link) return;
@@ -210,7 +209,7 @@ def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
 
 
 def what_has_moved_is_shown_first(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
-    browser.go("release/web-2.5.0", "waits for approval")
+    browser.go("release/web-2.5.0", "2 of 2 hosts run it")
     browser.tap("Roll back to 2.4.0…")
     browser.sheet("Roll back 2 hosts")
     change(cluster, "POST", "/v1/rollouts/web-2.5.0/stages/canary/gates/approve", reason="fine")
@@ -243,6 +242,24 @@ def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
         assert browser.faults() == []
 
 
+def test_an_automatic_rollback_offers_an_incident_and_a_silent_host_is_seen() -> None:
+    with Cluster(1, "fleet:\n  stale_after: 6s\n") as cluster, Fleet(cluster, 3, "2.4.0") as fleet, Browser() as browser:
+        enter(browser, cluster.nodes[0])
+        wait_for("the hosts", lambda: len(get(cluster, "/v1/hosts")["items"]) == 3)
+        publish(cluster, "2.5.0", monitor={"interval_ms": 900, "switch": "none"})
+        wait_for("the canary", lambda: fleet.on("2.5.0") == 2)
+        counter = Counter(cluster, "web-2.5.0", "h0", error_percent=60)
+        browser.tap("Open an incident…")
+        counter.stop()
+        browser.tap("Open it")
+        browser.verdict("Incident 1")
+        assert [one["name"] for one in get(cluster, "/v1/incidents/1")["attached"]] == ["plan/web-2.5.0"]
+        fleet.hosts[2].away = True
+        browser.go("", "silent: h2")
+        browser.tap("1 of 3 hosts")
+        browser.sees("h2 is silent")
+
+
 def test_it_is_never_calm_when_it_does_not_know() -> None:
     with Cluster(3) as cluster, Browser() as browser:
         here, *others = cluster.nodes
@@ -266,6 +283,7 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         assert "n2" in browser.text(".harm .what") and "n3" in browser.text(".harm .what")
         browser.look("no-majority")
         browser.go("switches", "Kill switch DISABLE_NEW is not on")
+        browser.sees("n1 has no majority", "#doubt")
         browser.tap("Turn on…", "DISABLE_NEW")
         browser.sheet("without a majority")
         browser.type("reason", "errors\n")

@@ -4,7 +4,7 @@ import subprocess
 
 from browser import Browser
 from edge import free_port
-from harness import Skip, main, wait_for
+from harness import Cluster, Skip, main, wait_for
 from hosts import Fleet
 from test_console import change, get, publish, records
 from test_proxy import NAME, Site, own_port, printed, proxy
@@ -21,6 +21,18 @@ def eight_tabs_need_one_login(browser: Browser, url: str) -> None:
         browser.sees("As of", "header")
     browser.driver.switch_to.window(browser.driver.window_handles[0])
     browser.verdict("No ")
+
+
+def two_people_reset_a_switch(browser: Browser, cluster: Cluster) -> None:
+    change(cluster, "POST", "/v1/kill-switches/DISABLE_NEW/activate", reason="errors")
+    asked = cluster.nodes[0].ask("POST", "/v1/kill-switches/DISABLE_NEW/reset", {"reason": "mended", "root_cause": "a leak", "approver": "oncall"},
+                                 approved=False)
+    assert asked.json()["code"] == "approval_pending", asked
+    browser.go("switch/DISABLE_NEW", "tester@example.com asks for its reset: mended")
+    browser.tap("Approve the reset…")
+    wait_for("the preview", lambda: browser.run("return document.querySelector('dialog .exposes')")).click()
+    browser.sheet("Kill switch DISABLE_NEW is reset")
+    browser.tap("Close")
 
 
 def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
@@ -49,6 +61,7 @@ def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
             browser.sheet("2 of 2 hosts are back on 2.4.0")
             assert [record["actor"] for record in records(cluster, "rollout.recovered")] == ["oncall@example.com"]
             browser.tap("Close")
+            two_people_reset_a_switch(browser, cluster)
             browser.tap("Log out")
             browser.verdict("Log in to")
 

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "fsm/trail/record_text.h"
 #include "node/http/body.h"
 #include "node/http/problem.h"
 #include "node/http/routes.h"
@@ -24,6 +23,7 @@ static enum error_code read_after(struct request *request, uint64_t *out, struct
     return query_u64(request, "last_event_id", out, error);
 }
 
+/* Unknown event names are taken: a client's list may have those of other releases. */
 static enum error_code read_filter(struct request *request, struct stream_filter *out, struct error *error)
 {
     const char *categories = request_query(request, "category");
@@ -37,8 +37,6 @@ static enum error_code read_filter(struct request *request, struct stream_filter
         (out->event_types != NULL && strlen(out->event_types) > STREAM_EVENT_TYPE_BYTES))
         return error_set(error, ERROR_INVALID, "event_type: at most %u names, %u bytes", STREAM_TYPES_MAX,
                          STREAM_EVENT_TYPE_BYTES);
-    if (record_names_check(out->event_types, error) != ERROR_OK)
-        return ERROR_INVALID;
     if (categories == NULL || categories[0] == '\0')
         return ERROR_OK;
     if (strlen(categories) > STREAM_CATEGORY_TEXT_MAX)

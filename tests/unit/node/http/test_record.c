@@ -30,7 +30,7 @@ static void record_has_its_sentence_on_request(void **state)
 static void unknown_names_are_refused(void **state)
 {
     refused(*state, "/v1/audit?event_type=flags.set,flag.unset", "the nearest is \"flags.unset\"");
-    refused(*state, "/v1/events?event_type=flag.set", "the nearest is \"flags.set\"");
+    refused(*state, "/v1/audit?event_type=", "event_type: empty"); /* as any empty argument */
     refused(*state, "/v1/audit?category=flag", "category");
     refused(*state, "/v1/events?status=yes", "status");
 }

@@ -311,7 +311,14 @@ static void filters_let_through_what_they_name(void **state)
     struct reader_side again = reader_open(self, late, "", 0);
     (void)greeting(&again);
     expect_event(&again, published + 1, "flags.set");
+    snprintf(late, sizeof(late), "/v1/events?event_type=no.such,flags.set,&last_event_id=%llu",
+             (unsigned long long)before);
+    struct reader_side loose = reader_open(self, late, "", 0); /* unknown and empty names match nothing */
+    (void)greeting(&loose);
+    expect_event(&loose, published + 1, "flags.set");
     set_flag(self, "fixed");
+    expect_event(&loose, published + 2, "flags.set");
+    reader_done(&loose);
     expect_event(&again, published + 2, "flags.set");
     expect_event(&flags, published + 2, "flags.set");
     reader_done(&again);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/rollback.h"
 
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
 {
@@ -241,26 +242,6 @@ static void repeat_rollback(struct apply *apply, struct plan *plan, const struct
     plan_revert_start(apply, plan, &again);
 }
 
-/* Hosts with an agent follow only the newest plans of an artifact that have ended; those without one hear of any rollback. */
-static bool is_out_of_sight(struct apply *apply, const struct plan *plan)
-{
-    const struct reader reader = apply_reader(apply);
-    const char *ids[PLAN_STARTED_MAX];
-    struct host host;
-    if (plan->level < LEVEL_WANTED || !plan->started || !plan_phase_terminal(plan->phase) ||
-        (plan->phase == PLAN_CANCELLED && plan_sum(plan, NODE_ACTIVATED) == 0) || !host_any(reader))
-        return false;
-    for (uint32_t i = plan_started(reader, plan->artifact.name, apply->arena, PLAN_STARTED_MAX, ids); i > 0;
-         i--)
-        if (strcmp(ids[i - 1], plan->plan_id) == 0)
-            return false;
-    const struct store_key first = plan_exposed_key(plan->plan_id, 0, ""),
-                           last = plan_exposed_key(plan->plan_id, PLAN_STAGE_NONE, ""),
-                           limit = store_key_after(&last);
-    return plan_node_ids(apply, &first, &limit, first.length, apply->arena, 1, ids) == 0 ||
-           host_read(reader, ids[0], apply->arena, &host);
-}
-
 /* @return false after a refusal */
 static bool recover_permit(struct apply *apply, const struct plan *plan, const struct plan_recover *request)
 {
@@ -273,12 +254,10 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
                           plan->plan_id);
         return false;
     }
-    if (rollback && request->policy != REVERT_KEEP && is_out_of_sight(apply, plan)) {
-        apply_refuse_with(
-            apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
-            "plan \"%s\" is too old to be rolled back: hosts follow only the newest %u ended plans of %s, so "
-            "none would move; publish a plan for the version that they should run",
-            plan->plan_id, PLAN_SIBLINGS_MAX, plan->artifact.name);
+    char why[PLAN_WHY_BYTES];
+    if (rollback && request->policy != REVERT_KEEP &&
+        rollback_is_too_old(apply_reader(apply), plan, apply->arena, why)) {
+        apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase], "%s", why);
         return false;
     }
     if (!again || plan->level != 2 || plan->revert.state != REVERT_RUNNING)

@@ -88,20 +88,24 @@ static json_t *preview_with(const struct rollback_choice *choice, json_t *more)
     return NULL;
 }
 
-static json_t *plan_json(const struct plan *plan, const struct rollback_choice *choice,
-                         const struct rollback_resource *resource, uint64_t now_ms, struct arena *arena)
+static json_t *plan_json(struct view *view, const struct plan *plan, const struct rollback_choice *choice,
+                         const struct rollback_resource *resource, struct arena *arena)
 {
     char why[PLAN_WHY_BYTES] = "", token[ROLLBACK_TOKEN_BYTES];
     const enum plan_event event = rollback_event(choice->strategy);
-    const enum result_code code = rollback_allows(plan, resource, choice->strategy, why);
+    enum result_code code = rollback_allows(plan, resource, choice->strategy, why);
+    const bool is_too_old = code == RESULT_OK && event == EVENT_ROLLBACK &&
+                            rollback_is_too_old(view_reader(view), plan, arena, why);
+    if (is_too_old)
+        code = RESULT_PLAN_TERMINAL;
     const bool allowed = code == RESULT_OK;
     rollback_token(plan, choice->target->target, choice->resource, choice->strategy->name, token);
     return json_pack("{s:s, s:s, s:s, s:s?, s:s?, s:I, s:s?, s:b, s:s?, s:s?, s:s?}", "plan_id",
                      plan->plan_id, "phase_before", plan_phase_names[plan->phase], "phase_after",
-                     plan_phase_names[allowed ? phase_after(plan, event, now_ms) : plan->phase],
+                     plan_phase_names[allowed ? phase_after(plan, event, view_wall_ms(view)) : plan->phase],
                      "current_stage_id", plan_current_stage_id(plan), "stage_id", resource->stage_id,
                      "nodes_affected", (json_int_t)(allowed ? nodes_affected(plan, event) : 0), "message",
-                     plan_message(plan, event, arena), "allowed", allowed, "code",
+                     is_too_old ? NULL : plan_message(plan, event, arena), "allowed", allowed, "code",
                      allowed ? NULL : result_name(code), "refusal", allowed ? NULL : why, "preview_token",
                      allowed ? token : NULL);
 }
@@ -125,7 +129,7 @@ enum error_code rollback_preview_plan(struct view *view, const struct rollback_c
     if (resource.stage_id != NULL && plan_stage_find(&plan, resource.stage_id) == PLAN_STAGE_UNKNOWN)
         return error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no stage \"%s\"", plan.plan_id,
                          resource.stage_id);
-    json_t *json = preview_with(choice, plan_json(&plan, choice, &resource, view_wall_ms(view), arena));
+    json_t *json = preview_with(choice, plan_json(view, &plan, choice, &resource, arena));
     *out = view_shown(view, json, "the preview of", choice->resource);
     return ERROR_OK;
 }

@@ -41,7 +41,22 @@ static void host_that_went_on_takes_no_turn(void **state)
     assert_int_equal(fleet_on(&fleet, "2"), fleet.count - 1);
 }
 
-/* Goal: a rollback that can move no host says so, instead of succeeding.
+/* @return NULL: the preview allows the rollback */
+static const char *preview_refusal(struct fixture *self, const char *plan_id)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    struct view *view = view_open(self->fsm);
+    assert_int_equal(view_preview(view, "rollout_plan", plan_id, "rollback", &json, &error), ERROR_OK);
+    view_close(view);
+    const char *refusal = json_is_true(json_object_get(json, "allowed"))
+                              ? NULL
+                              : fixture_copy(self, json_string_value(json_object_get(json, "refusal")));
+    json_decref(json);
+    return refusal;
+}
+
+/* Goal: a rollback that can move no host says so, instead of succeeding; its preview says the same.
  * Method: plans for other hosts, each with a target of its own, push the plan out of those that hosts follow. */
 static void rollback_of_a_plan_out_of_sight_is_refused(void **state)
 {
@@ -60,6 +75,9 @@ static void rollback_of_a_plan_out_of_sight_is_refused(void **state)
     const struct result refused = recover(self, "rollback");
     assert_result(refused, RESULT_PLAN_TERMINAL);
     assert_non_null(strstr(body_at(self, refused, "detail"), "publish a plan"));
+    assert_non_null(preview_refusal(self, "p"));
+    assert_non_null(strstr(preview_refusal(self, "p"), "publish a plan"));
+    assert_null(preview_refusal(self, "x0"));
     assert_string_equal(phase(self), "completed");
     act(self, "x0", "rollout.recover", ROLLBACK); /* the oldest one in sight */
     publish(self, "back", "1", "2", "[{\"stage_id\": \"all\"}]");

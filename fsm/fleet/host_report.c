@@ -187,24 +187,24 @@ static void record_other_changes(struct apply *apply, const struct changes *chan
 
 #define ENDINGS_NAMED_MAX 10u
 
-struct endings { /* that began with this entry: a bad version may be on many hosts */
+struct endings { /* that began with this entry, or are over with it: a bad version may be on many hosts */
     uint64_t count;
     struct {
-        const char *host_id, *artifact;
+        const char *host_id;
+        char artifact[NAME_BYTES_MAX + 1]; /* a copy: the report may no longer have it */
     } named[ENDINGS_NAMED_MAX];
 };
 
-static void note_ending(const struct host_report *report, const struct host_told *told,
-                        struct endings *endings)
+static void note_ending(const struct host_report *report, const char *artifact, struct endings *endings)
 {
     if (endings->count < ENDINGS_NAMED_MAX) {
         endings->named[endings->count].host_id = report->host_id;
-        endings->named[endings->count].artifact = told->name;
+        text_print(endings->named[endings->count].artifact, NAME_BYTES_MAX + 1, "%s", artifact);
     }
     endings->count++;
 }
 
-static void record_endings(struct apply *apply, const struct endings *endings)
+static void record_endings(struct apply *apply, const char *event_name, const struct endings *endings)
 {
     const char *workers = "";
     if (endings->count == 0)
@@ -218,7 +218,7 @@ static void record_endings(struct apply *apply, const struct endings *endings)
     struct field_pair fields[] = {{"workers", workers}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
                                                .outcome = AUDIT_SUCCESS,
-                                               .event_name = "host.worker.ending",
+                                               .event_name = event_name,
                                                .action = "detect",
                                                .resource_type = "host",
                                                .resource = endings->named[0].host_id,
@@ -230,7 +230,7 @@ static void record_endings(struct apply *apply, const struct endings *endings)
 
 struct noted { /* in the hosts' reports of one entry */
     struct changes changes;
-    struct endings endings;
+    struct endings endings, steadied;
     struct host_relay_troubles troubles;
 };
 
@@ -263,7 +263,9 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
         if (row->told.restarts != 0 && !kept_ending)
-            note_ending(report, told, &noted->endings);
+            note_ending(report, row->told.name, &noted->endings);
+        if (row->told.restarts == 0 && kept_ending)
+            note_ending(report, row->told.name, &noted->steadied);
         if (known && row->told.changed_ms != changed_ms && row->told.changed_ms != 0)
             record_changed(apply, &host, &row->told);
         if (known && news[i].by_hand)
@@ -306,7 +308,8 @@ static void take_reports(struct apply *apply, const void *body)
         apply_part_end(apply, &part);
     }
     record_other_changes(apply, &noted.changes);
-    record_endings(apply, &noted.endings);
+    record_endings(apply, "host.worker.ending", &noted.endings);
+    record_endings(apply, "host.worker.steady", &noted.steadied);
     host_relay_record_troubles(apply, &noted.troubles);
     plan_errands_close(apply, errands);
     /* who isn't guided now differs from its record, and comes again with its next request */

@@ -4,16 +4,44 @@
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/wanted.h"
 
-/* Going back to the previous version stops the harm, and mends nothing. */
-static bool may_be_fix(const struct plan *bad, const struct plan *later)
+/* Versions have no order: one is old if the bad plan, or one before it, names it. */
+struct past {
+    const char *versions[2 * (CHECK_PLANS_MAX + 1)];
+    uint32_t count;
+    bool is_known; /* what hosts ran before the bad version is among them */
+};
+
+static bool came_after(const struct plan *bad, const struct plan *other)
 {
-    return later->stages[0].opened_ms > (bad->started ? bad->stages[0].opened_ms : bad->created_ms) &&
-           !version_same(later->artifact.version, bad->artifact.version) &&
-           !version_same(later->artifact.version, bad->artifact.previous_version) &&
-           later->phase != PLAN_ROLLED_BACK && later->phase != PLAN_CANCELLED && !plan_halted(later);
+    return other->stages[0].opened_ms > (bad->started ? bad->stages[0].opened_ms : bad->created_ms);
 }
 
-static struct finding judge_fix(struct inquiry *self, const struct plan *fix)
+static bool was_stopped(const struct plan *plan)
+{
+    return plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED || plan_halted(plan);
+}
+
+static void past_add(struct inquiry *self, struct past *past, const struct plan *bad, const struct plan *plan)
+{
+    const struct plan_artifact *artifact = &plan->artifact;
+    past->versions[past->count++] = SAY(self, "%s", artifact->version);
+    if (artifact->previous_version != NULL)
+        past->versions[past->count++] = SAY(self, "%s", artifact->previous_version);
+    past->is_known = past->is_known || artifact->previous_version != NULL ||
+                     (!was_stopped(plan) && !version_same(artifact->version, bad->artifact.version));
+}
+
+/* Going back to an old version stops the harm, and mends nothing. */
+static bool may_be_fix(const struct past *past, const struct plan *bad, const struct plan *later)
+{
+    for (uint32_t i = 0; i < past->count; i++)
+        if (version_same(later->artifact.version, past->versions[i]))
+            return false;
+    return came_after(bad, later) && !was_stopped(later);
+}
+
+static struct finding judge_fix(struct inquiry *self, const struct past *past, const struct plan *bad,
+                                const struct plan *fix)
 {
     const char *what = SAY(self, "%s %s (plan %s)", fix->artifact.name, fix->artifact.version, fix->plan_id);
     const char *by_hand = inquiry_attach_command(self, "fix=WHERE");
@@ -22,7 +50,7 @@ static struct finding judge_fix(struct inquiry *self, const struct plan *fix)
         return (struct finding){ANSWER_OPEN, SAY(self, "The rollout of %s isn't completed yet.", what),
                                 .command =
                                     SAY(self, "autonomy rollout plan describe --plan-id %s", fix->plan_id)};
-    if (plan_sum(fix, NODE_ACTIVATED) + plan_sum(fix, NODE_SUPERSEDED) == 0)
+    if (plan_exposed(fix) == 0)
         return (struct finding){ANSWER_OPEN, SAY(self, "No host runs %s.", what),
                                 .command =
                                     SAY(self, "autonomy rollout plan nodes --plan-id %s", fix->plan_id)};
@@ -33,6 +61,12 @@ static struct finding judge_fix(struct inquiry *self, const struct plan *fix)
     if (monitor.watch.phase != MONITOR_PASSED || monitor.stage != fix->current)
         return (struct finding){ANSWER_OPEN, SAY(self, "Hosts run %s, but its monitor hasn't passed.", what),
                                 .command = by_hand};
+    if (!past->is_known)
+        return (struct finding){ANSWER_UNKNOWN,
+                                SAY(self,
+                                    "Hosts run %s, but no plan says whether that is what they ran before %s.",
+                                    what, bad->artifact.version),
+                                .command = by_hand};
     return (struct finding){ANSWER_MET, SAY(self, "Hosts run %s, and its monitor has passed.", what),
                             .since_ms = inquiry_plan_time(self, fix->ended_ms),
                             .seq =
@@ -42,7 +76,8 @@ static struct finding judge_fix(struct inquiry *self, const struct plan *fix)
 static void find_fix(struct inquiry *self, const char *plan_id, void *context)
 {
     const char *ids[CHECK_PLANS_MAX];
-    struct plan bad, later;
+    struct plan bad, other;
+    struct past past = {0};
     (void)context;
     if (!inquiry_plan(self, plan_id, &bad))
         return;
@@ -50,11 +85,16 @@ static void find_fix(struct inquiry *self, const char *plan_id, void *context)
         ANSWER_OPEN,
         SAY(self, "No version of %s after %s is in use.", bad.artifact.name, bad.artifact.version),
         .command = inquiry_attach_command(self, "fix=WHERE")};
-    for (uint32_t i = plan_started(self->reader, bad.artifact.name, self->arena, CHECK_PLANS_MAX, ids);
-         i-- > 0 && best.answer != ANSWER_MET;) { /* the oldest first */
-        if (!plan_read_alone(self->reader, ids[i], self->arena, &later) || !may_be_fix(&bad, &later))
+    const uint32_t count = plan_started(self->reader, bad.artifact.name, self->arena, CHECK_PLANS_MAX, ids);
+    past_add(self, &past, &bad, &bad);
+    for (uint32_t i = count; i-- > 0 && best.answer != ANSWER_MET;) { /* the oldest first */
+        if (!inquiry_other_plan(self, ids[i], &other))
             continue;
-        const struct finding finding = judge_fix(self, &later);
+        if (!came_after(&bad, &other))
+            past_add(self, &past, &bad, &other);
+        if (!may_be_fix(&past, &bad, &other))
+            continue;
+        const struct finding finding = judge_fix(self, &past, &bad, &other);
         if (finding.answer <= best.answer)
             best = finding;
     }

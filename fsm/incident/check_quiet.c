@@ -14,9 +14,10 @@ struct calm {
     uint64_t blind_ms;         /* up to this time there may have been more */
     struct name_list crashing; /* hosts, now */
     struct name_list silent;
+    uint64_t unseen; /* hosts of attached plans, beyond the bound */
 };
 
-/* The records that tell of trouble. A monitor also leaves one when it finds health again: until then there was none. */
+/* The records that tell of trouble. Monitors and workers also leave one when health is back: until then there was none. */
 static const struct {
     const char *event_name;
     const char *key, *value; /* what a field must say; NULL: anything */
@@ -29,6 +30,7 @@ static const struct {
     {"rollout.stage.halted", "already_halted", "false", "There was a halt of"},
     {"killswitch.activated", NULL, NULL, "There was an activation of"},
     {"host.worker.ending", NULL, NULL, "Workers kept ending, first on"},
+    {"host.worker.steady", NULL, NULL, "Workers kept ending on"},
     {"fleet.restart.failed", NULL, NULL, "A restart failed for"},
     {"ha.quorum.restored", NULL, NULL, "There was no quorum in the"},
 };
@@ -90,7 +92,7 @@ static void look_at_host(struct inquiry *self, const char *host_id, void *contex
 
 /* --- the trail --- */
 
-/* A worker that keeps ending leaves a record only when that begins. */
+/* A worker that keeps ending leaves a record only when that begins, and when it is over. */
 static void look_at_workers(struct inquiry *self, struct calm *calm, const struct audit_record *record)
 {
     const char *at = audit_field(record, "workers");
@@ -98,7 +100,8 @@ static void look_at_workers(struct inquiry *self, struct calm *calm, const struc
     while (at != NULL && ending_worker_next(&at, artifact, host_id))
         if (scope_has_artifact(&calm->scope, artifact))
             look_at_host(self, host_id, calm);
-    if (text_given(at) && calm->scope.artifact_count > 0)
+    if (text_given(at) &&
+        (calm->scope.artifact_count > 0 || incident_count_things(self->incident, THING_HOST) > 0))
         note_blind(calm, record->timestamp);
 }
 
@@ -126,30 +129,33 @@ static void read_troubles(struct inquiry *self, struct calm *calm, size_t kind)
 /* A monitor that stays degraded leaves no further record. */
 static void look_at_monitor(struct inquiry *self, struct calm *calm, const char *plan_id)
 {
+    struct arena one;
     struct monitor monitor;
-    if (!monitor_read(self->reader, plan_id, self->arena, &monitor))
-        return;
-    for (size_t i = 0; i < monitor.watch.window_count; i++)
+    arena_init(&one, INCIDENT_ARENA_BYTES);
+    const bool found = monitor_read(self->reader, plan_id, &one, &monitor);
+    for (size_t i = 0; found && i < monitor.watch.window_count; i++)
         if (monitor.watch.window[i].decision != MONITOR_HEALTHY)
             note_trouble(self, calm,
                          store_wall_ms(reader_meta(self->reader), monitor.watch.window[i].time_ms), 0,
                          "A health check failed in", plan_id);
+    arena_done(&one);
 }
 
 static void look_at_plan(struct inquiry *self, const char *plan_id, void *context)
 {
-    static const enum node_state states[] = {NODE_ACTIVATED, NODE_FAILED, NODE_REVERT_OFFERED, NODE_REVERTED,
-                                             NODE_REVERT_FAILED};
+    static const enum node_state states[] = {NODE_ACTIVATED, NODE_FAILED,        NODE_REVERT_OFFERED,
+                                             NODE_REVERTED,  NODE_REVERT_FAILED, NODE_SUPERSEDED};
+    struct calm *calm = context;
     const char *ids[CHECK_PLANS_MAX];
     struct plan plan;
     if (!inquiry_plan(self, plan_id, &plan))
         return;
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
-        (void)inquiry_hosts(self, &plan, states[i], note_host, context);
-    look_at_monitor(self, context, plan_id);
+        calm->unseen += inquiry_hosts(self, &plan, states[i], note_host, calm);
+    look_at_monitor(self, calm, plan_id);
     const uint32_t count = plan_started(self->reader, plan.artifact.name, self->arena, CHECK_PLANS_MAX, ids);
     for (uint32_t i = 0; i < count; i++)
-        look_at_monitor(self, context, ids[i]);
+        look_at_monitor(self, calm, ids[i]);
 }
 
 static void look_at_switch(struct inquiry *self, const char *name, void *context)
@@ -171,6 +177,13 @@ static void add_doubts(struct inquiry *self, const struct calm *calm)
         inquiry_add(self, (struct finding){ANSWER_UNKNOWN,
                                            SAY(self, "There is no word from %s.", calm->silent.text),
                                            .command = "autonomy fleet list"});
+    else if (calm->unseen > 0 &&
+             (inquiry_fleet_has(self, HEALTH_SILENT) || inquiry_fleet_has(self, HEALTH_UNWELL)))
+        inquiry_add(
+            self,
+            (struct finding){ANSWER_UNKNOWN,
+                             "Not all hosts have been looked at, and some in the fleet are silent or unwell.",
+                             .command = "autonomy fleet status"});
     if (calm->blind_ms + CHECK_QUIET_MS > self->now_ms)
         inquiry_add(
             self, (struct finding){ANSWER_UNKNOWN,

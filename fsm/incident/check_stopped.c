@@ -41,12 +41,13 @@ static const char *rollback_command(struct inquiry *self, const char *plan_id)
 static bool find_remains(struct inquiry *self, const struct plan *plan, const char *what)
 {
     static const enum node_state states[] = {NODE_REVERT_FAILED, NODE_REVERT_OFFERED, NODE_ACTIVATED};
+    static const enum node_state unlikely[] = {NODE_OFFERED, NODE_FAILED, NODE_SUPERSEDED}; /* to run it */
     struct remains remains = {.plan = plan};
-    uint64_t unseen = 0;
+    uint64_t unseen = 0, unseen_unlikely = 0;
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
         unseen += inquiry_hosts(self, plan, states[i], note_host, &remains);
-    (void)inquiry_hosts(self, plan, NODE_OFFERED, note_host, &remains);
-    (void)inquiry_hosts(self, plan, NODE_SUPERSEDED, note_host, &remains);
+    for (size_t i = 0; i < sizeof unlikely / sizeof unlikely[0]; i++)
+        unseen_unlikely += inquiry_hosts(self, plan, unlikely[i], note_host, &remains);
     struct finding finding = {ANSWER_UNKNOWN,
                               .command =
                                   plan->revert.state == REVERT_NONE || plan->revert.state == REVERT_KEPT
@@ -60,7 +61,8 @@ static bool find_remains(struct inquiry *self, const struct plan *plan, const ch
     } else if (remains.unheard.count > 0) {
         finding.text = SAY(self, "%s, but there is no word from %s, where %s may still run.", what,
                            names_text(&remains.unheard, self->arena), plan->artifact.version);
-    } else if (unseen > 0 || plan_round_waits(self->reader, plan->artifact.name)) {
+    } else if (unseen > 0 || (unseen_unlikely > 0 && inquiry_fleet_has(self, HEALTH_SILENT)) ||
+               plan_exposed(plan) > 0 || plan_round_waits(self->reader, plan->artifact.name)) {
         finding.text = SAY(self, "%s, but not all of its hosts have been looked at.", what);
     } else {
         return false;
@@ -76,8 +78,7 @@ static bool find_twin(struct inquiry *self, const struct plan *plan)
     const uint32_t count = plan_started(self->reader, plan->artifact.name, self->arena, CHECK_PLANS_MAX, ids);
     for (uint32_t i = 0; i < count; i++) {
         struct plan twin;
-        if (version_same(ids[i], plan->plan_id) ||
-            !plan_read_alone(self->reader, ids[i], self->arena, &twin) ||
+        if (version_same(ids[i], plan->plan_id) || !inquiry_other_plan(self, ids[i], &twin) ||
             !version_same(twin.artifact.version, plan->artifact.version) || plan_exposed(&twin) == 0)
             continue;
         inquiry_add(self,

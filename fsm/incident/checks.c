@@ -33,7 +33,7 @@ static void find_cause_of_reset(struct inquiry *self, const char *name, void *co
     struct kill_switch found;
     if (!kill_switch_read(self->reader, name, self->arena, &found))
         *deleted = name;
-    else if (text_given(found.root_cause) && found.reset_ms >= self->incident->since_ms)
+    else if (!found.active && text_given(found.root_cause) && found.reset_ms >= self->incident->since_ms)
         inquiry_add(self, (struct finding){ANSWER_MET,
                                            SAY(self, "The reset of %s says: %s", name, found.root_cause),
                                            .since_ms = found.reset_ms,
@@ -120,16 +120,19 @@ const struct check incident_checks[CHECK_COUNT] = {
     {"review", check_review, "review= leads to the report", NULL},
 };
 
-void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off, struct arena *arena,
-                     struct finding out[CHECK_COUNT])
+void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off,
+                     const uint64_t tally[TALLY_COUNT], struct arena *arena, struct finding out[CHECK_COUNT])
 {
     const struct store_meta *meta = reader_meta(reader);
     struct inquiry self = {.reader = reader,
                            .incident = incident,
                            .cut_off = cut_off,
+                           .tally = tally,
                            .now_ms = store_wall_ms(meta, meta->time_ms),
                            .kept = arena};
     (void)audit_anchor_read(reader, &self.anchor);
+    arena_init(&self.last_record, INCIDENT_ARENA_BYTES);
+    arena_init(&self.last_plan, INCIDENT_ARENA_BYTES);
     for (size_t i = 0; i < CHECK_COUNT; i++) {
         struct arena one;
         arena_init(&one, INCIDENT_ARENA_BYTES);
@@ -140,4 +143,6 @@ void checks_evaluate(struct reader reader, const struct incident *incident, bool
             out[i].text = incident_checks[i].none;
         arena_done(&one);
     }
+    arena_done(&self.last_plan);
+    arena_done(&self.last_record);
 }

@@ -33,6 +33,6 @@ struct check {
 };
 extern const struct check incident_checks[CHECK_COUNT];
 
-/** As of the reader's time. @param cut_off  see view_incident()  @param out  texts are in the arena */
-void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off, struct arena *arena,
-                     struct finding out[CHECK_COUNT]);
+/** As of the reader's time. @param cut_off, tally  see view_incident()  @param out  texts are in the arena */
+void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off,
+                     const uint64_t tally[TALLY_COUNT], struct arena *arena, struct finding out[CHECK_COUNT]);

@@ -41,8 +41,8 @@ void incident_answer(struct apply *apply, const struct incident *self, const str
     json_decref(json);
 }
 
-enum error_code view_incident(struct view *self, const char *id, bool cut_off, json_t **out,
-                              struct error *error)
+enum error_code view_incident(struct view *self, const char *id, bool cut_off,
+                              const uint64_t tally[TALLY_COUNT], json_t **out, struct error *error)
 {
     struct arena arena;
     struct incident incident;
@@ -50,7 +50,7 @@ enum error_code view_incident(struct view *self, const char *id, bool cut_off, j
     arena_init(&arena, INCIDENT_ARENA_BYTES);
     const bool found = incident_find(view_reader(self), id, &arena, &incident);
     if (found)
-        checks_evaluate(view_reader(self), &incident, cut_off, &arena, findings);
+        checks_evaluate(view_reader(self), &incident, cut_off, tally, &arena, findings);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found)
         *out = incident_json(&incident, findings, view_wall_ms(self));

@@ -83,6 +83,12 @@ bool inquiry_plan(struct inquiry *self, const char *plan_id, struct plan *out)
     return false;
 }
 
+bool inquiry_other_plan(struct inquiry *self, const char *plan_id, struct plan *out)
+{
+    arena_clear(&self->last_plan);
+    return plan_read_alone(self->reader, plan_id, &self->last_plan, out);
+}
+
 uint64_t inquiry_plan_time(const struct inquiry *self, uint64_t time_ms)
 {
     return self->reader.view != NULL ? time_ms : store_wall_ms(reader_meta(self->reader), time_ms);
@@ -138,12 +144,19 @@ uint64_t inquiry_hosts(struct inquiry *self, const struct plan *plan, enum node_
     return total > walk.count ? total - walk.count : 0;
 }
 
+bool inquiry_fleet_has(const struct inquiry *self, enum host_health health)
+{
+    return self->tally[TALLY_HOSTS + health] > 0;
+}
+
 /* --- the trail --- */
 
 bool inquiry_record(struct inquiry *self, uint64_t seq, struct audit_record *out)
 {
     const struct store_key key = store_key_u64('a', seq);
-    return seq > self->anchor.seq && reader_get_record(self->reader, &key, &audit_schema, self->arena, out);
+    arena_clear(&self->last_record);
+    return seq > self->anchor.seq &&
+           reader_get_record(self->reader, &key, &audit_schema, &self->last_record, out);
 }
 
 bool inquiry_last(struct inquiry *self, const char *resource, const char *event_name,

@@ -9,12 +9,14 @@ struct inquiry {
     struct reader reader;
     const struct incident *incident;
     bool cut_off;
+    const uint64_t *tally;
     uint64_t now_ms;
-    struct audit_anchor anchor; /* what the trail has lost to prunes */
-    struct arena *arena;        /* inquiry_each() gives each thing its own */
-    struct arena *kept;         /* of `sum` */
-    struct finding sum;         /* of the check at work */
-    uint32_t count;             /* findings with the sum's answer */
+    struct audit_anchor anchor;          /* what the trail has lost to prunes */
+    struct arena *arena;                 /* inquiry_each() gives each thing its own */
+    struct arena *kept;                  /* of `sum` */
+    struct arena last_record, last_plan; /* a check may read more of them than one arena holds */
+    struct finding sum;                  /* of the check at work */
+    uint32_t count;                      /* findings with the sum's answer */
 };
 
 /** A text in the inquiry's arena. */
@@ -34,6 +36,8 @@ const char *inquiry_attach_command(struct inquiry *self, const char *what);
 
 /** Reads an attached plan. @return false after adding that nothing is known of it */
 bool inquiry_plan(struct inquiry *self, const char *plan_id, struct plan *out);
+/** Reads another plan of its artifact. @param out  holds until the next call */
+bool inquiry_other_plan(struct inquiry *self, const char *plan_id, struct plan *out);
 /** A time of a plan by the wall clock, whichever reader has read it. */
 uint64_t inquiry_plan_time(const struct inquiry *self, uint64_t time_ms);
 /** "PLAN/STAGE": the resource of the records about its last opened stage. */
@@ -43,7 +47,10 @@ typedef void inquiry_host_fn(void *context, const struct plan_node *node, const 
 /** Visits the plan's share of CHECK_HOSTS_MAX of its nodes in one state. @return how many are left */
 uint64_t inquiry_hosts(struct inquiry *self, const struct plan *plan, enum node_state state,
                        inquiry_host_fn *visit, void *context);
+/** Is any host of the whole fleet so? If none is, those that weren't visited aren't. */
+bool inquiry_fleet_has(const struct inquiry *self, enum host_health health);
 
+/** @param out  its texts hold until the next record is read, also by the two functions below */
 bool inquiry_record(struct inquiry *self, uint64_t seq, struct audit_record *out);
 /** The newest record of something that was done to the resource. @return false: none is in sight */
 bool inquiry_last(struct inquiry *self, const char *resource, const char *event_name,

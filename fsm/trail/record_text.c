@@ -74,6 +74,7 @@ static const struct sentence {
      "[Host {resource} has changed {artifact} from {from} to {to}][{changes#more version} changed on {host_ids}]"
      " without a plan"},
     {"host.worker.ending", NULL, "Workers keep ending: {workers}"},
+    {"host.worker.steady", NULL, "Workers no longer keep ending: {workers}"},
     {"fleet.adopted", NULL, "The hosts of cluster {resource} were adopted" WHY},
     {"fleet.restart.started", NULL, "A restart of {resource} has begun" WHY},
     {"fleet.restart.stopped", NULL, "The restart of {resource} was stopped" WHY},

@@ -24,7 +24,7 @@ enum error_code incident_get(struct request *request, struct view *view, json_t 
     if (age_ms < now_ms)
         view_pass_time(view, now_ms - age_ms);
     return view_incident(view, request_parameter(request, "incident_id"),
-                         is_stale && !node->cluster_write_ready, out, error);
+                         is_stale && !node->cluster_write_ready, node->tally, out, error);
 }
 
 enum error_code incident_timeline(struct request *request, struct view *view, json_t **out,

@@ -12,7 +12,7 @@ static void evaluate(struct fixture *self, struct reader reader, struct finding 
 {
     struct incident incident;
     assert_true(incident_read(reader, 1, &self->arena, &incident));
-    checks_evaluate(reader, &incident, cut_off, &self->arena, out);
+    checks_evaluate(reader, &incident, cut_off, fixture_describe(self).tally, &self->arena, out);
 }
 
 #define expect(self, name, answer, words) expect_at(self, name, ANSWER_##answer, words, __LINE__)
@@ -130,6 +130,45 @@ static void hosts_beyond_the_bound_are_counted(void **state)
     act(self, "bad", "rollout.halt", "");
     open_with(self, "'plan/bad'");
     expect(self, "stopped", OPEN, "and 295 more");
+}
+
+static void host_that_failed_after_it_activated_still_runs_it(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "bad", "2", "1",
+            "[{\"target\": {\"nodes\": [\"e1\"]}, \"gates\": [{\"kind\": \"manual\"}]}]");
+    DO(self, "rollout.node", "{'plan_id': 'bad', 'node_id': 'e1', 'state': 'activated'}");
+    DO(self, "rollout.node", "{'plan_id': 'bad', 'node_id': 'e1', 'state': 'failed'}");
+    act(self, "bad", "rollout.halt", "");
+    fleet_settle(&fleet);
+    open_with(self, "'plan/bad'");
+    expect(self, "stopped", OPEN, "halted, but 2 is still on e1.");
+}
+
+/* Attached plans share the bound: with as many as there may be, each has its first four hosts of a state looked at. */
+static void open_with_many_plans(struct fixture *self)
+{
+    open_with(self, "'plan/bad'");
+    for (uint32_t i = 1; i < INCIDENT_ATTACHMENTS_MAX; i++) {
+        const char *plan_id = arena_printf(&self->arena, "d%u", i);
+        DO(self, "rollout.create",
+           "{'plan_id': '%s', 'artifact': {'name': 'other', 'version': '9'}, 'stages': [{}]}", plan_id);
+        act(self, plan_id, "rollout.cancel", "");
+        attach(self, arena_printf(&self->arena, "plan/%s", plan_id));
+    }
+}
+
+static void hosts_beyond_the_bound_are_fine_only_if_all_are(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "bad", "2", "1", "[{}]");
+    fleet_prove(&fleet);
+    publish(self, "next", "3", "2", "[{}]");
+    fleet_prove(&fleet);
+    open_with_many_plans(self);
+    expect(self, "stopped", MET, "replaced by a newer one");
+    fall_silent(self, 7);
+    expect(self, "stopped", UNKNOWN, "not all of its hosts have been looked at");
 }
 
 /* Plans count in the state's time, and the trail by the wall clock. */
@@ -264,6 +303,28 @@ static void told_by_the_opening_until_that_is_pruned(void **state)
     expect(self, "told", MET, "the call at 03:20");
 }
 
+/* Records are found by their resource, which a target and an incident may share. */
+static void large_records_of_namesakes_fit_into_memory(void **state)
+{
+    struct fixture *self = *state;
+    const char *references = "\"r=x\"";
+    for (uint32_t i = 0; i < 60; i++)
+        references = arena_printf(&self->arena, "%s, \"r=%01000d\"", references, 0);
+    for (uint32_t id = 1; id <= 5; id++) {
+        const char *name = arena_printf(&self->arena, "%u", id);
+        const uint64_t number = add_target(self, name, "");
+        open_with(self, "");
+        deliver(self, name, number, last_record(self, "incident.opened")->seq);
+        const char *body =
+            arena_printf(&self->arena, "{\"incident_id\": \"%u\", \"attach\": [%s]}", id, references);
+        for (uint32_t i = 0; i < CHECK_RECORDS_MAX; i++)
+            fixture_append_command(self->log, "incident.attach", "bob", "", body);
+        fixture_apply(self, CHECK_RECORDS_MAX);
+    }
+    DO(self, "incident.close", "{'incident_id': '1', 'reason': 'r'}");
+    expect(self, "told", UNKNOWN, "may have missed it");
+}
+
 /* --- evidence, cause, back, review --- */
 
 static void attach_file(struct fixture *self, const char *more)
@@ -312,6 +373,9 @@ static void reset_brings_features_back_and_names_the_cause(void **state)
     switch_off(self, "web");
     assert_int_equal(expect(self, "back", MET, "is off").seq, last_record(self, "killswitch.reset")->seq);
     expect(self, "cause", MET, "The reset of web says: a leak");
+    switch_on(self, "web"); /* so that wasn't it */
+    expect(self, "cause", OPEN, "isn't written down");
+    switch_off(self, "web");
     cut_off = true;
     expect(self, "back", UNKNOWN, "may be on elsewhere");
     cut_off = false;
@@ -368,6 +432,49 @@ static void fix_is_a_newer_version_that_passed(void **state)
     expect(self, "fixed", MET, "the provider");
 }
 
+static void release_watched(struct fixture *self, const char *version)
+{
+    publish_watched(self, version);
+    watch(self, version, 1, 22, "'requests': 1000");
+}
+
+static void fix_that_hosts_have_left_is_none(void **state)
+{
+    struct fixture *self = *state;
+    release_bad(self);
+    act(self, "bad", "rollout.recover", ROLLBACK);
+    open_with(self, "'plan/bad'");
+    release_watched(self, "3");
+    expect(self, "fixed", MET, "plan v3");
+    publish(self, "back", "1", "3", "[{}]");
+    fleet_prove(&fleet);
+    expect(self, "fixed", OPEN, "No host runs web 3");
+}
+
+static void version_of_an_earlier_plan_is_no_fix(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "good", "1.5", NULL, "[{}]");
+    fleet_prove(&fleet);
+    publish(self, "bad", "2", NULL, "[{}]");
+    fleet_prove(&fleet);
+    open_with(self, "'plan/bad'");
+    release_watched(self, "1.5");
+    expect(self, "fixed", OPEN, "No version of web after 2");
+    release_watched(self, "3");
+    expect(self, "fixed", MET, "plan v3");
+}
+
+static void fix_is_unknown_if_nothing_says_what_ran_before(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "bad", "2", NULL, "[{}]");
+    fleet_prove(&fleet);
+    open_with(self, "'plan/bad'");
+    release_watched(self, "1.5");
+    expect(self, "fixed", UNKNOWN, "what they ran before 2");
+}
+
 /* --- quiet --- */
 
 static void quiet_begins_anew_with_each_trouble(void **state)
@@ -390,6 +497,12 @@ static void quiet_begins_anew_with_each_trouble(void **state)
     expect(self, "quiet", OPEN, "Workers keep ending on h2.");
     fleet.hosts[2].restarts = 0;
     fleet_settle(&fleet);
+    wait_minutes(self, 14);
+    assert_int_equal(expect(self, "quiet", OPEN, "Workers kept ending on h2 less").seq,
+                     last_record(self, "host.worker.steady")->seq);
+    assert_int_equal(fixture_count(self, "host.worker.steady", AUDIT_SUCCESS), 1);
+    wait_minutes(self, 1);
+    expect(self, "quiet", MET, "15 minutes");
     DO(self, "quorum.report", "{'node_id': 1, 'lost_at': '%s', 'restored_at': '%s', 'reason': 'r'}",
        ago(self, MINUTE_MS), ago(self, 0));
     expect(self, "quiet", OPEN, "no quorum");
@@ -400,6 +513,35 @@ static void quiet_begins_anew_with_each_trouble(void **state)
     cut_off = false;
     fall_silent(self, 6);
     expect(self, "quiet", UNKNOWN, "no word from h6.");
+}
+
+static void trouble_beyond_the_bound_is_no_quiet(void **state)
+{
+    struct fixture *self = *state;
+    release_bad(self);
+    fleet.hosts[7].restarts = 5;
+    fleet_settle(&fleet);
+    wait_minutes(self, 61); /* its record is older than the incident */
+    open_with_many_plans(self);
+    expect(self, "quiet", UNKNOWN, "Not all hosts");
+    fleet.hosts[7].restarts = 0;
+    fleet_settle(&fleet);
+    wait_minutes(self, 15);
+    expect(self, "quiet", MET, "Nothing");
+    fall_silent(self, 6);
+    expect(self, "quiet", UNKNOWN, "Not all hosts");
+}
+
+static void hosts_that_went_on_are_looked_at(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "bad", "2", "1", "[{}]");
+    fleet_prove(&fleet);
+    publish(self, "next", "3", "2", "[{}]");
+    fleet_prove(&fleet);
+    open_with(self, "'plan/bad'");
+    fall_silent(self, 1);
+    expect(self, "quiet", UNKNOWN, "no word from h1.");
 }
 
 static void failing_fix_is_not_quiet(void **state)
@@ -441,7 +583,8 @@ static void answers_outlive_a_restart(void **state)
     open_with(self, "'plan/bad', 'switch/DISABLE_NEW', 'host/h1'");
     for (size_t i = 0; i < 2; i++) {
         struct view *view = view_open(self->fsm);
-        assert_int_equal(view_incident(view, "1", false, &shown[i], &error), ERROR_OK);
+        assert_int_equal(view_incident(view, "1", false, fixture_describe(self).tally, &shown[i], &error),
+                         ERROR_OK);
         view_close(view);
         fixture_restart(self, true);
     }
@@ -472,15 +615,23 @@ int main(void)
         incident_test(silent_host_may_have_taken_its_offer),
         incident_test(version_of_another_plan_counts_and_a_newer_one_ends_it),
         incident_test(hosts_beyond_the_bound_are_counted),
+        incident_test(host_that_failed_after_it_activated_still_runs_it),
+        incident_test(hosts_beyond_the_bound_are_fine_only_if_all_are),
         incident_test(times_are_those_of_a_clock_that_was_set),
         incident_test(deleted_plan_is_unknown),
         incident_test(switch_is_stopped_when_everybody_has_it),
         incident_test(told_needs_a_target_that_took_it),
         incident_test(told_by_the_opening_until_that_is_pruned),
+        incident_test(large_records_of_namesakes_fit_into_memory),
         incident_test(evidence_and_review_are_attached),
         incident_test(reset_brings_features_back_and_names_the_cause),
         incident_test(fix_is_a_newer_version_that_passed),
+        incident_test(fix_that_hosts_have_left_is_none),
+        incident_test(version_of_an_earlier_plan_is_no_fix),
+        incident_test(fix_is_unknown_if_nothing_says_what_ran_before),
         incident_test(quiet_begins_anew_with_each_trouble),
+        incident_test(trouble_beyond_the_bound_is_no_quiet),
+        incident_test(hosts_that_went_on_are_looked_at),
         incident_test(failing_fix_is_not_quiet),
         incident_test(too_many_records_are_no_quiet),
         incident_test(answers_outlive_a_restart),

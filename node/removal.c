@@ -1,5 +1,7 @@
 #include "node/removal.h"
 
+#include <string.h>
+
 #include "base/logger.h"
 #include "node/requests/status.h"
 #include "node/split_brain/rejoin.h"
@@ -22,6 +24,29 @@ static void note_contact(struct removal *self, const struct service *service, ui
         self->contact_ms = now;
 }
 
+static uint32_t add_url(const char *urls[CONFIG_JOIN_MAX], uint32_t count, const char *url)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (strcmp(urls[i], url) == 0)
+            return count;
+    if (count < CONFIG_JOIN_MAX && url[0])
+        urls[count++] = url;
+    return count;
+}
+
+/** The members that it knew are asked, too: those in `join` may all have been removed with it. */
+static enum error_code plan_rejoin(const struct service *service, struct error *error)
+{
+    const char *urls[CONFIG_JOIN_MAX];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < service->config->join_count; i++)
+        count = add_url(urls, count, service->config->join[i]);
+    for (const struct member_row *row = NULL; (row = members_next(&service->members, row));)
+        if (row->node_id != service->now.node_id)
+            count = add_url(urls, count, row->url);
+    return rejoin_ask(service->config->data_dir, urls, count, error);
+}
+
 void removal_turn(struct removal *self, struct service *service)
 {
     const struct config *config = service->config;
@@ -41,8 +66,7 @@ void removal_turn(struct removal *self, struct service *service)
         return;
     }
     self->again_ms = now + AGAIN_MS;
-    if (rejoin_ask(config->data_dir, (const char *const *)config->join, config->join_count, &error) !=
-        ERROR_OK)
+    if (plan_rejoin(service, &error) != ERROR_OK)
         log_error("join", "can't set the old data aside; this is tried again", "error=\"%s\"", error.message);
     if (error.code == ERROR_OK || error.code == ERROR_UNKNOWN) /* the start finds out which */
         service->ends.again(service->ends.context);

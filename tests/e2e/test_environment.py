@@ -117,7 +117,8 @@ def test_without_a_home_commands_work_and_a_login_makes_no_token() -> None:
         env = cli_env(cluster, HOME="", XDG_CONFIG_HOME="", XDG_CACHE_HOME="", AUTONOMY_TOKEN=cluster.security.admin, AUTONOMY_OPERATOR="")
         assert cli(env, "ha", "status").stderr == ""
         for home, why in ("", "neither HOME nor XDG_CONFIG_HOME is set"), ("/dev/null", "can't be written"):
-            told = cli({**env, "HOME": home}, "login", cluster.nodes[0].url, "--operator", "new@example.com", stdin=cluster.security.admin, check=False)
+            told = cli({**env, "HOME": home}, "login", cluster.nodes[0].url, "--operator", "new@example.com",
+                       stdin=cluster.security.admin, check=False)
             assert told.returncode == 1 and why in told.stderr and "AUTONOMY_TOKEN" in told.stderr, told
         assert b"new@example.com" not in cluster.nodes[0].ask("GET", "/v1/credentials").body
         told = cli(env, "config", "set", "orchestrator.url", cluster.nodes[0].url, check=False)

@@ -14,7 +14,7 @@ from harness import ROOT, Cluster, Node, Skip, main, wait_for
 from replicas import wait_joined
 
 RELEASE = ROOT / "build/release/bin"
-SECONDS = os.environ.get("AUTONOMY_MEMORY_SECONDS", "1")
+SECONDS = int(os.environ.get("AUTONOMY_MEMORY_SECONDS", "1"))
 OTHER_LIMIT = os.environ.get("AUTONOMY_MEMORY_BYTES")
 LOADS = (("flag-set", "--value-bytes", "8192"), ("fleet", "--hosts", "10000"), ("plan-create",), ("mixed", "--connections", "256"))
 
@@ -45,7 +45,8 @@ def test_nodes_stay_within_the_smallest_limit() -> None:
     if not (RELEASE / "autonomyd").exists() or not (RELEASE / "autonomy_bench").exists():
         raise Skip("NOT CHECKED: no release build; cmake --preset release && ninja -C build/release autonomyd autonomy_bench")
     limit = int(re.findall(r"at least (\d+) MiB", (ROOT / "docs/install.md").read_text())[0])
-    cluster = Cluster(3, f"memory_bytes: {OTHER_LIMIT or f'{limit}MiB'}\nsnapshot_entries: 2000\ntrailing_entries: 100\n", secure=False)
+    settings = f"memory_bytes: {OTHER_LIMIT or f'{limit}MiB'}\nsnapshot_entries: {min(65536, 500 * SECONDS)}\ntrailing_entries: 100\n"
+    cluster = Cluster(3, settings, secure=False)
     for node in cluster.nodes:
         node.program = str(RELEASE / "autonomyd")
     with cluster:

@@ -2,7 +2,6 @@
 """What an orchestrator's probes are told: while nodes come back at new addresses, lose their quorum, or hang."""
 import http.client
 import os
-import statistics
 import sys
 import threading
 import time
@@ -16,12 +15,29 @@ sys.path.insert(0, str(ROOT / "chaos/faults"))
 from common import Environment  # noqa: E402
 from name_server import NameServer  # noqa: E402
 
-FRESH_S = 5  # for so long base/resolver.h believes an address that works
+FRESH_S, DOUBT_S = 5, 0.1  # for so long base/resolver.h believes an address that works, and one that doesn't
+
+
+class CountingServer(NameServer):
+    asked_for_n1: list[float] = []
+
+    def answer(self, query: bytes) -> bytes:
+        if b"\x02n1\x08autonomy\x04test\x00\x00\x01" in query:  # its IPv4 address
+            self.asked_for_n1.append(time.monotonic())
+        return bytes(super().answer(query))
+
+
+def check_lookups_of_n1(times: list[float]) -> None:
+    """By two nodes, while it is down: one of them makes three of the next five."""
+    began = len(times)
+    wait_for("five look-ups", lambda: len(times) >= began + 5)
+    took_s = times[began + 4] - times[began]
+    assert DOUBT_S < took_s < 2 * FRESH_S - DOUBT_S, took_s
 
 
 class Moving(Node):
     """Has another address at every start, and a name that follows it."""
-    names: NameServer
+    names: CountingServer
     starts = 0
 
     @property
@@ -47,24 +63,21 @@ def test_a_rolling_restart_to_new_addresses_waits_for_no_old_answer() -> None:
     cluster = Cluster(3, secure=False)
     cluster.nodes = [Moving(cluster, number) for number in (1, 2, 3)]
     try:
-        Moving.names = NameServer(cluster.folder, {}, f"127.0.99.{1 + os.getpid() % 250}")
+        Moving.names = CountingServer(cluster.folder, {}, f"127.0.99.{1 + os.getpid() % 250}")
         Moving.names.prefix()
     except Environment as error:
         raise Skip(f"NOT CHECKED: {error}") from error
-    waits = []
     with cluster:
-        for node in cluster.nodes * 2:
+        for node in cluster.nodes:
             node.stop()
             assert cluster.client().change("PUT", "/v1/flags/SANDBOX_MODE", {"value": "none", "reason": "r"}).status == 200
             written = cluster.wait_leader().status()["applied_index"]
+            if node.name == "n1":
+                check_lookups_of_n1(Moving.names.asked_for_n1)
             node.start()
-            wait_for("its port", lambda node=node: is_green(node, "live"))
-            began = time.monotonic()
             wait_joined(node)
-            waits.append(time.monotonic() - began)
             assert node.status()["applied_index"] >= written
     Moving.names.close()
-    assert statistics.median(waits) < FRESH_S / 2, waits
 
 
 def test_joined_outlasts_the_quorum_but_not_a_restart() -> None:

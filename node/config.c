@@ -419,10 +419,15 @@ static void fill_value(struct source *source, const char *setting, const char **
     /* A file or folder may really be called so. If a variable took its place, a node would leave its data behind. */
     if (!*text || !strstr(*text, "${") || ((*text)[0] == '/' && access(*text, F_OK) == 0))
         return;
-    if (variables_fill(text, "", arena, name))
+    const bool filled = variables_fill(text, "", arena, name);
+    if (filled && utf8_valid(*text, strlen(*text)))
         return;
-    refuse(source, setting, "%s: the environment variable %s %s", setting, arena_printf(arena, "%.80s", name),
-           getenv(name) ? "is too long, or holds ${ itself" : "isn't set");
+    if (filled)
+        refuse(source, setting, "%s: an environment variable in it isn't UTF-8", setting);
+    else
+        refuse(source, setting, "%s: the environment variable %s %s", setting,
+               arena_printf(arena, "%.80s", name),
+               getenv(name) ? "is too long, or holds ${ itself" : "isn't set");
     *text = NULL;
 }
 

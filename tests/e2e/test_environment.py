@@ -37,6 +37,7 @@ def test_variables_fill_values_and_a_missing_one_is_refused() -> None:
     refused = check(text, N="3", DIR="/srv")
     assert ":4: join: the environment variable DOMAIN isn't set" in refused and ":3: api.names:" in refused, refused
     assert "is not a name" in check(text, N="3\ninsecure: true", DIR="/srv", DOMAIN="example.net"), "a value is never read as YAML"
+    assert "isn't UTF-8" in check(text, N="3", DIR="/srv", DOMAIN="\udcff")
     assert "DIR is too long, or holds ${ itself" in check(text, N="3", DIR="/${N}", DOMAIN="example.net")
 
 

@@ -37,6 +37,7 @@ def test_variables_fill_values_and_a_missing_one_is_refused() -> None:
     refused = check(text, N="3", DIR="/srv")
     assert ":4: join: the environment variable DOMAIN isn't set" in refused and ":3: api.names:" in refused, refused
     assert "is not a name" in check(text, N="3\ninsecure: true", DIR="/srv", DOMAIN="example.net"), "a value is never read as YAML"
+    assert "isn't UTF-8" in check(text, N="3", DIR="/srv", DOMAIN="\udcff")
     assert "DIR is too long, or holds ${ itself" in check(text, N="3", DIR="/${N}", DOMAIN="example.net")
 
 
@@ -117,7 +118,8 @@ def test_without_a_home_commands_work_and_a_login_makes_no_token() -> None:
         env = cli_env(cluster, HOME="", XDG_CONFIG_HOME="", XDG_CACHE_HOME="", AUTONOMY_TOKEN=cluster.security.admin, AUTONOMY_OPERATOR="")
         assert cli(env, "ha", "status").stderr == ""
         for home, why in ("", "neither HOME nor XDG_CONFIG_HOME is set"), ("/dev/null", "can't be written"):
-            told = cli({**env, "HOME": home}, "login", cluster.nodes[0].url, "--operator", "new@example.com", stdin=cluster.security.admin, check=False)
+            told = cli({**env, "HOME": home}, "login", cluster.nodes[0].url, "--operator", "new@example.com",
+                       stdin=cluster.security.admin, check=False)
             assert told.returncode == 1 and why in told.stderr and "AUTONOMY_TOKEN" in told.stderr, told
         assert b"new@example.com" not in cluster.nodes[0].ask("GET", "/v1/credentials").body
         told = cli(env, "config", "set", "orchestrator.url", cluster.nodes[0].url, check=False)

@@ -1,8 +1,8 @@
 /* How many there are of what: numbers for whoever watches a cluster.
  *
  * They are counted once, when a node opens its state, and kept from then on by whoever writes a record. So showing
- * them costs the same for ten hosts and for a hundred thousand. They are no part of the state: nothing is decided by
- * them, and no record has them. */
+ * them costs the same for ten hosts and for a hundred thousand. They follow from the state, and no record has them.
+ * The checks of incident.close ask whether hosts are silent or unwell: another meaning of these words needs a level. */
 #pragma once
 
 /** Where a number stands. Those that go by a state stand one behind the other, in the order of its enum. */

@@ -72,6 +72,9 @@ static const struct field worker_fields[] = {
     ROW(artifact_worker, start_within, FIELD_TEXT, .max = 16,
         .help = "how long it may take until its probe passes: 10m"),
     ROW(artifact_worker, stop_after, FIELD_TEXT, .max = 16, .help = "from SIGTERM to SIGKILL: 15s"),
+    ROW(artifact_worker, after_stop, FIELD_TEXTS,
+        .count_offset = offsetof(struct artifact_worker, after_stop_count), .max = WORDS_MAX,
+        .help = "program and arguments; runs once the worker has ended, whatever ended it"),
     ROW(artifact_worker, metrics, FIELD_STRUCT, .schema = &metrics_schema,
         .help = "what a monitor judges the version by"),
     ROW(artifact_worker, environment, FIELD_MAP,
@@ -430,6 +433,8 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
         code = fill_text(&worker->command[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->probe.command_count; i++)
         code = fill_text(&worker->probe.command[i], arena, error);
+    for (size_t i = 0; code == ERROR_OK && i < worker->after_stop_count; i++)
+        code = fill_text(&worker->after_stop[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->listen_count; i++)
         code = fill_text(&worker->listen[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < self->check_count; i++)

@@ -63,9 +63,11 @@ struct artifact_worker {
     struct artifact_probe probe;
     struct artifact_metrics metrics;
     struct artifact_limits limits;
+    const char **after_stop; /* runs once the worker has ended, whatever ended it */
+    size_t after_stop_count;
     const char *start_within, *stop_after;
     uint64_t start_within_ms;       /* until its probe passes; 0: as the host's settings say */
-    uint64_t stop_after_ms;         /* from SIGTERM to SIGKILL */
+    uint64_t stop_after_ms;         /* from SIGTERM to SIGKILL; after_stop has as long */
     struct field_pair *environment; /* variables of the worker and of `check` */
     size_t environment_count;
     const char *environment_file; /* on the host, with more of them, which count first; NULL: none */

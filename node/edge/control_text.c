@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/disk.h"
 #include "base/path.h"
+#include "node/edge/after_stop.h"
 #include "node/edge/control.h"
 #include "node/edge/flags.h"
 #include "node/edge/links.h"
@@ -52,9 +53,17 @@ static json_t *worker_json(const struct keeper_status *status)
                      time_json(status->restarts > 0 ? status->restarts_since_ms : 0));
 }
 
+static void read_after_stop(const struct edge_settings *settings, const char *name, struct after_stop *out)
+{
+    char run[PATH_TEXT_BYTES];
+    (void)text_print(run, sizeof run, "%s/artifacts/%s/worker", settings->state_dir, name);
+    after_stop_read(run, "", out);
+}
+
 struct list {
     json_t *artifacts;
     const char *folder;
+    const struct edge_settings *settings;
 };
 
 static void note_entry(void *context, const char *name)
@@ -86,6 +95,8 @@ static void add_artifact(void *context, const struct unit_report *report)
 {
     const struct list *list = context;
     json_t *json = json_object(), *versions = json_array();
+    struct after_stop after_stop;
+    read_after_stop(list->settings, report->name, &after_stop);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && report->kept[i].version[0]; i++)
         (void)json_array_append_new(versions, json_pack("{s:s, s:s}", "version", report->kept[i].version,
                                                         "sha256", report->kept[i].sha256));
@@ -99,6 +110,7 @@ static void add_artifact(void *context, const struct unit_report *report)
     put(json, "waits", text_or_null(report->hold.reason));
     put(json, "activated_at", time_json(report->activated_ms));
     put(json, "worker", worker_json(&report->worker));
+    put(json, "after_stop_failure", text_or_null(after_stop.failure));
     put(json, "offer_id", text_or_null(report->offer_id));
     put(json, "failed", json_boolean(report->failed));
     put(json, "detail", text_or_null(report->detail));
@@ -124,7 +136,7 @@ json_t *control_status(struct agent *agent)
     struct contact contact;
     char folder[PATH_TEXT_BYTES];
     json_t *json = json_object();
-    struct list list = {json_array(), folder};
+    struct list list = {json_array(), folder, settings};
     path_join(folder, settings->state_dir, "artifacts");
     agent_contact(agent, &contact);
     (void)agent_each(agent, add_artifact, &list);
@@ -264,6 +276,7 @@ enum error_code control_manifest(struct agent *agent, const struct unit_report *
 /* --- doctor --- */
 
 struct doctor {
+    const struct edge_settings *settings;
     json_t *checks;
     bool healthy;
 };
@@ -280,6 +293,19 @@ check(struct doctor *self, const char *name, bool ok, const char *mend, const ch
     (void)json_array_append_new(self->checks,
                                 json_pack("{s:s, s:b, s:s, s:o}", "name", name, "ok", ok, "detail", detail,
                                           "mend", ok ? json_null() : json_string(mend)));
+}
+
+static void check_after_stop(struct doctor *self, const struct unit_report *report)
+{
+    char name[NAME_BYTES_MAX + 16], mend[NAME_BYTES_MAX + 80];
+    struct after_stop after_stop;
+    read_after_stop(self->settings, report->name, &after_stop);
+    if (!after_stop.failure[0] || !report->worker.sha256[0])
+        return;
+    snprintf(name, sizeof name, "after_stop of %s", report->name);
+    snprintf(mend, sizeof mend, "read worker/log in its folder; `edgectl restart %s` runs it again",
+             report->name);
+    check(self, name, false, mend, "its last run failed: %s", after_stop.failure);
 }
 
 static void check_artifact(void *context, const struct unit_report *report)
@@ -310,6 +336,7 @@ static void check_artifact(void *context, const struct unit_report *report)
         check(self, name, false, "mend `metrics` in its artifact.yaml, or what the program shows there", "%s",
               report->sample.unmeasured);
     }
+    check_after_stop(self, report);
 }
 
 /** A disk may have free bytes and take nothing: without inodes, over a quota, or if it copies what it changes. */
@@ -430,7 +457,7 @@ static void tell_exposed(void *context, const char *warning)
 json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
 {
     const struct edge_settings *settings = agent_settings(agent);
-    struct doctor self = {.checks = json_array(), .healthy = true};
+    struct doctor self = {.settings = settings, .checks = json_array(), .healthy = true};
     check_disk(&self, settings);
     check_contact(&self, agent);
     check_token(&self, agent);

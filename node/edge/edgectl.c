@@ -106,6 +106,8 @@ static void print_artifact(const json_t *artifact)
     if (restarts > 0)
         printf("  it keeps ending: %" PRIi64 " times since %s, the last time with %s\n", restarts,
                edgectl_text(worker, "restarts_since"), edgectl_text(worker, "last_exit"));
+    if (json_is_string(json_object_get(artifact, "after_stop_failure")))
+        printf("  after_stop failed: %s\n", edgectl_text(artifact, "after_stop_failure"));
     if (json_is_true(json_object_get(artifact, "failed")))
         printf("  offer %s failed: %s\n", edgectl_text(artifact, "offer_id"),
                edgectl_text(artifact, "detail"));

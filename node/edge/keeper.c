@@ -25,6 +25,7 @@
 #include "base/file.h"
 #include "base/logger.h"
 #include "base/schema/schema.h"
+#include "node/edge/after_stop.h"
 #include "node/edge/group_limits.h"
 #include "node/edge/keeper_log.h"
 #include "node/edge/keeper_probe.h"
@@ -34,7 +35,9 @@
 #define PAUSE_MIN_MS  1000u /* before a worker is started again; twice as long each time */
 #define PAUSE_MAX_MS  30000u
 #define CALM_MS       60000u /* who ran so long begins at the shortest pause again */
+#define LOOK_MS       20     /* whether after_stop has ended */
 #define VARIABLES_MAX 1024u
+#define KEEPER_MEMORY (64u * ARTIFACT_MEMORY)
 #define CHECK_EXIT    1 /* of a check that didn't pass */
 
 struct keeper {
@@ -50,6 +53,7 @@ struct keeper {
     struct group_memory memory;
     struct keeper_log log;
     struct keeper_probe probe;
+    struct after_stop after_stop;
     sigset_t signals;
     int lock, signal_fd, output, output_end; /* the pipe's: read here, written by the worker */
     uint64_t pauses;                         /* since it last ran for long */
@@ -122,6 +126,16 @@ static void drain_output(struct keeper *self)
     ssize_t got;
     for (int round = 0; round < 16 && (got = read(self->output, block, sizeof block)) > 0; round++)
         keeper_log_write(&self->log, block, (size_t)got);
+}
+
+static enum error_code load_version(struct keeper *self, const char *sha256, struct error *error)
+{
+    char versions[PATH_TEXT_BYTES];
+    path_join(versions, self->folder, "versions");
+    path_join(self->version, versions, sha256);
+    if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK)
+        return error->code;
+    return artifact_fill(&self->artifact, &self->arena, error);
 }
 
 /* --- the worker --- */
@@ -281,6 +295,18 @@ static void equip_worker(struct keeper *self)
     keeper_probe_begin(&self->probe);
 }
 
+/** A version without the command forgets how that of an earlier one has failed. */
+static void owe_after_stop(struct keeper *self)
+{
+    if (self->artifact.worker.after_stop_count > 0)
+        memcpy(self->after_stop.owed, self->status.sha256, SHA256_TEXT_BYTES);
+    else if (self->after_stop.failure[0])
+        self->after_stop.failure[0] = '\0';
+    else
+        return;
+    after_stop_write(self->run, &self->after_stop);
+}
+
 static void start_worker(struct keeper *self)
 {
     const bool alone = kill_processes(self); /* one of them may have had an address that it listens on */
@@ -288,6 +314,8 @@ static void start_worker(struct keeper *self)
     group_make(&self->group);
     if (!self->once)
         equip_worker(self);
+    if (!self->once && alone)
+        owe_after_stop(self);
     const pid_t keeper = getpid(), worker = alone ? fork() : -1;
     self->start_at_ms = 0;
     if (worker == 0)
@@ -347,6 +375,64 @@ static void worker_ended(struct keeper *self, int how)
         plan_restart(self);
     }
     write_status(self);
+}
+
+/* --- after the worker --- */
+
+/** Signals wait meanwhile. @param ended  the keeper as it was for the worker that has ended */
+static void await_after_stop(struct keeper *self, struct keeper *ended, char failure[KEEPER_REASON_BYTES])
+{
+    const struct artifact_worker *worker = &ended->artifact.worker;
+    const uint64_t end_ms = clock_monotonic_ms() + worker->stop_after_ms;
+    const pid_t keeper = getpid(), command = fork();
+    int how = 0;
+    if (command == 0) {
+        leave_parent(ended, self->output_end, keeper);
+        sockets_close(&ended->sockets);
+        ended->probe.address[0] = '\0';
+        execute_command(ended, worker->after_stop, worker->after_stop_count);
+    }
+    if (command < 0) {
+        snprintf(failure, KEEPER_REASON_BYTES, "it can't be started: %s", strerror(errno));
+        return;
+    }
+    while (waitpid(command, &how, WNOHANG) != command) {
+        if (clock_monotonic_ms() >= end_ms) {
+            snprintf(failure, KEEPER_REASON_BYTES, "it took longer than stop_after");
+            return;
+        }
+        (void)poll(&(struct pollfd){.fd = self->output, .events = POLLIN}, 1, LOOK_MS);
+        drain_output(self);
+    }
+    if (how != 0)
+        describe_end(how, failure);
+}
+
+/** The command is that of the version which owes it: a keeper that was killed may have had another one. */
+static void run_after_stop(struct keeper *self)
+{
+    struct keeper ended = *self;
+    struct after_stop result = {0};
+    struct error error = {0};
+    char line[KEEPER_REASON_BYTES + 32];
+    (void)kill_processes(self);
+    keeper_log_end_line(&self->log);
+    arena_init(&ended.arena, KEEPER_MEMORY);
+    if (load_version(&ended, self->after_stop.owed, &error) != ERROR_OK)
+        (void)text_print(result.failure, sizeof result.failure, "%s", error.message);
+    else if (ended.artifact.worker.after_stop_count > 0)
+        await_after_stop(self, &ended, result.failure);
+    arena_done(&ended.arena);
+    (void)kill_processes(self);
+    drain_output(self);
+    keeper_log_end_line(&self->log);
+    self->after_stop = result;
+    after_stop_write(self->run, &result);
+    if (!result.failure[0])
+        return;
+    log_warn("keeper", "after_stop failed", "artifact=%s why=\"%s\"", self->artifact.name, result.failure);
+    snprintf(line, sizeof line, "edged: after_stop failed: %s\n", result.failure);
+    keeper_log_write(&self->log, line, strlen(line));
 }
 
 /* --- the loop --- */
@@ -438,7 +524,10 @@ static void run(struct keeper *self)
 {
     self->alone = true;
     write_status(self);
-    start_worker(self);
+    if (self->after_stop.owed[0] || self->stopping)
+        self->start_at_ms = clock_monotonic_ms(); /* the loop sees to what comes first */
+    else
+        start_worker(self);
     while (!self->over) {
         struct pollfd ready[] = {{.fd = self->signal_fd, .events = POLLIN},
                                  {.fd = self->output, .events = POLLIN},
@@ -449,6 +538,10 @@ static void run(struct keeper *self)
         if (ready[2].revents)
             keeper_probe_read(&self->probe);
         take_signals(self);
+        if (self->alone && self->after_stop.owed[0]) {
+            run_after_stop(self);
+            take_signals(self);
+        }
         if (!self->over)
             take_time(self);
         tell_changes(self);
@@ -490,11 +583,7 @@ static bool open_descriptors(struct keeper *self)
 static int keep(struct keeper *self, const char *limit, struct error *error)
 {
     uint64_t seconds = 0;
-    char versions[PATH_TEXT_BYTES];
-    path_join(versions, self->folder, "versions");
-    path_join(self->version, versions, self->status.sha256);
-    if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK ||
-        artifact_fill(&self->artifact, &self->arena, error) != ERROR_OK)
+    if (load_version(self, self->status.sha256, error) != ERROR_OK)
         return EXIT_REFUSED;
     if (self->is_hold) {
         self->artifact.check = self->artifact.hold;
@@ -512,7 +601,11 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
     }
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* who forks away is still ours to wait for */
     group_find(self->run, &self->group);
-    keeper_log_begin(&self->log, self->run, self->once ? NULL : self->artifact.name);
+    if (self->stopping)
+        keeper_log_continue(&self->log, self->run, self->artifact.name);
+    else
+        keeper_log_begin(&self->log, self->run, self->once ? NULL : self->artifact.name);
+    after_stop_read(self->run, self->status.sha256, &self->after_stop);
     self->probe = (struct keeper_probe){.wanted = &self->artifact.worker.probe,
                                         .run = self->run,
                                         .become = become_probe,
@@ -528,18 +621,22 @@ int keeper_main(int argc, char **argv)
 {
     struct keeper self = {0};
     struct error error = {0};
-    static char check[] = "check";
+    static char check[] = "check", worker[] = "worker";
     self.is_hold = argc > 2 && strcmp(argv[2], "hold") == 0;
     if (self.is_hold)
         argv[2] = check;
+    self.stopping = argc > 2 && strcmp(argv[2], "after_stop") == 0;
+    if (self.stopping)
+        argv[2] = worker;
     if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
         (strcmp(argv[2], "worker") != 0 && strcmp(argv[2], "check") != 0)) {
-        fputs("edged keep FOLDER worker|check|hold SHA256 [SECONDS]: the agent starts it\n", stderr);
+        fputs("edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]: the agent starts it\n",
+              stderr);
         return EXIT_USAGE;
     }
     sockets_inherit(&self.sockets);
     (void)prctl(PR_SET_NAME, PROCESSES_KEEPER);
-    arena_init(&self.arena, 64u * ARTIFACT_MEMORY);
+    arena_init(&self.arena, KEEPER_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
     path_join(self.run, self.folder, argv[2]);
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);

@@ -1,7 +1,8 @@
-/* The process that looks after one worker: `edged keep FOLDER worker|check|hold SHA256 [SECONDS]`.
+/* The process that looks after one worker: `edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]`.
  *
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
  * and what it said. It lives on while the agent is restarted or upgraded. A check or a hold is a worker that runs once.
+ * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker
  *     agent <--status, log----- keeper <--exit, output-- worker
@@ -11,10 +12,12 @@
  *   (2) A worker starts when no process of an earlier one is left.
  *   (3) Each of its processes has `stop_after` from SIGTERM to SIGKILL, also when the first one has ended before.
  *   (4) A worker doesn't outlive its keeper: the kernel kills it, and the next keeper kills what it had forked.
+ *   (5) Between a worker's last process and the next worker, its `after_stop` runs (after_stop.h).
  *
  * The run folder (FOLDER/worker, FOLDER/check):
  *   lock        whose lock tells the keeper's pid
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
+ *   after_stop  whether that command has yet to run
  *   sockets     where the agent awaits those of a keeper that ends
  *   log, log.1  what it said (keeper_log.h); log.before is the run before
  *

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -126,14 +127,24 @@ static void write_file(struct keeper_log *self, const char *text, size_t length)
 
 /* --- both --- */
 
-void keeper_log_begin(struct keeper_log *self, const char *run, const char *name)
+void keeper_log_continue(struct keeper_log *self, const char *run, const char *name)
 {
-    char older[PATH_TEXT_BYTES];
+    char path[PATH_TEXT_BYTES];
+    struct stat status;
     const char *bytes = getenv(BYTES_VARIABLE), *journal = getenv(JOURNAL_VARIABLE);
     *self =
         (struct keeper_log){.run = run, .name = journal && journal[0] == '1' ? name : NULL, .journal = -1};
     if (!bytes || !parse_u64(bytes, UINT64_MAX, &self->bytes_max))
         self->bytes_max = KEEPER_LOG_BYTES;
+    path_join(path, run, "log");
+    self->bytes = stat(path, &status) == 0 ? (uint64_t)status.st_size : 0;
+}
+
+void keeper_log_begin(struct keeper_log *self, const char *run, const char *name)
+{
+    char older[PATH_TEXT_BYTES];
+    keeper_log_continue(self, run, name);
+    self->bytes = 0;
     rename_log(self, "log.before");
     path_join(older, run, "log.1");
     (void)unlink(older);

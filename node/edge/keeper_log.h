@@ -29,7 +29,9 @@ struct keeper_log {
 
 /** For the agent, before it has threads: the keepers that it starts inherit these settings. */
 void keeper_log_export(uint64_t bytes_max, bool journal);
-/** What is there becomes `log.before`. @param name  of the artifact; NULL: nothing is for the journal. Both must outlive it */
+/** Appends to what is there. @param name  of the artifact; NULL: nothing is for the journal. Both must outlive it */
+void keeper_log_continue(struct keeper_log *self, const char *run, const char *name);
+/** The same, but what is there becomes `log.before`. */
 void keeper_log_begin(struct keeper_log *self, const char *run, const char *name);
 void keeper_log_write(struct keeper_log *self, const char *text, size_t length);
 /** So that the next worker's first line is a line of its own. */

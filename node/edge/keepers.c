@@ -11,12 +11,14 @@
 
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/logger.h"
+#include "node/edge/after_stop.h"
 #include "node/edge/processes.h"
 
 #define PAUSE_MS   20u
 #define AGAIN_MS   1000u
 #define MARGIN_MS  5000u    /* beyond what the worker was promised, for a busy machine */
-#define LONGEST_MS 3600000u /* no worker can be promised more */
+#define LONGEST_MS 7200000u /* no worker can be promised more */
 
 void keepers_init(struct keepers *self, const char *folder)
 {
@@ -125,36 +127,54 @@ static bool end_keeper(const char *run, pid_t *child, int signal, uint64_t patie
     }
 }
 
-/** What the worker that runs was promised from SIGTERM to SIGKILL. Its keeper holds to that by itself. */
-static uint64_t promised_ms(const struct keepers *self)
+/** What this version's worker was promised from SIGTERM to SIGKILL, and its after_stop. Its keeper holds to that by itself. */
+static uint64_t promised_ms(const struct keepers *self, const char *sha256)
 {
     char versions[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
-    struct keeper_status status;
     struct artifact artifact = {0};
     struct error error = {0};
     struct arena arena;
-    if (!keeper_status_read(self->worker, &status))
+    if (!sha256[0])
         return 0;
     arena_init(&arena, ARTIFACT_MEMORY);
     path_join(versions, self->folder, "versions");
-    path_join(version, versions, status.sha256);
+    path_join(version, versions, sha256);
     const bool known = artifact_read(version, &arena, &artifact, &error) == ERROR_OK;
     arena_done(&arena);
-    return known ? artifact.worker.stop_after_ms : LONGEST_MS;
+    return known ? artifact.worker.stop_after_ms * (artifact.worker.after_stop_count > 0 ? 2 : 1)
+                 : LONGEST_MS;
+}
+
+/** A keeper that was killed hasn't run it. @param likely  the version that it had */
+static void catch_up_after_stop(struct keepers *self, const char *likely)
+{
+    struct after_stop state;
+    struct error error = {0};
+    after_stop_read(self->worker, likely, &state);
+    if (!state.owed[0])
+        return;
+    if (start(self, "after_stop", state.owed, NULL, &(struct sockets){0}, &self->child, &error) != ERROR_OK)
+        log_warn("keeper", "after_stop failed", "folder=%s why=\"%s\"", self->folder, error.message);
+    else if (!end_keeper(self->worker, &self->child, 0, promised_ms(self, state.owed) + MARGIN_MS))
+        (void)end_keeper(self->worker, &self->child, SIGKILL, MARGIN_MS);
 }
 
 enum error_code keepers_stop(struct keepers *self, struct error *error)
 {
     struct processes_held held;
+    struct keeper_status status = {0};
+    (void)keeper_status_read(self->worker, &status);
     const int mailbox = sockets_expect(self->worker);
     processes_hold(self->worker, keeper_pid(self->worker), &held);
-    const bool ended = end_keeper(self->worker, &self->child, SIGTERM, promised_ms(self) + MARGIN_MS) ||
-                       end_keeper(self->worker, &self->child, SIGKILL, MARGIN_MS);
+    const bool ended =
+        end_keeper(self->worker, &self->child, SIGTERM, promised_ms(self, status.sha256) + MARGIN_MS) ||
+        end_keeper(self->worker, &self->child, SIGKILL, MARGIN_MS);
     sockets_receive(mailbox, self->worker, &self->sockets);
     processes_end_held(&held); /* a keeper of an earlier release leaves what has cleared its environment */
     if (!ended)
         return error_set(error, ERROR_TIMEOUT, "the keeper in %s can't be ended", self->worker);
     self->started_ms = 0;
+    catch_up_after_stop(self, status.sha256);
     const uint32_t left = processes_end(self->worker, 0);
     return left == 0
                ? ERROR_OK

@@ -30,6 +30,7 @@ bool keepers_look(struct keepers *self, const char *sha256, struct keeper_status
 /** Whether somebody looks after another version than this one. */
 bool keepers_busy_elsewhere(const struct keepers *self, const char *sha256);
 /** Ends the worker, with the time that it was promised, and its keeper, whose sockets stay open. Fine when there is none.
+ * The worker's after_stop has run by then, also for a keeper that was killed.
  * @return ERROR_TIMEOUT: a process can't be killed */
 enum error_code keepers_stop(struct keepers *self, struct error *error) MUST_USE;
 /** Runs the version's check. @param go_on  false ends it with ERROR_CLOSED

@@ -35,7 +35,7 @@ if(AUTONOMY_COVERAGE)
 endif()
 if(AUTONOMY_HARDEN)
   target_compile_options(autonomy_flags INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection
-    -fcf-protection -fPIE)
+    $<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},aarch64>,-mbranch-protection=standard,-fcf-protection> -fPIE)
   target_link_options(autonomy_flags INTERFACE -pie -Wl,-z,relro,-z,now)
 endif()
 

@@ -1,0 +1,21 @@
+# For the scripts that make a Debian root with mmdebstrap. Sourced after lib.sh, never run.
+# shellcheck shell=bash
+
+debian_codename() {
+    # shellcheck disable=SC1091
+    (. /etc/os-release 2>/dev/null && printf '%s' "${VERSION_CODENAME:-}")
+}
+
+# This machine's own sources of Debian, one a line: the release, its updates, and Debian 12's backports for libraft.
+debian_sources() {
+    local codename sources
+    codename=$(debian_codename)
+    # shellcheck disable=SC2016
+    sources=$(apt-get indextargets --format '$(REPO_URI) $(CODENAME) $(COMPONENT)' 'Created-By: Packages' 'Origin: Debian' 2>/dev/null |
+        awk -v codename="$codename" '$3 == "main" && !seen[$2]++ {
+            if ($2 == codename || $2 == codename "-updates" || $2 == codename "-security") print "deb", $1, $2, "main"
+            if ($2 == codename && codename == "bookworm") print "deb", $1, "bookworm-backports main" }') || true
+    [[ $sources == *" $codename main"* ]] ||
+        environment_error "apt knows no mirror of Debian ${codename:-for this machine}: run this on Debian, after apt-get update"
+    printf '%s\n' "$sources"
+}

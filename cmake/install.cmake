@@ -25,3 +25,5 @@ install(FILES ${printed}/autonomy.fish DESTINATION ${data}/fish/vendor_completio
 install(FILES README.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs/ DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs PATTERN examples EXCLUDE)
 install(PROGRAMS docs/examples/client.sh docs/examples/client.py docs/examples/client.mjs docs/examples/alert_receiver.py DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/examples)
+set(example_script PATTERN podman PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+install(DIRECTORY docs/examples/containers DESTINATION ${CMAKE_INSTALL_DOCDIR}/docs/examples ${example_script})

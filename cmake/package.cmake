@@ -50,4 +50,6 @@ install(FILES ${CMAKE_BINARY_DIR}/edged.service DESTINATION lib/systemd/system $
 install(FILES ${debian}/edged.yaml DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy ${edge})
 install(FILES ${debian}/copyright docs/edge.md docs/artifacts.md docs/workers.md docs/updates.md docs/relay.md docs/relay-peers.md
   DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge ${edge})
+install(DIRECTORY docs/examples/containers/worker DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge/examples/containers
+  ${edge} ${example_script})
 configure_file(${CMAKE_CURRENT_LIST_DIR}/edge_package.cmake.in ${CMAKE_BINARY_DIR}/CPackEdge.cmake @ONLY)

@@ -74,8 +74,10 @@ def place():
 class Base:
     """A clean root with nothing of ours in it, and everything fetched that the package will ask for."""
 
-    def __init__(self, package):
+    def __init__(self, package, more=()):
+        """@param more  packages that its machines have besides"""
         need("debootstrap", "unshare", "nsenter", "chroot", "setpriv", "ip")
+        self.installed = [*BEYOND_THE_PACKAGE, *more]
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-debian-", dir=place()))
         self.root = self.folder / "base"
         self.prepared = None
@@ -108,7 +110,7 @@ class Base:
         (self.root / "usr/sbin/policy-rc.d").write_text("#!/bin/sh\nexit 101\n")  # as on a server that starts nothing unasked
         (self.root / "usr/sbin/policy-rc.d").chmod(0o755)
         chroot = ["chroot", str(self.root)]
-        fetch([*chroot, "apt-get", "-q", "install", "-y", "--no-download", *BEYOND_THE_PACKAGE], "installing what a server has")
+        fetch([*chroot, "apt-get", "-q", "install", "-y", "--no-download", *self.installed], "installing what a server has")
         (self.root / "usr/sbin/policy-rc.d").unlink()
 
     def fetch_packages(self, package):
@@ -118,7 +120,7 @@ class Base:
         shutil.copy(package, self.root / "tmp")
         chroot = ["chroot", str(self.root), "env", "DEBIAN_FRONTEND=noninteractive"]
         fetch([*chroot, "apt-get", "-q", "update"], "fetching the lists of packages")
-        fetch([*chroot, "apt-get", "-q", "install", "-y", "--download-only", *BEYOND_THE_PACKAGE, f"/tmp/{package.name}"],
+        fetch([*chroot, "apt-get", "-q", "install", "-y", "--download-only", *self.installed, f"/tmp/{package.name}"],
               "fetching what the package depends on")
         for fetched in archives.glob("*.deb"):
             shutil.copy(fetched, CACHE)

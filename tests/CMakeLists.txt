@@ -79,6 +79,8 @@ foreach(script ${e2e})
   set(only)
   if(stem STREQUAL test_clean_machine)
     set(only CONFIGURATIONS machines) # it compiles everything anew, twice: tools/test --machines
+  elseif(stem MATCHES "^test_containers")
+    set(only CONFIGURATIONS containers) # they fetch a Debian each: tools/test --containers
   endif()
   add_test(NAME e2e/${stem} ${only} COMMAND ${Python3_EXECUTABLE} ${script})
   set_tests_properties(e2e/${stem} PROPERTIES TIMEOUT 900 COST 10
@@ -91,6 +93,7 @@ set(secure_never
   test_security test_proxy test_sso test_openapi test_failing_calls # they make such clusters themselves
   test_bench test_chaos test_drill test_install test_tools # their tools start nodes, or measure them, as they do by default
   test_clean_machine test_package # install.md's cluster is a secure one anyway
+  test_containers test_containers_worker test_manifests # the manifests decide
   test_chaos_page test_sim test_speed) # no node of theirs has a network
 foreach(script ${e2e})
   get_filename_component(stem ${script} NAME_WE)
@@ -109,6 +112,7 @@ endforeach()
 # Tests run side by side, the long ones first; one that compares times of its own runs alone.
 set_tests_properties(e2e/test_package e2e/test_edge_package PROPERTIES TIMEOUT 1500 COST 100 RESOURCE_LOCK package) # they fetch and install a Debian
 set_tests_properties(e2e/test_clean_machine PROPERTIES TIMEOUT 5000)
+set_tests_properties(e2e/test_containers e2e/test_containers_worker PROPERTIES TIMEOUT 3000 RUN_SERIAL ON)
 set_tests_properties(e2e/test_chaos e2e/test_backup e2e/test_faults e2e/test_docs e2e/test_security tidy/lint PROPERTIES COST 80)
 set_tests_properties(e2e/test_members e2e/test_kills e2e/test_split_brain e2e/test_relay_links PROPERTIES COST 50)
 set_tests_properties(e2e/test_bench PROPERTIES RUN_SERIAL ON)

@@ -19,7 +19,7 @@ packages() {
         ca-certificates curl jq util-linux procps
     if [ "${1:-}" = tests ]; then
         printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \
-            python3-jsonschema libjson-validator-perl openapi-specification nodejs \
+            python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib \
             clang-tidy cppcheck shellcheck flake8 mypy
@@ -27,6 +27,8 @@ packages() {
     fi
     case "${1:-}" in tests | package) printf '%s\n' dpkg-dev file gzip ;; esac
     case "${1:-}" in tests | chaos) printf '%s\n' iproute2 nftables mount strace libfaketime fiu-utils rocksdb-tools ;; esac
+    if [ "${1:-}" = cross ]; then printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap; fi
+    case "${1:-}" in image | containers) printf '%s\n' podman runc mmdebstrap ;; esac
     if [ "${1:-}" = etcd ]; then printf '%s\n' etcd-server; fi
     if [ "${1:-}" = fuzz ]; then printf '%s\n' clang libclang-rt-dev; fi
 }

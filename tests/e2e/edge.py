@@ -200,6 +200,7 @@ class Host:
             with contextlib.suppress(OSError):
                 words = (path / "cmdline").read_bytes().split(b"\0")
                 mark = f"EDGED_RUN={self.state}/".encode() in (path / "environ").read_bytes()
+                words = words[2:] if b"qemu-" in words[0] else words  # see emulated.py
                 keeps = words[:2] == [b"edged", b"keep"] and str(self.state).encode() in words[2]
                 if keeps if kind == "keeper" else mark and not keeps:
                     found.append(int(path.name))

@@ -150,4 +150,8 @@ class Browser:
             assert not wide, f"{name} scrolls sideways at {width} pixels"
         for width, scheme in ((375, "dark"), (375, "light"), (1280, "light")) if PICTURES else ():
             self.size(width, scheme)
-            self.driver.save_screenshot(f"{PICTURES}/{name}-{width}-{scheme}.png")
+            path = f"{PICTURES}/{name}-{width}-{scheme}.png"
+            if width > 600 and not self.text("dialog[open]"):  # without the empty rest of the window
+                self.driver.find_element("tag name", "body").screenshot(path)
+            else:
+                self.driver.save_screenshot(path)

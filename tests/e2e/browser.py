@@ -105,9 +105,14 @@ class Browser:
     def tap(self, words: str, within: str = "") -> None:
         """Again if its row has just moved, as a person would."""
         def taken() -> bool:
-            self.run("window.tapped = false; onclick = event => { window.tapped = !event.defaultPrevented; }")
+            self.run("window.refused = false; onclick = event => { window.refused = event.defaultPrevented; }")
             found = self.find(words, within)
-            return bool(found and self.attempt(found.click) and self.run("return window.tapped !== false"))
+            if not (found and self.attempt(found.click)):
+                return False
+            try:
+                return not self.run("return window.refused")
+            except WebDriverException:  # the tap loads the page anew
+                return True
         wait_for(f"{words!r} to take a tap", taken)
 
     def type(self, name: str, text: str) -> None:
@@ -129,8 +134,7 @@ class Browser:
         """With keys alone: Tab until the focus is on it, then Enter."""
         def reached() -> bool:
             webdriver.ActionChains(self.driver).send_keys("\t").perform()
-            return bool(self.run("return document.activeElement.matches('a, button') && document.activeElement.textContent.startsWith(arguments[0])",
-                                 words))
+            return str(self.run("return document.querySelector('a:focus, button:focus')?.textContent ?? ''")).startswith(words)
         wait_for(f"the focus on {words!r}", reached)
         webdriver.ActionChains(self.driver).send_keys("\n").perform()
 

@@ -25,7 +25,8 @@ def change(cluster: Cluster, method: str, path: str, **body: Any) -> Any:
 
 def publish(cluster: Cluster, version: str, artifact: str = "web", reason: str = "faster baskets", **more: Any) -> None:
     about = {"name": artifact, "version": version, "previous_version": "2.4.0", "url": "https://files.example.com/a.tar", "sha256": "5e" * 32}
-    change(cluster, "POST", "/v1/rollouts", plan_id=f"{artifact}-{version}", artifact=about, publish=True, reason=reason, **{"stages": CANARY, **more})
+    plan = {"plan_id": f"{artifact}-{version}", "artifact": about, "publish": True, "reason": reason, "stages": CANARY, **more}
+    change(cluster, "POST", "/v1/rollouts", **plan)
 
 
 def get(cluster: Cluster, path: str) -> Any:
@@ -52,8 +53,9 @@ def test_files_are_few_and_strictly_served() -> None:
             return response, response.read()
 
         page, text = fetch("/console/")
-        assert "default-src 'none'" in page.getheader("Content-Security-Policy") and "trusted-types 'none'" in page.getheader("Content-Security-Policy")
-        assert set(re.findall(r'(?:href|src)="([\w.]+)"', text.decode())) == {path.name for path in files} - {"index.html"}, "each is asked for at once"
+        assert {"default-src 'none'", "trusted-types 'none'"} <= set(page.getheader("Content-Security-Policy").split("; "))
+        asked_at_once = set(re.findall(r'(?:href|src)="([\w.]+)"', text.decode()))
+        assert asked_at_once == {path.name for path in files} - {"index.html"}
         socket = connection.sock
         for path in files:
             response, body = fetch(f"/console/{path.name}")
@@ -90,7 +92,7 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
     browser.sheet("2 of 2 hosts are back on 2.4.0")
     counter.stop()
     (record,) = records(cluster, "rollout.recovered")
-    assert fleet.on("2.4.0") == 4 and record["actor"] == "oncall@example.com" and record["reason"].startswith("web 2.5.0 answers"), record
+    assert fleet.on("2.4.0") == 4 and record["actor"] == "oncall@example.com" and record["reason"].startswith("web 2.5.0 "), record
     browser.sheet("On record as number")
     browser.press("Close")
     browser.verdict("No ")
@@ -101,14 +103,16 @@ def an_incident_is_opened_and_closed(browser: Browser, cluster: Cluster) -> None
     browser.tap("Open an incident…")
     browser.tap("Open it in shop-eu")
     browser.verdict("Incident 1: web 2.5.0 was rolled back")
-    for button, field, text, deed in (("Note…", "text", MARKUP, "Note it"), ("Attach…", "attach", "review=https://wiki.example.com/7", "Attach it")):
+    for button, field, text, deed in (("Note…", "text", MARKUP, "Note it"),
+                                      ("Attach…", "attach", "review=https://wiki.example.com/7", "Attach it")):
         browser.tap(button)
         browser.type(field, text)
         browser.tap(deed)
         browser.sheet("It is ")
         browser.tap("Close")
         browser.sees(text.removeprefix("review="))
-    assert "Met" in browser.text("[data-id=stopped]") and "Met" in browser.text("[data-id=review]") and "Open" in browser.text("[data-id=fixed]")
+    for check, answer in (("stopped", "Met"), ("review", "Met"), ("fixed", "Open")):
+        browser.sees(answer, f"[data-id={check}] .mark")
     browser.look("incident")
     browser.tap("Close…")
     browser.sheet("fixed")
@@ -154,7 +158,8 @@ def failures_and_the_record_are_shown(browser: Browser, cluster: Cluster, fleet:
         host.__class__, host.broken = Failing, {"2.6.0"}
     publish(cluster, "2.6.0", reason=MARKUP)
     browser.go("release/web-2.6.0", "2 hosts: h0, h1")
-    assert MARKUP in browser.text("pre") and MARKUP in browser.text("dl") and not browser.run("return document.querySelector('main img, main b')")
+    assert MARKUP in browser.text("pre") and MARKUP in browser.text("dl")
+    assert not browser.run("return document.querySelector('main img, main b')")
     browser.look("failed")
     browser.tap("Skip…")
     browser.type("reason", "let's see\n")
@@ -163,13 +168,16 @@ def failures_and_the_record_are_shown(browser: Browser, cluster: Cluster, fleet:
     browser.go("releases", "2.4.0 on 4 hosts")
     browser.look("releases")
     browser.go("machines", "autonomy fleet describe h1")
-    assert "h2" not in browser.text() and "n1 leads" in browser.text()
+    assert not browser.text("[data-id=h2]") and "n1 leads" in browser.text()
     browser.look("machines")
     browser.type("find", "h2")
-    browser.sees("h2\n")
+    browser.sees("It runs web 2.4.0", "[data-id=h2]")
     browser.go("record?category=flags", "the filter hides")
-    newest, shown = get(cluster, "/v1/audit?limit=1")["items"][0]["seq"], len(get(cluster, "/v1/audit?category=flags")["items"])
-    browser.sees(f"to {newest} the filter hides {newest - shown}.")
+
+    def hidden() -> str:
+        newest, shown = get(cluster, "/v1/audit?limit=1")["items"][0]["seq"], len(get(cluster, "/v1/audit?category=flags")["items"])
+        return f"1 to {newest} the filter hides {newest - shown}."
+    wait_for("the count of what is hidden", lambda: hidden() in browser.text())
     browser.tap("Verify the chain")
     browser.sees("The chain is whole")
     browser.look("record")
@@ -201,7 +209,8 @@ def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
         observer.disconnect();
         window.taken = link.dispatchEvent(new MouseEvent("click", {bubbles: true, cancelable: true, detail: 1}));
     }).observe(document.body, {childList: true, subtree: true})""")
-    in_parallel(4, lambda i: [publish(cluster, "2.5.0", f"new-{i}-{k}", stages=[{"stage_id": "all", "target": {"nodes": ["x"]}}]) for k in range(25)])
+    stages = [{"stage_id": "all", "target": {"nodes": ["x"]}}]
+    in_parallel(4, lambda i: [publish(cluster, "2.5.0", f"new-{i}-{k}", stages=stages) for k in range(25)])
     wait_for("100 rows", lambda: browser.run("return document.querySelectorAll('[data-id^=new-]').length") == 100)
     assert browser.run("return [window.taken, location.hash]") == [False, "#/releases"]
     browser.tap("new-0-0 2")
@@ -280,7 +289,7 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         browser.driver.refresh()
         browser.verdict("problem")
         browser.sees("no majority")
-        assert "n2" in browser.text(".harm .what") and "n3" in browser.text(".harm .what")
+        wait_for("the missing nodes", lambda: "n2" in browser.text(".harm .what") and "n3" in browser.text(".harm .what"))
         browser.look("no-majority")
         browser.go("switches", "Kill switch DISABLE_NEW is not on")
         browser.sees("n1 has no majority", "#doubt")

@@ -25,8 +25,8 @@ def eight_tabs_need_one_login(browser: Browser, url: str) -> None:
 
 def two_people_reset_a_switch(browser: Browser, cluster: Cluster) -> None:
     change(cluster, "POST", "/v1/kill-switches/DISABLE_NEW/activate", reason="errors")
-    asked = cluster.nodes[0].ask("POST", "/v1/kill-switches/DISABLE_NEW/reset", {"reason": "mended", "root_cause": "a leak", "approver": "oncall"},
-                                 approved=False)
+    request = {"reason": "mended", "root_cause": "a leak", "approver": "oncall@example.com"}
+    asked = cluster.nodes[0].ask("POST", "/v1/kill-switches/DISABLE_NEW/reset", request, approved=False)
     assert asked.json()["code"] == "approval_pending", asked
     browser.go("switch/DISABLE_NEW", "tester@example.com asks for its reset: mended")
     browser.tap("Approve the reset…")

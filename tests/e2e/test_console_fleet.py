@@ -35,7 +35,8 @@ def fill(cluster: Cluster) -> None:
 
     def release(worker: int) -> None:
         for i in range(worker, PLANS, WORKERS):
-            publish(cluster, "2.5.0", f"app-{i:03}", stages=[{"stage_id": "all", "target": {"labels": {"app": str(i)}}, "gates": [{"kind": "manual"}]}])
+            stage = {"stage_id": "all", "target": {"labels": {"app": str(i)}}, "gates": [{"kind": "manual"}]}
+            publish(cluster, "2.5.0", f"app-{i:03}", stages=[stage])
 
     in_parallel(WORKERS, enrol)
     in_parallel(WORKERS, release)

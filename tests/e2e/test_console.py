@@ -252,7 +252,7 @@ def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
 
 
 def test_an_automatic_rollback_offers_an_incident_and_a_silent_host_is_seen() -> None:
-    with Cluster(1, "fleet:\n  stale_after: 6s\n") as cluster, Fleet(cluster, 3, "2.4.0") as fleet, Browser() as browser:
+    with Cluster(1, "fleet:\n  stale_after: 2s\n") as cluster, Fleet(cluster, 3, "2.4.0") as fleet, Browser() as browser:
         enter(browser, cluster.nodes[0])
         wait_for("the hosts", lambda: len(get(cluster, "/v1/hosts")["items"]) == 3)
         publish(cluster, "2.5.0", monitor={"interval_ms": 900, "switch": "none"})

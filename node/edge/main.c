@@ -171,10 +171,10 @@ static int run(const struct edge_settings *settings, struct error *error)
     struct control *control = NULL;
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
-    reaper_start();
     export_values(settings); /* before there are other threads */
     keeper_log_export(settings->limits.log_bytes, settings->journal);
-    (void)group_leave_home(0); /* before there are keepers */
+    (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
+    reaper_start();
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return EXIT_ENVIRONMENT;
     if (agent_open(settings, &running, error) != ERROR_OK)

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "base/authority.h"
 #include "base/disk.h"
 #include "base/usage.h"
 #include "node/backup/rehearsal.h"
@@ -21,7 +22,6 @@
 #include "node/supervisor.h"
 
 struct alerts;
-struct authority;
 struct backup_jobs;
 struct bootstrap_check;
 struct client_call;
@@ -74,6 +74,7 @@ struct node {
     struct operation *renewing; /* a new authority is offered, or on its way to the log */
     struct authority *offered;  /* by a leader, and not yet committed; see renewal.h, as for what follows */
     struct client_call *authority_call;
+    char mounted_pin[AUTHORITY_PIN_BYTES]; /* of tls.authority_key, when it was first read or last our own */
     uint32_t authority_turn;
     uint64_t authority_at_ms, authority_told_ms, led_ms;
     struct http_server *http;

@@ -400,8 +400,8 @@ static bool is_zero(const uint8_t digest[DIGEST_BYTES])
     return memcmp(digest, nothing, DIGEST_BYTES) == 0;
 }
 
-/** No member gives the authority to a node that isn't one. So that takes the mounted one, also when it changes while the
- * node waits to be let in; but not one that its own has taken over from. */
+/** No member gives the authority to a node that isn't one. So that takes the mounted one, if it has taken over from
+ * its own or was put there while the node waits to be let in. Any other may be retired: a key names only its last predecessor. */
 static void follow_mounted(struct node *self, uint64_t now_ms)
 {
     const struct authority *own = identity_authority(self->identity);
@@ -418,10 +418,24 @@ static void follow_mounted(struct node *self, uint64_t now_ms)
     }
     authority_pin(own, own_pin);
     authority_pin(mounted, pin);
-    if (strcmp(own_pin, pin) != 0 && !authority_precedes(mounted, own))
+    const bool is_own = strcmp(own_pin, pin) == 0;
+    if (is_own || !self->mounted_pin[0])
+        memcpy(self->mounted_pin, pin, sizeof pin);
+    const bool was_replaced = strcmp(self->mounted_pin, pin) != 0;
+    if (!is_own &&
+        (authority_precedes(own, mounted) || (was_replaced && !authority_precedes(mounted, own)))) {
         take(self, mounted);
-    else
-        authority_free(mounted);
+        return;
+    }
+    authority_free(mounted);
+    if (is_own || (self->authority_told_ms != 0 && now_ms < self->authority_told_ms + TELL_MS))
+        return;
+    self->authority_told_ms = now_ms;
+    log_warn("security", "tls.authority_key may be outdated: this node keeps its own authority",
+             "own=%s mounted=%s go_on=\"put a member's " AUTHORITY_KEY
+             " there; if it is that already, delete "
+             "%s/" AUTHORITY_KEY " and restart this node\"",
+             own_pin, pin, self->service.config->tls_dir);
 }
 
 void renewal_turn(struct node *self)

@@ -69,5 +69,23 @@ def test_a_mounted_key_is_renewed_and_then_replaced() -> None:
         cluster.check_nothing_is_lost(emptied)
 
 
+def test_a_key_that_was_retired_long_ago_does_not_replace_a_nodes_own() -> None:
+    with Replicas(1, "", secure=True) as cluster:
+        node, = cluster.nodes
+        own = node.data / "security/authority.key"
+        for _ in range(2):
+            before = key_in(own)
+            cli(cli_env(cluster, AUTONOMY_CA_FILE=str(own.with_name(cluster.security.authority.name))), *RENEW)
+            wait_for("a new one", lambda before=before: key_in(own) != before)
+        node.stop()
+        current = key_in(own)
+        node.data.rename(node.folder / "old")
+        shutil.copytree(node.folder / "old/security", own.parent)  # as `autonomyd join` leaves it
+        node.config.write_text(node.config.read_text().replace("bootstrap: true\n", ""))
+        node.start()
+        wait_for("its look at the mounted key", lambda: "may be outdated" in node.log() or key_in(own) != current)
+        assert key_in(own) == current
+
+
 if __name__ == "__main__":
     main(globals())

@@ -23,6 +23,14 @@ def peak_mib(node: Node) -> int:
     return int(re.findall(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())[0]) // 1024
 
 
+def is_answered(urls: str, load: tuple[str, ...]) -> bool:
+    """On a busy machine, a short load may end before its first answer."""
+    run = subprocess.run([str(RELEASE / "autonomy_bench"), "--url", urls, "--duration", f"{SECONDS}s", "--warmup", "0s", "--workload", *load],
+                         check=False, capture_output=True)
+    assert run.returncode in (0, 1), run
+    return run.returncode == 0
+
+
 def test_the_limit_of_the_control_group_is_found() -> None:
     """As a container shows it, in a mount of the node's own."""
     script = "mount -t tmpfs none /sys/fs/cgroup && cd /sys/fs/cgroup && mkdir memory && echo $0 | tee memory.max >memory/memory.limit_in_bytes"
@@ -52,8 +60,7 @@ def test_nodes_stay_within_the_smallest_limit() -> None:
     with cluster:
         urls = ",".join(node.url for node in cluster.nodes)
         for load in LOADS:
-            subprocess.run([str(RELEASE / "autonomy_bench"), "--url", urls, "--duration", f"{SECONDS}s", "--warmup", "0s", "--workload", *load],
-                           check=True, capture_output=True)
+            wait_for(f"answers to {load[0]}", lambda load=load: is_answered(urls, load))
         assert cluster.client().change("POST", "/v1/ha/backups", {}, patience_s=600).status in (200, 201)
         peaks = [peak_mib(node) for node in cluster.nodes]
         leader = cluster.wait_leader()

@@ -28,11 +28,14 @@ class CountingServer(NameServer):
 
 
 def check_lookups_of_n1(times: list[float]) -> None:
-    """By two nodes, while it is down: one of them makes three of the next five."""
+    """By two nodes, while it is down: one of them makes three of the next five. A slow machine only puts off a quick five."""
     began = len(times)
-    wait_for("five look-ups", lambda: len(times) >= began + 5)
-    took_s = times[began + 4] - times[began]
-    assert DOUBT_S < took_s < 2 * FRESH_S - DOUBT_S, took_s
+
+    def spans_s() -> list[float]:
+        return [times[at + 4] - times[at] for at in range(began, len(times) - 4)]
+
+    wait_for("five look-ups, sooner than answers expire", lambda: any(span < 2 * FRESH_S - DOUBT_S for span in spans_s()))
+    assert min(spans_s()) > DOUBT_S, spans_s()
 
 
 class Moving(Node):

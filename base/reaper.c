@@ -9,6 +9,13 @@
 
 #define EXIT_BY_SIGNAL 128
 
+static volatile sig_atomic_t has_reaper;
+
+bool reaper_passed_on(const siginfo_t *about)
+{
+    return has_reaper && about->si_code == SI_USER && about->si_pid == 1;
+}
+
 static void reap_children(pid_t program)
 {
     int how = 0;
@@ -30,6 +37,7 @@ void reaper_start(void)
     const pid_t program = fork();
     CHECK(program >= 0, "there is no room for a second process");
     if (program == 0) {
+        has_reaper = true;
         (void)sigprocmask(SIG_SETMASK, &before, NULL);
         return;
     }

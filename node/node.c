@@ -14,11 +14,13 @@
 
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "base/reaper.h"
 #include "base/version.h"
 #include "node/alerts/alerts.h"
 #include "node/audit/mirror_feed.h"
@@ -273,6 +275,8 @@ static void describe(void *context, struct service_status *out)
     out->backup_newest_ms = backup_jobs_newest_ms(self->backups);
     out->alert_targets_failing = alerts_failing(self->alerts);
     out->hang_ms = supervisor_hang_ms(&self->supervisor);
+    if (join_is_returning(self->join) && !out->founding[0])
+        memcpy(out->founding, BOOTSTRAP_CHECK_NOBODY, sizeof out->founding);
     quorum_look(self->quorum);
     trust_follow(self);
 }
@@ -389,24 +393,27 @@ static void stop_progress(struct node *self)
 }
 
 /* Signals belong to the process, not to a loop: one that comes while a node starts again counts for the next one. */
-static _Atomic int signals_seen, last_signal;
+static _Atomic int signal_ways, last_signal;
 
-static void on_signal(int number)
+/** One signal to a whole group arrives twice: directly, and through the reaper. So a second one is one that comes the same way. */
+static void on_signal(int number, siginfo_t *about, void *context)
 {
+    const int way = reaper_passed_on(about) ? 2 : 1;
+    (void)context;
     last_signal = number;
-    if (atomic_fetch_add(&signals_seen, 1) > 0)
+    if (atomic_fetch_or(&signal_ways, way) & way)
         _exit(EXIT_IMPATIENT);
 }
 
-static void on_signals_do(void (*action)(int number))
+static void on_signals_do(struct sigaction action)
 {
-    (void)signal(SIGTERM, action);
-    (void)signal(SIGINT, action);
+    (void)sigaction(SIGTERM, &action, NULL);
+    (void)sigaction(SIGINT, &action, NULL);
 }
 
 static void heed_signal(struct node *self)
 {
-    if (signals_seen == 0 || self->phase != PHASE_RUNNING)
+    if (signal_ways == 0 || self->phase != PHASE_RUNNING)
         return;
     log_info("node", "signal", "signal=%d", last_signal);
     stop_begin(self);
@@ -490,7 +497,7 @@ static void serve(struct node *self)
             "node",
             "INSECURE: this node listens beyond loopback, and everybody who reaches it may do everything",
             "api=%s wire=%s", service->config->api_listen, service->config->wire_listen);
-    on_signals_do(on_signal);
+    on_signals_do((struct sigaction){.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART});
     CHECK(uv_thread_create(&self->watchdog, watch_stalls, self) == 0, "a thread needs only memory");
     supervisor_ready(&self->supervisor);
     uv_run(&self->loop, UV_RUN_DEFAULT);
@@ -500,8 +507,9 @@ static void serve(struct node *self)
 
 int node_run(struct node *self, struct error *error)
 {
-    on_signals_do(SIG_DFL); /* until it serves, there is nothing to be ended in order */
-    if (signals_seen > 0) {
+    /* Until it serves, there is nothing to be ended in order. */
+    on_signals_do((struct sigaction){.sa_handler = SIG_DFL});
+    if (signal_ways != 0) {
         log_info("node", "signal", "signal=%d while=\"starting again\"", last_signal);
         return EXIT_CLEAN;
     }

@@ -431,6 +431,8 @@ static enum error_code cluster_start(struct node *self, struct error *error)
     if (code != ERROR_NOT_FOUND)
         return code;
     *error = (struct error){0};
+    if (rejoin_direct(config->data_dir, self->join, error) != ERROR_OK)
+        return error->code;
     if (config->bootstrap || bootstrap_check_confirmed(config->data_dir)) {
         self->bootstrap_check = bootstrap_check_open(service, on_decided, self);
         return self->bootstrap_check ? ERROR_OK : found(self, error);

@@ -1,5 +1,7 @@
 /* The cluster as this node sees it, and the acts on it. The reads never wait for anyone. */
+#include <inttypes.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
@@ -121,6 +123,7 @@ static json_t *members(struct request *request, const struct service_status *nod
 
 #define STATUS(ROW)                                                                                          \
     ROW(TEXT, "node_id", status_text(node->name), OR_NULL)                                                   \
+    ROW(TEXT, "member_id", json_string(id), .help = "16 hex digits; unlike the name, never used again")      \
     ROW(WORD, "role", json_string(role_of(node)), role_names)                                                \
     ROW(YES_NO, "session_lock_held", json_boolean(status_leads(node)))                                       \
     ROW(YES_NO, "write_ready", json_boolean(node->write_ready))                                              \
@@ -134,7 +137,7 @@ static json_t *members(struct request *request, const struct service_status *nod
     ROW(COUNT, "generation", status_u64(status->generation),                                                 \
         .help = "of the cluster: 1, and one more each time a quorum was forced")                             \
     ROW(TEXT, "founding", status_text(node->founding), OR_NULL,                                              \
-        .help = "the id of a node that is about to make a new cluster")                                      \
+        .help = "the id of a node that is about to make a new cluster; zeros: it is returning to one")       \
     ROW(TEXT, "fenced", status_text(node->fenced), OR_NULL,                                                  \
         .help = "why this node takes part in nothing more, until it joins anew")                             \
     ROW(TEXT, "removed", status_text(node->removed), OR_NULL,                                                \
@@ -157,7 +160,8 @@ void ha_status(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const struct consensus_status *status = &node->consensus;
-    char digest[2 * DIGEST_BYTES + 1];
+    char digest[2 * DIGEST_BYTES + 1], id[17];
+    snprintf(id, sizeof id, "%016" PRIx64, status->node_id);
     hex_encode(node->digest, DIGEST_BYTES, digest);
     json_t *json = json_object();
     STATUS(SHOWN)

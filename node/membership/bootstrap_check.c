@@ -60,6 +60,11 @@ static enum reply read_status(const struct question *question, const json_t *jso
                  question->founding->service->config->data_dir);
         return REPLY_CLUSTER;
     }
+    if (founding && strcmp(founding, BOOTSTRAP_CHECK_NOBODY) == 0) {
+        log_warn("join", "another node is returning to a cluster: joining that in spite of `bootstrap`",
+                 "url=%s data_dir=%s", question->url, question->founding->service->config->data_dir);
+        return REPLY_CLUSTER;
+    }
     if (!founding || strcmp(founding, own_id) == 0) /* this node's own address may stand in `join`, too */
         return json_object_get(json, "cluster_id") ? REPLY_NO_CLUSTER : REPLY_NONE;
     return strcmp(founding, own_id) < 0 ? REPLY_GOES_FIRST : REPLY_GIVES_WAY;

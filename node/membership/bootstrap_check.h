@@ -10,6 +10,9 @@
  * cluster. The others see its id and ask it to be let in. Only a node that has given way answers as one that
  * makes no cluster, and the smallest waits for that.
  *
+ * A node that has set its data aside to join anew belongs to no cluster, but knows of one. It answers with the id
+ * BOOTSTRAP_CHECK_NOBODY, which is the smallest, so that the askers of every release give way.
+ *
  * Threads: the loop thread. */
 #pragma once
 
@@ -18,6 +21,7 @@
 #include "base/error.h"
 
 #define BOOTSTRAP_CHECK_ROUND_MS 3000u /* for the answers of one round */
+#define BOOTSTRAP_CHECK_NOBODY   "0000000000000000"
 
 struct service;
 struct bootstrap_check;

@@ -38,6 +38,8 @@ struct join {
     char request_id[48];
     char peers[NODES_MAX][ADDRESS_BYTES_MAX];
     uint32_t peer_count;
+    bool returning;
+    char cluster_id[CLUSTER_ID_BYTES]; /* to which it returns; "": any */
     bool announcing;
     uint64_t announce_at_ms, announce_failures;
 };
@@ -106,6 +108,11 @@ static bool let_in(struct join *self, const json_t *json, struct error *error)
     uint8_t id[(CLUSTER_ID_BYTES - 1) / 2];
     if (!cluster_id || !hex_decode(cluster_id, id, sizeof id) || generation < 0)
         return error_set(error, ERROR_CORRUPT, "the answer names no cluster") == ERROR_OK;
+    if (self->cluster_id[0] && strcmp(cluster_id, self->cluster_id) != 0)
+        return error_set(error, ERROR_CONFLICT,
+                         "that is cluster %s, and this node returns to %s. If that one is gone for good, "
+                         "delete %.200s/rejoin and restart this node",
+                         cluster_id, self->cluster_id, service->config->data_dir) == ERROR_OK;
     if (consensus_adopt(service->consensus, cluster_id, (uint64_t)generation, error) != ERROR_OK)
         return false;
     remember_peers(self, json_object_get(json, "members"));
@@ -218,6 +225,17 @@ struct join *join_open(struct service *service, void (*joined)(void *context), v
     random_id(id);
     snprintf(self->request_id, sizeof self->request_id, "join/%s", id);
     return self;
+}
+
+void join_return_to(struct join *self, const char *cluster_id)
+{
+    self->returning = true;
+    snprintf(self->cluster_id, sizeof self->cluster_id, "%s", cluster_id ? cluster_id : "");
+}
+
+bool join_is_returning(const struct join *self)
+{
+    return self && self->returning && !self->service->joined;
 }
 
 void join_turn(struct join *self)

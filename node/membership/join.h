@@ -8,12 +8,19 @@
  * Threads: the loop thread. */
 #pragma once
 
+#include <stdbool.h>
+
 struct operation;
 struct service;
 struct join;
 
 /** @param joined  called once, when the cluster is adopted: consensus may start */
 struct join *join_open(struct service *service, void (*joined)(void *context), void *context);
+/** This node has set its data aside, so it knows that a cluster exists.
+ * @param cluster_id  the only one that it joins; NULL: whichever lets it in */
+void join_return_to(struct join *self, const char *cluster_id);
+/** True from then until it is let in. @param self  may be NULL */
+bool join_is_returning(const struct join *self);
 /** Called every PUBLISH_MS. */
 void join_turn(struct join *self);
 void join_close(struct join *self);

@@ -127,7 +127,7 @@ static enum error_code note_rejoin(const struct config *config, const char *url,
                         config->data_dir);
     else if (check_cluster(config, url, error) == ERROR_OK) {
         bootstrap_check_over(config->data_dir); /* it must not make a cluster of its own */
-        (void)!rejoin_ask(config->data_dir, &url, 1, error);
+        (void)!rejoin_ask(config->data_dir, NULL, &url, 1, error);
     }
     disk_lock_release(lock);
     return error->code;

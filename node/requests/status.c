@@ -118,7 +118,7 @@ const char *absence_published(struct service *self)
 {
     struct service_status published;
     status_copy(self, &published);
-    return explain_absence(published.consensus.removed, published.founding[0] != '\0', self->fenced);
+    return explain_absence(published.consensus.removed, self->founding, self->fenced);
 }
 
 const char *leader_missing(const struct service *self)

@@ -13,6 +13,7 @@
 #include "base/logger.h"
 #include "base/refusal.h"
 #include "base/schema/schema.h"
+#include "node/membership/join.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
@@ -71,13 +72,14 @@ static enum error_code plan_read(const char *data_dir, json_t **plan, struct err
     return code;
 }
 
-enum error_code rejoin_ask(const char *data_dir, const char *const *urls, uint32_t url_count,
-                           struct error *error)
+enum error_code rejoin_ask(const char *data_dir, const char *cluster_id, const char *const *urls,
+                           uint32_t url_count, struct error *error)
 {
     char archive[64];
     CHECK(url_count > 0 && url_count <= CONFIG_JOIN_MAX, "%u nodes to ask", url_count);
     snprintf(archive, sizeof archive, ARCHIVED "%llu", (unsigned long long)clock_utc_ms());
-    json_t *plan = json_pack("{s:s, s:b, s:[]}", "archive", archive, "archived", 0, "urls");
+    json_t *plan = json_pack("{s:s, s:b, s:s*, s:[]}", "archive", archive, "archived", 0, "cluster_id",
+                             cluster_id, "urls");
     for (uint32_t i = 0; i < url_count; i++)
         json_array_append_new(json_object_get(plan, "urls"), json_string(urls[i]));
     enum error_code code = plan_write(data_dir, plan, error);
@@ -194,6 +196,16 @@ enum error_code rejoin_prepare(struct config *config, struct error *error)
     return code;
 }
 
+enum error_code rejoin_direct(const char *data_dir, struct join *join, struct error *error)
+{
+    json_t *plan = NULL;
+    const enum error_code code = plan_read(data_dir, &plan, error);
+    if (plan)
+        join_return_to(join, json_string_value(json_object_get(plan, "cluster_id")));
+    json_decref(plan);
+    return code;
+}
+
 /* --- on a node that is told to --- */
 
 void rejoin_run(struct operation *operation)
@@ -220,7 +232,7 @@ void rejoin_run(struct operation *operation)
         operation_refuse(operation, 409, "member_leads", "%s leads a majority", self->config->name);
     else if (count == 0)
         operation_refuse(operation, 422, "invalid_field", "urls: nobody to join");
-    else if (rejoin_ask(self->config->data_dir, urls, count, &error) != ERROR_OK) {
+    else if (rejoin_ask(self->config->data_dir, cluster_id, urls, count, &error) != ERROR_OK) {
         operation_refuse(operation, refusal_status(REFUSAL_OPERATION, error.code), error_name(error.code),
                          "%s", error.message);
         if (error.code == ERROR_UNKNOWN) /* the start decides now, not a later one */

@@ -15,15 +15,19 @@
 #include "base/error.h"
 #include "node/config.h"
 
+struct join;
 struct operation;
 
 /** Remembers, durably, that the next start archives and joins.
+ * @param cluster_id  the only one that it may join; NULL: whichever lets it in
  * @param urls  1 .. CONFIG_JOIN_MAX nodes of the cluster to join */
-enum error_code rejoin_ask(const char *data_dir, const char *const *urls, uint32_t url_count,
-                           struct error *error) MUST_USE;
+enum error_code rejoin_ask(const char *data_dir, const char *cluster_id, const char *const *urls,
+                           uint32_t url_count, struct error *error) MUST_USE;
 /** At every start, before the node is made: goes on with what was asked, if anything was. `config` then names
  * whom to join. @return ERROR_LOCKED when another process has the data folder */
 enum error_code rejoin_prepare(struct config *config, struct error *error) MUST_USE;
+/** Tells `join` what was asked, if anything was. For a node without a cluster. */
+enum error_code rejoin_direct(const char *data_dir, struct join *join, struct error *error) MUST_USE;
 /** Does this name in a data folder belong to the node and cluster that are there? Then it leaves with them,
  * here and by a restore. The lock, the reserve, backups and what an operator put there stay. */
 bool rejoin_replaces(const char *name);

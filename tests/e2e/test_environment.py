@@ -88,7 +88,7 @@ def as_first_process(program: str, config: pathlib.Path) -> Iterator[tuple["subp
         try:
             wait_for("its start", lambda: re.search("ready=yes|agent started", log.read_text()))
             first = children(outer.pid)[0]
-            orphans = [pid for pid in children(first) if pathlib.Path(f"/proc/{pid}/comm").read_text() == "sleep\n"]
+            *orphans, _ = children(first)  # by age
             assert len(orphans) == 2
             for pid in orphans:
                 os.kill(pid, signal.SIGKILL)
@@ -111,6 +111,20 @@ def test_process_1_reaps_and_ends_as_the_program_does() -> None:
         with as_first_process("autonomyd", cluster.nodes[0].config) as (outer, first):
             os.kill(children(first)[0], signal.SIGKILL)
             assert outer.wait(PATIENCE_S) == 128 + signal.SIGKILL
+
+
+def test_one_signal_to_both_processes_is_not_impatience() -> None:
+    cluster = Cluster(1, secure=False)
+    with contextlib.ExitStack() as stack:
+        stack.push(cluster)
+        with as_first_process("autonomyd", cluster.nodes[0].config) as (outer, first):
+            node, = children(first)
+            os.kill(node, signal.SIGTERM)
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has stopped already
+                status = pathlib.Path(f"/proc/{node}/status")
+                wait_for("its arrival, or the two would merge", lambda: any(re.search(r"ShdPnd:\s0+\n", status.read_text()) for _ in range(200)))
+                os.kill(first, signal.SIGTERM)
+            assert outer.wait(PATIENCE_S) == 0
 
 
 def test_without_a_home_commands_work_and_a_login_makes_no_token() -> None:

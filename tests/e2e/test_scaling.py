@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A cluster that an orchestrator shrinks, grows and gives new volumes keeps its members in order, and loses nothing."""
 import json
+import re
 import shutil
 import signal
 
@@ -78,6 +79,42 @@ def test_a_node_that_has_lost_its_volume_takes_its_place_as_a_new_member() -> No
         next(other for other in cluster.nodes if other is not node).kill()
         cluster.write()  # green meant that it votes
         cluster.check_nothing_is_lost(node)
+
+
+def test_nodes_that_are_returning_let_nobody_found_a_second_cluster() -> None:
+    """All of `join` are without a cluster: two were removed, and the third has lost its volume."""
+    with Replicas(5, "remove_dead_after: 1h\nrejoin_when_removed: true\n") as cluster:
+        *removed, emptied, paused, last = cluster.nodes
+        wait_joined(*cluster.nodes)
+        for node in removed:
+            old_id = wait_for("its status", node.status)["member_id"]
+            node.stop()
+            cli(cli_env(cluster), "ha", "members", "remove", old_id, "--reason", "test", "--force")
+        cluster.wait_equal()
+        emptied.kill()
+        paused.kill()  # so the last one can refuse the two, but not let them in
+        shutil.rmtree(emptied.data)
+        for node in removed:
+            node.start()
+        wait_for("both have set their data aside", lambda: all("the old data is archived" in node.log() for node in removed))
+        for node in removed:
+            node.kill()
+            node.start()
+        before = len(emptied.log())
+        emptied.start()
+        decision = wait_for("its decision", lambda: re.search("creating a new cluster|returning to a cluster", emptied.log()[before:]))
+        assert decision[0] == "returning to a cluster"
+
+        emptied.kill()
+        last.kill()
+        removed[1].kill()
+        emptied.config = cluster.folder / "alone.yaml"
+        emptied.config.write_text(re.sub(r"(?m)^(join|rejoin_when_removed):.*\n", "", last.config.read_text()))
+        emptied.start()
+        wait_joined(emptied)
+        removed[0].kill()
+        removed[0].start()  # so that it asks without long pauses
+        wait_for("it refuses the other cluster", lambda: "and this node returns to" in removed[0].log())
 
 
 if __name__ == "__main__":

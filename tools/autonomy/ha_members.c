@@ -65,8 +65,10 @@ enum cli_exit run_ha_role(struct cli *cli)
                   up ? "Member promoted" : "Member demoted");
 }
 
-/** @param with  its replacement; NULL: none */
-static enum cli_exit remove_member(struct cli *cli, const char *name, const char *with, const char *done)
+/** @param id  its name or its id
+ * @param with  its replacement; NULL: none */
+static enum cli_exit remove_member(struct cli *cli, const char *name, const char *id, const char *with,
+                                   const char *done)
 {
     if (!cli_on(cli, "dry-run")) {
         enum cli_exit exit = confirm(
@@ -74,13 +76,14 @@ static enum cli_exit remove_member(struct cli *cli, const char *name, const char
         if (exit != CLI_DONE)
             return exit;
     }
-    return change(cli, "DELETE", name, json_pack("{s:s*}", "replacement", with), done);
+    return change(cli, "DELETE", id, json_pack("{s:s*}", "replacement", with), done);
 }
 
 enum cli_exit run_ha_remove(struct cli *cli)
 {
     const char *with = cli_value(cli, "with");
-    return remove_member(cli, cli->positional[0], with, with ? "Member replaced" : "Member removed");
+    return remove_member(cli, cli->positional[0], cli->positional[0], with,
+                         with ? "Member replaced" : "Member removed");
 }
 
 /* --- the one that is asked --- */
@@ -142,7 +145,9 @@ static enum cli_exit leave(struct cli *cli, struct cluster_client *client, const
     if (!json_is_string(json_object_get(status, "cluster_id")))
         return cli_fail(cli, CLI_FAILED, "%s belongs to no cluster", printable(cli, name));
     ask_the_others(cli, client, status);
-    return remove_member(cli, name, NULL, "The node has left: stop it");
+    /* A node may not know yet that it was removed, and that another one has its name. Earlier releases tell no id. */
+    const char *id = json_string_value(json_object_get(status, "member_id"));
+    return remove_member(cli, name, id ? id : name, NULL, "The node has left: stop it");
 }
 
 enum cli_exit run_ha_leave(struct cli *cli)

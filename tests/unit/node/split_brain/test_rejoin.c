@@ -80,7 +80,7 @@ static void interrupted_archive_is_gone_on_with(void **state)
     for (size_t moved = 0; moved <= THINGS; moved++) {
         for (size_t i = 0; i < THINGS; i++)
             assert_int_equal(disk_folder_make(below(f, "", things[i]), &f->error), ERROR_OK);
-        assert_int_equal(rejoin_ask(f->folder, urls, 2, &f->error), ERROR_OK);
+        assert_int_equal(rejoin_ask(f->folder, NULL, urls, 2, &f->error), ERROR_OK);
         archive[0] = '\0';
         struct config first = {
             .data_dir = f->folder}; /* once, to learn the archive's name; then back to the middle */
@@ -129,7 +129,7 @@ static void every_name_is_archived(void **state)
         snprintf(name, sizeof name, "state.%d", i);
         assert_int_equal(disk_folder_make(below(f, "", name), &f->error), ERROR_OK);
     }
-    assert_int_equal(rejoin_ask(f->folder, urls, 1, &f->error), ERROR_OK);
+    assert_int_equal(rejoin_ask(f->folder, NULL, urls, 1, &f->error), ERROR_OK);
     prepare(f);
     for (int i = 0; i < 300; i++) {
         snprintf(name, sizeof name, "state.%d", i);
@@ -146,7 +146,7 @@ static void what_is_not_the_nodes_stays(void **state)
     assert_int_equal(disk_folder_make(below(f, "", "lost+found"), &f->error), ERROR_OK);
     assert_int_equal(disk_folder_make(below(f, "", "my-backups"), &f->error), ERROR_OK);
     assert_int_equal(disk_folder_make(below(f, "", "log"), &f->error), ERROR_OK);
-    assert_int_equal(rejoin_ask(f->folder, urls, 1, &f->error), ERROR_OK);
+    assert_int_equal(rejoin_ask(f->folder, NULL, urls, 1, &f->error), ERROR_OK);
     prepare(f);
     assert_true(disk_exists(below(f, "", "lost+found")) && disk_exists(below(f, "", "my-backups")));
     assert_false(disk_exists(below(f, "", "log")));
@@ -160,7 +160,7 @@ static void held_folder_is_left_alone(void **state)
     struct fixture *f = *state;
     struct disk_lock *lock = NULL;
     assert_int_equal(disk_folder_make(below(f, "", "log"), &f->error), ERROR_OK);
-    assert_int_equal(rejoin_ask(f->folder, urls, 1, &f->error), ERROR_OK);
+    assert_int_equal(rejoin_ask(f->folder, NULL, urls, 1, &f->error), ERROR_OK);
     assert_int_equal(disk_lock_take(below(f, "", "lock"), &lock, &f->error), ERROR_OK);
     assert_int_equal(rejoin_prepare(&f->config, &f->error), ERROR_LOCKED);
     assert_true(disk_exists(below(f, "", "log")));

@@ -367,9 +367,8 @@ void join_run(struct operation *operation)
         consensus_member_add(service->consensus, node_id, address, on_added, operation, &error);
     if (code == ERROR_OK)
         return;
-    if (code == ERROR_CONFLICT && service->now.membership_pending)
-        operation_retry(operation, error.message); /* one change at a time: this one is next */
-    else if (code == ERROR_NOT_LEADER)
+    /* One change at a time: while another is pending, this one is next. */
+    if (code == ERROR_NOT_LEADER || (code == ERROR_CONFLICT && service->now.membership_pending))
         operation_retry(operation, error.message);
     else
         operation_refuse(operation, code == ERROR_CONFLICT ? 409 : 503, error_name(code), "%s",

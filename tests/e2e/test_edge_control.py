@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import subprocess
 
 from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest, ready
@@ -106,11 +107,11 @@ def test_changed_files_are_put_back_unless_unlocked() -> None:
         plane.wait_runs("web", "1")
         worker, current = get(port), host.artifact("web") / "current"
         (current / "etc/limits").write_text("99")
-        (current / "bin/worker").unlink()
+        (current / "bin/worker").unlink()  # the agent may have looked in between
         (current / "etc/own").write_text("a worker may add files")
         wait_for("both files", lambda: (current / "etc/limits").read_text() == "10" and (current / "bin/worker").exists())
         said = wait_for("a word about it", lambda: (s := plane.artifact("web")).get("detail") and s)
-        assert not said["failed"] and "2 files of 1 were changed on the host, 2 are put back" in said["detail"], said
+        assert not said["failed"] and re.match(r"([12]) files of 1 were changed on the host, \1 are put back", said["detail"]), said
         assert (current / "etc/own").exists() and get(port) == worker
         current.unlink()
         wait_for("the link", current.exists)

@@ -69,7 +69,7 @@ def test_no_client_is_refused() -> None:
             wait_for("the beginning of the next one", lambda: host.log().count(" an offer ") == 23)
             host.stop()
             assert host.processes("keeper"), "an agent that leaves during an update has started the next worker"
-            old = worker(host)
+            old = wait_for("its first process", lambda: worker(host))
             with client.asking:  # a connection that it has accepted would end with it
                 os.kill(old, signal.SIGKILL)
                 wait_for("its end", lambda: worker(host) != old)

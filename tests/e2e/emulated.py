@@ -19,6 +19,7 @@ from unpacked import unpacked
 FOLDER, SYSROOT = ROOT / "build/tests-arm64", ROOT / "build/sysroot-arm64"
 UNITS = r"unit/(base|node/edge|node/relay|node/serve)/"
 SUITES = "edge edge_after_stop edge_archives edge_control edge_fleet edge_formats edge_probes edge_sockets edge_workers relay".split()
+NOT_EMULATED = {"test_word_of_a_stranger_does_not_count": "the emulator keeps descriptors open that the kernel would drop from a message"}
 ELF = r"\x7fELF\x02\x01\x01" + r"\x00" * 9 + r"\x02\x00\xb7\x00"
 MASK = r"\xff" * 7 + r"\x00" + r"\xff" * 8 + r"\xfe\xff\xff\xff"
 REGISTER = 'mount -t binfmt_misc none /proc/sys/fs/binfmt_misc && printf %s "$0" >/proc/sys/fs/binfmt_misc/register && exec "$@"'
@@ -72,6 +73,11 @@ def test_units() -> None:
     assert emulated("ctest", "--test-dir", str(FOLDER), "-R", UNITS, "--output-on-failure", "--no-tests=error")
 
 
+def run_suite(script: pathlib.Path) -> bool:
+    names = re.findall(r"^def (test_\w+)", script.read_text(), re.M)
+    return emulated(sys.executable, str(script), *(name for name in names if name not in NOT_EMULATED))
+
+
 def test_end_to_end() -> None:
     """The sample worker is this machine's: a keeper doesn't pass on where the emulator finds libraries."""
     root, programs = FOLDER / "root", FOLDER / "packaged"
@@ -81,7 +87,9 @@ def test_end_to_end() -> None:
     for program in root.glob("usr/*bin/*"):
         shutil.copy(program, programs)
     subprocess.run(["cc", "-D_GNU_SOURCE", "-o", programs / "sample-worker", ROOT / "tests/support/sample_worker.c"], check=True)
-    failed = [suite for suite in SUITES if not emulated(sys.executable, str(pathlib.Path(__file__).with_name(f"test_{suite}.py")))]
+    for name, why in NOT_EMULATED.items():
+        print(f"skip - {name}: {why}", flush=True)
+    failed = [suite for suite in SUITES if not run_suite(ROOT / f"tests/e2e/test_{suite}.py")]
     assert not failed, failed
 
 

@@ -114,7 +114,7 @@ def test_the_name_alone_shows_help_without_a_cluster() -> None:
         mute.bind(("127.0.0.1", 0))
         mute.listen()
         run = cli({**nothing, "AUTONOMY_ORCHESTRATOR_URL": f"http://127.0.0.1:{mute.getsockname()[1]}"}, check=False)
-        assert run.returncode == 2 and run.stderr.startswith("The cluster's state is unknown") and run.stderr.endswith(plain.stderr), run
+        assert run.returncode == 2 and run.stderr.startswith("The cluster's state is unknown") and "rollout undo" in run.stderr, run
 
 
 if __name__ == "__main__":

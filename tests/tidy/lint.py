@@ -152,9 +152,10 @@ def mark_of(settings: bytes, path: pathlib.Path) -> pathlib.Path:
 
 
 def findings(linter: Linter, path: pathlib.Path) -> str:
-    """What the linter has against a file; empty when it passes."""
+    """What the linter has against a file; empty when it passes. For a header, clang-tidy guesses the include folders from a file of a
+    similar name, and may miss that of the tests."""
     ended = subprocess.run([linter.name, *linter.arguments, str(path)], cwd=ROOT, capture_output=True, text=True,
-                           check=False, env=dict(os.environ, MYPYPATH=str(path.parent)))
+                           check=False, env=dict(os.environ, MYPYPATH=str(path.parent), CPATH=str(ROOT / "tests")))
     if ended.returncode == 0:
         return ""
     return (ended.stdout + ended.stderr).replace(f"{ROOT}/", "").strip() or f"{path}: exit {ended.returncode}"

@@ -154,23 +154,28 @@ enum cli_exit run_attention(struct cli *cli)
 
 /* --- `autonomy` alone --- */
 
-static void greet_with(struct cli *cli, struct cluster_client *client)
+static bool greet_with(struct cli *cli, struct cluster_client *client)
 {
     struct cluster_answer answer;
     client->timeout_ms = client->give_up_ms = GREET_WAIT_MS;
     client->member_sync = false;
     client->look = NULL;
     cluster_client_send(client, "GET", ATTENTION_PATH, NULL, &answer);
-    if (answer.exit == CLI_DONE && json_is_string(json_object_get(answer.json, "verdict"))) {
+    const bool has_verdict =
+        answer.exit == CLI_DONE && json_is_string(json_object_get(answer.json, "verdict"));
+    const bool is_unknown =
+        answer.exit != CLI_DONE && answer.status != 404; /* an older node has no such route */
+    if (has_verdict) {
         attention_print_brief(cli, answer.json, GREET_LINES, true);
         fputc('\n', cli->out);
-    } else if (answer.exit != CLI_DONE && answer.status != 404) { /* an older node has no such route */
+    } else if (is_unknown) {
         fprintf(cli->out, "The cluster's state is unknown: %s\n\n", printable(cli, answer.message));
     }
     cluster_answer_done(&answer);
+    return has_verdict || is_unknown;
 }
 
-void attention_greet(struct cli *cli)
+bool attention_greet(struct cli *cli)
 {
     FILE *out = cli->out;
     for (uint32_t i = 0; i < command_count; i++) /* its flags say where the cluster is */
@@ -179,8 +184,8 @@ void attention_greet(struct cli *cli)
     struct cluster_client *client = cli_client(cli);
     cli->out = cli->err; /* with the help */
     cli->colour = screen_able(cli->err) && cli_from_environment("NO_COLOR") == NULL;
-    if (client != NULL && !client->url_assumed)
-        greet_with(cli, client);
+    const bool greeted = client != NULL && !client->url_assumed && greet_with(cli, client);
     cli->out = out;
     cli->command = NULL;
+    return greeted;
 }

@@ -60,8 +60,11 @@ static enum cli_exit run(struct cli *cli)
     const bool is_known = user_identity_load(&cli->arena, &error) == ERROR_OK;
     if (!is_known && !asks_help) /* the hint for this failure is --help */
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
-    if (cli->argument_count == 0)
-        attention_greet(cli);
+    if (cli->argument_count == 0 && attention_greet(cli)) {
+        help_first_aid(cli->err); /* more would push the verdict off the screen */
+        hint_say(cli, "for more commands: autonomy --help");
+        return CLI_USAGE;
+    }
     enum cli_exit exit = args_parse(cli, &help);
     if (exit != CLI_DONE || help || only_parses)
         return exit;

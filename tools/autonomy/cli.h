@@ -184,6 +184,8 @@ void help_command(FILE *out, const struct command *command);
 /** A group's commands ("rollout plan"); "": where to begin, on one screen.
  * @param next  stands before the last line, which says how to go on */
 void help_group(FILE *out, const char *group, const char *next);
+/** The beginning of that screen: what to run when something is wrong. */
+void help_first_aid(FILE *out);
 void help_all(FILE *out);      /* every command, and the exit codes */
 void help_markdown(FILE *out); /* autonomy --help-markdown: docs/reference/cli.md */
 /** "autonomy rollout plan list --plan-id PLAN [flags]" and a line break. */

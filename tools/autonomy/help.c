@@ -173,11 +173,11 @@ static bool is_needed_once(const char *word)
     return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0;
 }
 
-/* One screen for somebody who knows nothing but the program's name. */
-static void print_start(FILE *out, const char *next)
+static const char *const first_aid[] = {"attention", "top", "rollout undo", "kill-switch activate"};
+
+void help_first_aid(FILE *out)
 {
-    static const char *const first_aid[] = {"attention", "top", "rollout undo", "kill-switch activate"};
-    char head[64], before[64] = "";
+    char head[64];
     fputs("The control plane's command line: autonomy COMMAND [flags]\n\nWhen something is wrong:\n", out);
     for (size_t i = 0; i < sizeof first_aid / sizeof first_aid[0]; i++) {
         const struct command *command = command_at(first_aid[i]);
@@ -185,6 +185,13 @@ static void print_start(FILE *out, const char *next)
         snprintf(head, sizeof head, "%s %s", command->path, command->positional ? command->positional : "");
         print_row(out, head, 25, command->summary);
     }
+}
+
+/* One screen for somebody who knows nothing but the program's name. */
+static void print_start(FILE *out, const char *next)
+{
+    char head[64], before[64] = "";
+    help_first_aid(out);
     fputs("\nMore commands:\n", out);
     for (uint32_t i = 0; i < command_count; i++) {
         const char *path = command_table[i].path;

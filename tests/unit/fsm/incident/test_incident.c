@@ -26,9 +26,13 @@ static const char *timeline(struct fixture *self, uint32_t limit)
 
 static void assert_in_order(const char *text, const char *const *parts)
 {
-    for (const char *at = text; *parts != NULL; parts++)
-        if ((at = strstr(at, *parts)) == NULL)
+    for (const char *at = text; *parts != NULL; parts++) {
+        at = strstr(at, *parts);
+        if (at == NULL) {
             fail_msg("\"%s\" is missing, or too early:\n%s", *parts, text);
+            return;
+        }
+    }
 }
 
 static void incident_opened_an_hour_late_has_the_whole_story(void **state)

@@ -16,7 +16,7 @@ WATCHED = [["ha", "status"], ["ha", "quorum", "status"], ["ha", "members", "list
            ["kill-switch", "list"], ["fleet", "status"], ["fleet", "list"], ["fleet", "describe", "edge-1"], ["monitor", "list"],
            ["monitor", "describe", "demo"], ["rbac", "list"], ["rbac", "token", "list"], ["audit", "query", "--limit", "5"],
            ["alerts", "targets", "list"], ["relay", "status"], ["fleet", "restarts", "list"],
-           ["fleet", "restarts", "describe", "--artifact", "db"]]
+           ["fleet", "restarts", "describe", "--artifact", "db"], ["attention"], ["incident", "check"], ["incident", "list"]]
 
 
 class Watch:
@@ -130,6 +130,7 @@ def test_watch_prints_changes_and_draws_screens_through_dead_nodes():
         wait_for("its monitor", lambda: cli(env, "monitor", "describe", "demo", check=False).returncode == 0)
         assert cluster.client().change("POST", "/v1/hosts/edge-1/sync", {"artifacts": [{"name": "db", "version": "1"}]}).status == 200
         wait_for("a restart", lambda: cluster.client().change("POST", "/v1/restarts/db", {"reason": "test"}).status == 201)
+        cli(env, "incident", "open", "something to look at")
         every_status_command_is_watched(env)
         a_change_is_one_line(cluster, env)
         the_end_says_why(env)

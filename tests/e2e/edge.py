@@ -29,6 +29,10 @@ def free_port() -> int:
         return int(s.getsockname()[1])
 
 
+def seen_index(report: Json) -> int:
+    return int(report.get("seen", {}).get("index", 0))
+
+
 class ControlPlane:
     """Speaks the sync interface for one host: `offers` is what it wants, `reports` what it heard."""
 
@@ -37,7 +41,6 @@ class ControlPlane:
         self.hold: str | None = None
         self.index = 1
         self.reports: list[Json] = []
-        self.headers: list[dict[str, str]] = []
         self.paths: list[str] = []
         self.failing = 0  # the status with which it refuses to answer
         self.cluster_id = "c0ffee"
@@ -52,9 +55,8 @@ class ControlPlane:
 
             def do_POST(self) -> None:  # pylint: disable=invalid-name
                 report = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                plane.paths.append(self.path)
-                plane.headers.append(dict(self.headers))
-                status, body = (plane.failing, {"detail": "not now"}) if plane.failing else (200, plane.answer(report))
+                failing = plane.failing
+                status, body = (failing, {"detail": "not now"}) if failing else (200, plane.answer(self.path, report))
                 text = json.dumps(body).encode()
                 with contextlib.suppress(OSError):  # it was given up
                     self.send_response(status)
@@ -75,29 +77,41 @@ class ControlPlane:
         done = {a.get("offer_id") for a in self.reports[-1]["artifacts"]}
         return [offer for offer in self.offers if offer["offer_id"] not in done]
 
-    def answer(self, report: Json) -> Json:
+    def is_overtaken(self, report: Json) -> bool:
+        """A request that the host gave up has its own thread here, which may run after that of the next one."""
+        same = [other for other in self.reports if other["incarnation"] == report["incarnation"]]
+        return bool(same) and (same[-1]["seq"] > report["seq"] or same[-1] is not self.reports[-1])
+
+    def answer(self, path: str, report: Json) -> Json:
         with self.changed:
-            self.reports.append(report)
-            self.changed.notify_all()
-            count = len(self.reports)
-            self.changed.wait_for(lambda: self.open_offers() or len(self.reports) > count, 10)
+            if not self.is_overtaken(report):
+                self.paths.append(path)
+                self.reports.append(report)
+                self.changed.notify_all()
+            self.changed.wait_for(lambda: self.open_offers() or self.reports[-1] is not report or seen_index(report) != self.index,
+                                  1 if path.endswith("wait=1s") else 10)
             return {"cluster_id": self.cluster_id, "generation": 1, "index": self.index, "hold": self.hold, "offers": self.open_offers(),
                     "sync_after_ms": 100, "of_a_newer_version": {"left": "aside"}}
 
-    def answer_now(self) -> None:
-        """The request that waits."""
+    def answer_now(self) -> int:
+        """Ends the wait of a request. Returns the index that the answers have from now on."""
         with self.changed:
-            self.reports.append(self.reports[-1])
+            self.index += 1
             self.changed.notify_all()
+            return self.index
+
+    def catch_up(self) -> None:
+        """Waits for a report that the host has written after this call began. Not during a `hold`: the host takes no index then."""
+        index = self.answer_now()
+        wait_for("a new report", lambda: self.reports and seen_index(self.reports[-1]) >= index)
 
     def want(self, *offers: Json) -> None:
         with self.changed:
             self.offers = list(offers)
-            self.index += 1
-            self.changed.notify_all()
+            self.answer_now()
 
     def artifact(self, name: str) -> Json:
-        """What the host said last about it."""
+        """What the host said last about it. That may be older than what edgectl has just done: see catch_up()."""
         found = [a for a in self.reports[-1]["artifacts"] if a["name"] == name] if self.reports else []
         return found[0] if found else {}
 

@@ -170,8 +170,9 @@ def test_revert_goes_one_version_back_from_what_comes_up() -> None:
         plane.want(sick.offer("a"))
         wait_for("its worker", lambda: get(port).startswith("web 3,"))
         assert "web 2 is active" in edgectl(host, "revert", "web") and get(port).startswith("web 2,")
-        said = plane.wait_dealt({"offer_id": "a", "name": "web"})
-        assert said["by_hand"] and said["failed"] and "2 was activated on the host itself" in said["detail"], said
+        plane.catch_up()  # an earlier report says that 3 didn't come up
+        said = plane.artifact("web")
+        assert said["offer_id"] == "a" and said["by_hand"] and said["failed"] and "2 was activated on the host itself" in said["detail"], said
 
 
 def test_what_a_person_confirms_is_not_overrun() -> None:
@@ -204,7 +205,7 @@ def test_doctor_says_why_the_control_plane_has_nothing() -> None:
     """It answered a moment ago, so it isn't away: the token has ended, the name is another host's, or the URLs lead to another cluster."""
     with fleet() as (plane, host):
         ready(host)
-        wait_for("the first answer", lambda: "seen" in (plane.reports or [{}])[-1] or plane.reports and plane.answer_now())
+        plane.catch_up()
         assert "ok      control plane" in edgectl(host, "doctor")
 
         def told(mend: str) -> bool:

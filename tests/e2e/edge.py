@@ -1,8 +1,10 @@
 """A host with a real edged, archives for it, and a control plane that says what the test wants."""
+import collections
 import contextlib
 import hashlib
 import http.server
 import io
+import itertools
 import json
 import os
 import pathlib
@@ -22,11 +24,21 @@ from harness import BIN, PATIENCE_S, wait_for
 
 Json = dict[str, Any]
 
+PORTS = range(31000, 32768)  # above those of clusters, and below those that the kernel hands out
+PORT_TURNS = itertools.count(os.getpid() * 211)
+PORT_CLAIMS: collections.deque[socket.socket] = collections.deque(maxlen=200)
+
 
 def free_port() -> int:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return int(s.getsockname()[1])
+    """No other test gets it, even while nothing listens there: this process holds an abstract socket that is named after it."""
+    for _ in PORTS:
+        port = PORTS[next(PORT_TURNS) % len(PORTS)]
+        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as claim, socket.socket() as probe:
+            claim.bind(f"\0autonomy-test-port-{port}")
+            probe.bind(("127.0.0.1", port))
+            PORT_CLAIMS.append(claim.dup())
+            return port
+    raise AssertionError(f"no port is free in {PORTS}")
 
 
 def seen_index(report: Json) -> int:

@@ -1,7 +1,9 @@
 """A host with a real edged, archives for it, and a control plane that says what the test wants."""
 import collections
 import contextlib
+import functools
 import hashlib
+import http.client
 import http.server
 import io
 import itertools
@@ -91,8 +93,7 @@ class ControlPlane:
 
     def is_overtaken(self, report: Json) -> bool:
         """A request that the host gave up has its own thread here, which may run after that of the next one."""
-        same = [other for other in self.reports if other["incarnation"] == report["incarnation"]]
-        return bool(same) and (same[-1]["seq"] > report["seq"] or same[-1] is not self.reports[-1])
+        return any(last["incarnation"] == report["incarnation"] and last["seq"] > report["seq"] for last in self.reports[-1:])
 
     def answer(self, path: str, report: Json) -> Json:
         with self.changed:
@@ -154,6 +155,12 @@ def manifest(name: str, version: str, port: int | None = None, arguments: tuple[
     return text
 
 
+def ending_manifest(name: str, version: str, port: int, *arguments: str) -> Json:
+    """Its worker gets the arguments from its second start on. The first one runs until end_worker(), so it is sure to come up."""
+    script = f'mkdir "$EDGED_DATA/ran-{version}" 2>/dev/null && set --; exec bin/worker --port {port} --name {name} "$@"'
+    return manifest(name, version, port, command=["/bin/sh", "-c", script, "sh", *arguments])
+
+
 class Archive:
     """A tar archive with an artifact.yaml, and whatever else the test puts into it."""
 
@@ -182,6 +189,18 @@ def add_file(tar: tarfile.TarFile, name: str, content: bytes, mode: int = 0o644,
     for key, value in fields.items():
         setattr(entry, key, value)
     tar.addfile(entry, io.BytesIO(content))
+
+
+def has_ended(pid: int) -> bool:
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0] == b"Z"
+    except OSError:
+        return True
+
+
+def text_of(path: pathlib.Path) -> str:
+    """What a worker has written there so far, which may be nothing."""
+    return path.read_text() if path.exists() else ""
 
 
 class Host:
@@ -219,6 +238,42 @@ class Host:
     def artifact(self, name: str) -> pathlib.Path:
         return self.state / "artifacts" / name
 
+    def ask(self, path: str, body: Json | None = None) -> tuple[int, Json]:
+        """Over the agent's socket, as edgectl asks; this costs no process, so it suits polling. With a body it is a POST."""
+        with contextlib.closing(http.client.HTTPConnection("edged")) as connection:
+            connection.sock = socket.socket(socket.AF_UNIX)
+            connection.sock.settimeout(PATIENCE_S)
+            connection.sock.connect(str(self.state / "ctl.sock"))
+            connection.request("GET" if body is None else "POST", path, None if body is None else json.dumps(body).encode())
+            answer = connection.getresponse()
+            return answer.status, json.loads(answer.read())
+
+    def read(self, path: str) -> Json:
+        status, answer = self.ask(path)
+        assert status == 200, (path, status, answer)
+        return answer
+
+    def about(self, name: str) -> Json:
+        """The artifact as `edgectl status` has it; {} if there is none."""
+        return next((artifact for artifact in self.read("/v1/status")["artifacts"] if artifact["name"] == name), {})
+
+    def wait_well(self, name: str) -> Json:
+        """Until the agent's next look, which may come after `edgectl activate` has returned, `well` and `worker` are out of date."""
+        found: Json = wait_for(f"{name} to be well", lambda: (now := self.about(name)).get("well") and now)
+        return found
+
+    def wait_verified(self, name: str) -> None:
+        """The agent compares the files of a first version just after its activation; after this, not for limits.verify_seconds."""
+        assert self.ask("/v1/repair", {})[0] == 202
+        wait_for(f"a look at the files of {name}", lambda: not self.read(f"/v1/verify?name={name}")["repairing"])
+        self.wait_well(name)
+
+    def end_worker(self, name: str) -> int:
+        """Kills its first process, once that is well. Returns which one it was."""
+        pid = int(self.wait_well(name)["worker"]["pid"])
+        os.kill(pid, signal.SIGKILL)
+        return pid
+
     def processes(self, kind: str = "worker") -> list[int]:
         """Keepers or workers of this host that live, by their command lines."""
         found = []
@@ -240,6 +295,8 @@ class Host:
             for pid in self.processes(kind):
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
+                    if kind == "keeper":  # the next agent believes it as long as it has its lock
+                        wait_for("the end of a keeper", functools.partial(has_ended, pid))
 
     def __enter__(self) -> "Host":
         self.start()

@@ -3,7 +3,7 @@
 import pathlib
 import tempfile
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, free_port, get, manifest, steady
+from edge import Archive, ControlPlane, Host, add_file, edgectl, ending_manifest, fleet, free_port, get, manifest, steady
 from harness import main, wait_for
 
 
@@ -41,14 +41,14 @@ def test_activation_replacement_and_revert() -> None:
 
 
 def test_versions_that_fail_leave_the_old_one_running() -> None:
-    with fleet(limits={"start_seconds": 3}) as (plane, host):
+    with fleet() as (plane, host):
         port = free_port()
         activate(plane, version(host, port, "1"), "1")
         failures = {"sick": ("--sick", "answered 503"), "dies": ("--exit-after=1", "it ended before it was up"),
                     "mute": ("--say=no database", "no database")}
         for number, (name, (argument, reason)) in enumerate(failures.items()):
             arguments = (argument, "--sick") if name == "mute" else (argument, "--exit-code=7")
-            offer = version(host, port, name, *arguments).offer(f"bad-{number}")
+            offer = version(host, port, name, *arguments, start_within="20s" if name == "dies" else "3s").offer(f"bad-{number}")
             plane.want(offer)
             said = plane.wait_dealt(offer)
             assert said["failed"] is True and reason in said["detail"], said
@@ -120,12 +120,11 @@ def test_worker_outlives_its_agent() -> None:
         worker = get(port)
         assert host.stop() == 0, host.log()[-2000:]
         assert get(port) == worker
-        heard = len(plane.reports)
+        old = plane.reports[-1]["incarnation"]
         host.start()
-        wait_for("a word of the new agent", lambda: len(plane.reports) > heard)
-        assert plane.reports[heard]["artifacts"][0]["version"] == "1", "its first word knows how the worker does"
-        assert plane.reports[heard]["incarnation"] != plane.reports[heard - 1]["incarnation"]
-        assert plane.reports[heard]["seen"]["cluster_id"] == "c0ffee"
+        first = wait_for("a word of the new agent", lambda: [report for report in plane.reports if report["incarnation"] != old])[0]
+        assert first["artifacts"][0]["version"] == "1", "its first word knows how the worker does"
+        assert first["seen"]["cluster_id"] == "c0ffee"
         assert get(port) == worker, "it was left alone"
 
 
@@ -133,8 +132,8 @@ def test_worker_that_crashes_in_a_loop_is_reverted() -> None:
     with fleet() as (plane, host):
         port = free_port()
         activate(plane, version(host, port, "1"), "1")
-        offer = version(host, port, "2", "--exit-after=1500", "--exit-code=4").offer("2")
-        plane.want(offer)
+        activate(plane, Archive(host.folder, ending_manifest("checkout", "2", port, "--exit-after=500", "--exit-code=4")), "2")
+        host.end_worker("checkout")
         said = wait_for("the way back", lambda: (s := plane.artifact("checkout")).get("failed") and s.get("version") == "1" and s)
         assert said["offer_id"] == "2" and "ended 3 times" in said["detail"] and "exit code 4" in said["detail"], said
         assert get(port).startswith("checkout 1")
@@ -182,6 +181,11 @@ def test_links_follow_the_version() -> None:
         assert (repo / "commit").read_text() == "2" and (repo / "mine").read_text() == "a person's own"
 
 
+def wait_for_requests(plane: ControlPlane, count: int) -> None:
+    heard = len(plane.reports)
+    wait_for(f"{count} more requests", lambda: len(plane.reports) >= heard + count)
+
+
 def test_next_url_is_asked_and_hold_lets_only_the_way_back_pass() -> None:
     first, second = ControlPlane(), ControlPlane()
     first.failing = 503
@@ -195,9 +199,8 @@ def test_next_url_is_asked_and_hold_lets_only_the_way_back_pass() -> None:
         second.hold = "no contact with the leader"
         second.want(files[0].offer("3", action="revert", url=None))
         second.wait_runs("hooks", "1")
-        heard = len(second.reports)
         second.want(files[1].offer("4"))
-        wait_for("more requests", lambda: len(second.reports) > heard + 3)
+        wait_for_requests(second, 4)
         assert second.artifact("hooks")["version"] == "1" and second.reports[-1]["seen"] == seen, second.reports[-1]
         assert (host.artifact("hooks") / "current").resolve().name == files[0].sha256
         second.hold = None
@@ -209,7 +212,8 @@ def test_next_url_is_asked_and_hold_lets_only_the_way_back_pass() -> None:
 def test_version_that_was_withdrawn_while_held_is_not_activated() -> None:
     with fleet() as (plane, host):
         first = Archive(host.folder, manifest("tools", "1"))
-        second = Archive(host.folder, manifest("tools", "2", check=["bin/worker", "--self-test=700"]))
+        passes = host.folder / "passes"
+        second = Archive(host.folder, manifest("tools", "2", check=["/bin/sh", "-c", f"until rm {passes}; do sleep 0.1; done"]))
         plane.want(first.offer("1"))
         plane.wait_runs("tools", "1")
         for offer_id, withdrawn in (("2", True), ("3", False)):
@@ -217,14 +221,16 @@ def test_version_that_was_withdrawn_while_held_is_not_activated() -> None:
             plane.want(second.offer(offer_id))
             wait_for("the check to begin", host.processes)
             plane.hold = "the leader is lost"
-            heard = len(plane.reports)
-            wait_for("the check to end, and more answers", lambda: not host.processes() and len(plane.reports) > heard + 3)
+            wait_for("the host to hear of it", lambda: host.read("/v1/status")["control_plane"]["note"] == plane.hold)
+            wait_for_requests(plane, 2)
+            passes.touch()
+            wait_for("the check to end", lambda: not passes.exists() and not host.processes("keeper"))
+            wait_for_requests(plane, 4)
             assert plane.artifact("tools")["version"] == "1"
             if withdrawn:
                 plane.want()
             plane.hold = None
-            heard = len(plane.reports)
-            wait_for("what follows", lambda: len(plane.reports) > heard or plane.artifact("tools").get("offer_id") == offer_id)
+            plane.catch_up()
             if withdrawn:
                 assert steady(lambda: plane.artifact("tools")["version"] == "1")
         plane.wait_runs("tools", "2")

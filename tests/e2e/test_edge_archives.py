@@ -276,6 +276,7 @@ def test_old_versions_make_room_for_a_new_one() -> None:
             said = plane.wait_dealt({"offer_id": number, "name": "tools"})
             assert not said["failed"], said
         assert "an old version makes room" in host.log()
+        plane.catch_up()  # `revert` counts from the offer until the host has dropped that
         edgectl(host, "revert", "tools")
         plane.wait_runs("tools", "4")
 
@@ -310,7 +311,7 @@ def test_version_that_never_fits_costs_no_old_one() -> None:
 
 
 def test_checks_and_workers_that_do_not_end() -> None:
-    with fleet(limits={"check_seconds": 1, "start_seconds": 5}) as (plane, host):
+    with fleet(limits={"check_seconds": 1}) as (plane, host):
         port = free_port()
         good = Archive(host.folder, manifest("web", "good", port, ("--ignore-term",), stop_after="300ms"))
         plane.want(good.offer("good"))

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """edgectl on a host: what runs, activation and revert by hand, with and without a control plane."""
+import contextlib
 import json
 import os
 import pty
@@ -30,13 +31,14 @@ def test_host_on_its_own() -> None:
         assert "checkout 1 is active" in edgectl(host, "revert", "checkout")
         assert get(port).startswith("checkout 1,")
         assert "checkout 2 is active" in edgectl(host, "revert", "checkout", "2")
+        host.wait_well("checkout")
         artifact = ask(host, "status")["artifacts"][0]
         assert artifact["well"] and not artifact["failed"] and [v["version"] for v in artifact["versions"]] == ["2", "1"], artifact
         edgectl(host, "unlock", "checkout", "--reason", "two versions are here", "--for", "1s")
         assert "no version 7" in edgectl(host, "revert", "checkout", "7", code=1)
         assert "no artifact" in edgectl(host, "revert", "nothing", code=1)
         assert "can't be read" in edgectl(host, "activate", "/dev/null", code=1)
-        assert not list((host.state / "incoming").iterdir()), "nothing stays of what was refused"
+        wait_for("nothing to stay of what was refused", lambda: not list((host.state / "incoming").iterdir()))
         assert int((host.state / "pid").read_text()) == host.process.pid if host.process else False
         assert os.readlink(host.state / "rpc.sock") == "ctl.sock"
         assert host.stop() == 0 and not (host.state / "ctl.sock").exists() and get(port).startswith("checkout 2,")
@@ -72,8 +74,11 @@ def type_uninstall(host: Host, answer: str, code: int) -> str:
         os.write(outer, answer.encode())
         assert program.wait(PATIENCE_S) == code
     os.close(inner)
-    with open(outer, "rb", buffering=0) as terminal:
-        return terminal.read(4096).decode()
+    shown = b""
+    with open(outer, "rb", buffering=0) as terminal, contextlib.suppress(OSError):  # EIO is a terminal's end
+        while part := terminal.read(4096):
+            shown += part
+    return shown.decode()
 
 
 def test_uninstall_keeps_data_and_says_so() -> None:
@@ -152,7 +157,7 @@ def test_change_by_hand_comes_before_an_offer_that_waits() -> None:
         plane.want(first.offer("a"))
         plane.wait_runs("tools", "1")
         plane.want(second.offer("b", url=plane.url + "/not-yet"))
-        wait_for("the download", lambda: ask(host, "status")["artifacts"][0]["doing"] == "fetching")
+        wait_for("the download", lambda: host.about("tools")["doing"] == "fetching")
         edgectl(host, "activate", str(third.path))
         said = plane.wait_dealt({"offer_id": "b", "name": "tools"})
         assert said["by_hand"] and said["failed"] and "3 was activated on the host itself" in said["detail"], said
@@ -188,14 +193,16 @@ def test_what_a_person_confirms_is_not_overrun() -> None:
             assert "tools 2 is active" in edgectl(host, *words)
             said = plane.wait_dealt({"offer_id": offer_id, "name": "tools"})
             assert said["by_hand"] and said["failed"] and said["version"] == "2", said
+        plane.catch_up()  # `revert` counts from the offer until the host has dropped that
         assert "tools 1 is active" in edgectl(host, "revert", "tools")
 
 
 def test_doctor_names_what_mends() -> None:
     with Host(["http://127.0.0.1:1"], limits={"free_bytes": 1 << 39}) as host:
         ready(host)
-        doctor = wait_for("the first try", lambda: (d := json.loads(edgectl(host, "doctor", "--output", "json", code=1))) and
-                          any("127.0.0.1:1" in check["detail"] for check in d["checks"]) and d)
+        wait_for("the first try", lambda: host.read("/v1/status")["control_plane"]["note"])
+        doctor = json.loads(edgectl(host, "doctor", "--output", "json", code=1))
+        assert any("127.0.0.1:1" in check["detail"] for check in doctor["checks"]), doctor
         wrong = {check["name"]: check["mend"] for check in doctor["checks"] if not check["ok"]}
         assert set(wrong) == {"disk", "control plane"} and all(wrong.values()), doctor
         assert "mend it:" in edgectl(host, "doctor", code=1)
@@ -210,13 +217,13 @@ def test_doctor_says_why_the_control_plane_has_nothing() -> None:
 
         def told(mend: str) -> bool:
             plane.answer_now()
-            checks = json.loads(subprocess.run([BIN / "edgectl", "--socket", host.state / "ctl.sock", "doctor", "--output", "json"],
-                                               capture_output=True, check=False).stdout)["checks"]
+            checks = host.read("/v1/doctor")["checks"]
             return any(check["name"] == "control plane" and not check["ok"] and mend in check["mend"] for check in checks)
         for plane.failing, mend in ((401, "autonomy fleet add web-1"), (409, "`name` of its own")):
             wait_for(mend, lambda mend=mend: told(mend))
-        plane.failing, plane.cluster_id, plane.hold = 0, "decaf", "this is another cluster"
+        plane.hold, plane.cluster_id, plane.failing = "this is another cluster", "decaf", 0
         wait_for("the other cluster", lambda: told("autonomy fleet adopt c0ffee"))
+        assert "autonomy fleet adopt c0ffee" in edgectl(host, "doctor", code=1)
 
 
 if __name__ == "__main__":

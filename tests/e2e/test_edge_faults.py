@@ -51,9 +51,8 @@ def restart(host: Host) -> None:
 
 
 def is_well(host: Host) -> bool:
-    """What the agent says of its one artifact; it must have looked."""
-    artifact = wait_for("a look at the worker", lambda: (a := json.loads(edgectl(host, "status", "--output", "json"))["artifacts"]) and
-                        (a[0]["well"] or a[0]["why"]) and a[0])
+    """What the agent says of `checkout`; it must have looked."""
+    artifact = wait_for("a look at the worker", lambda: ((now := host.about("checkout"))["well"] or now["why"]) and now)
     return bool(artifact["well"])
 
 
@@ -69,8 +68,9 @@ def test_full_disk_keeps_no_worker_from_its_way_back() -> None:
         plane.want(back)
         said = plane.wait_dealt(back)
         assert said["failed"] is False and get(port).startswith("checkout 1"), said
+        old = get(port)
         os.kill(host.processes("keeper")[0], 9)
-        wait_for("another keeper", lambda: get(port).startswith("checkout 1"))
+        wait_for("another keeper", lambda: (now := get(port)).startswith("checkout 1") and now != old)
         plane.wait_runs("checkout", "1")
         edgectl(host, "revert", "checkout")
         assert get(port).startswith("checkout 2")
@@ -185,8 +185,9 @@ def test_agent_answers_while_an_upload_waits_for_room() -> None:
                               stderr=subprocess.PIPE, text=True) as upload:
             while upload.poll() is None:
                 asked = time.monotonic()
-                edgectl(host, "status")
+                host.read("/v1/status")
                 longest = max(longest, time.monotonic() - asked)
+                time.sleep(0.05)
             took = time.monotonic() - began
             assert upload.stderr and "the disk is full" in upload.stderr.read()
         assert longest < took / 2, (longest, took)
@@ -201,7 +202,7 @@ def test_artifacts_end_with_the_agent_at_the_same_time() -> None:
             edgectl(host, "activate", str(Archive(host.folder, about).path))
         probes.fall_silent()
         with subprocess.Popen([str(BIN / "edgectl"), "--socket", str(host.state / "ctl.sock"), "uninstall", "slow"], stderr=subprocess.DEVNULL):
-            wait_for("its end to begin", lambda: "switching" in edgectl(host, "status"))
+            wait_for("its end to begin", lambda: host.about("slow")["doing"] == "switching")
             assert host.process
             host.process.terminate()
             wait_for("the agent's end to begin", lambda: "stopped; workers go on" in host.log())
@@ -293,6 +294,7 @@ def test_removed_artifacts_make_place_and_stay_removed() -> None:
     with fleet() as (plane, host):
         ready(host)
         offers = [Archive(host.folder, manifest(f"job-{number}", "1")).offer(str(number)) for number in range(65)]
+        plane.catch_up()
         plane.want(*offers[:64])
         wait_for("all of them", lambda: sum("version" in artifact for artifact in plane.reports[-1]["artifacts"]) == 64)
         edgectl(host, "uninstall")

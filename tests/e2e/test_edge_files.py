@@ -30,6 +30,7 @@ def tools(host: Host, **about: object) -> pathlib.Path:
     """A host with one artifact, whose files nobody but the test looks at. @return the version's folder"""
     ready(host)
     edgectl(host, "activate", str(Archive(host.folder, {**manifest("tools", "1"), **about}, fill).path))
+    host.wait_verified("tools")
     return host.artifact("tools") / "current"
 
 
@@ -170,11 +171,14 @@ def test_manifest_is_what_sha256sum_reads() -> None:
 def test_repair_does_not_wait_for_the_next_version() -> None:
     with fleet() as (plane, host):
         current = tools(host)
-        plane.want(Archive(host.folder, manifest("tools", "2", check=["bin/worker", "--self-test=6000"])).offer("a"))
+        passes = host.folder / "passes"
+        check = ["/bin/sh", "-c", f"until test -e {passes}; do sleep 0.1; done"]
+        plane.want(Archive(host.folder, manifest("tools", "2", check=check)).offer("a"))
         wait_for("its check to begin", host.processes)
         (current / "etc/limits").unlink()
         assert f"put back: {current}/etc/limits\n" in edgectl(host, "doctor", "--repair")
         assert host.processes() and '"doing": "checking"' in edgectl(host, "status", "--output", "json"), "the check goes on"
+        passes.touch()
         plane.wait_runs("tools", "2")
         assert "tools 2 is as it was unpacked" in edgectl(host, "verify")
 
@@ -196,6 +200,7 @@ def test_worker_outlives_the_repair_of_its_files() -> None:
         ready(host)
         port = free_port()
         edgectl(host, "activate", str(Archive(host.folder, manifest("web", "1", port)).path))
+        host.wait_verified("web")
         worker = get(port)
         (host.artifact("web") / "current/bin/worker").unlink()
         said: Json = json.loads(edgectl(host, "doctor", "--repair", "--output", "json"))

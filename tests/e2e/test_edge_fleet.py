@@ -8,7 +8,7 @@ import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, add_file, edgectl, free_port, get, manifest
+from edge import Archive, Host, Json, add_file, edgectl, free_port, get, manifest, ready
 from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
@@ -33,6 +33,18 @@ def enrol(cluster: Cluster, name: str) -> dict[str, str]:
     path = cluster.folder / f"{name}.token"
     path.write_text(proof[1] + "\n")
     return {"token_file": str(path)}
+
+
+def on_record(cluster: Cluster, host: str = "web-0") -> Json:
+    """The host's first artifact as the cluster has it; {} until the host has reported one."""
+    return next(iter(cluster.wait_leader().ask("GET", f"/v1/hosts/{host}").json().get("artifacts", [])), {})
+
+
+def wait_doubt(host: Host, words: str) -> None:
+    """The log has it first, and then edgectl."""
+    ready(host)
+    wait_for("its doubt", lambda: words in (host.read("/v1/status")["control_plane"]["note"] or ""))
+    assert words in host.log()
 
 
 @contextlib.contextmanager
@@ -60,12 +72,12 @@ def test_host_with_a_token_of_its_own() -> None:
         wrong = cluster.folder / "wrong.token"
         wrong.write_text(re.sub("sha256:(.)", lambda pin: "sha256:" + ("1" if pin[1] == "0" else "0"), proof.read_text()))
         with Host([cluster.nodes[0].url], name="web-0", token_file=str(wrong)) as stranger:
-            wait_for("its doubt", lambda: "isn't the one that this host believes" in stranger.log())
+            wait_doubt(stranger, "isn't the one that this host believes")
             assert "autonomy fleet add web-0" in edgectl(stranger, "doctor", code=1)
             assert "answered" not in stranger.log(), "the token went to somebody who isn't the pinned one"
         other_name = cluster.nodes[0].url.replace("127.0.0.1", "[::ffff:127.0.0.1]")
         with Host([other_name], name="web-0", ca_file=str(cluster.security.authority)) as misled:
-            wait_for("its doubt", lambda: "another name" in misled.log())
+            wait_doubt(misled, "another name")
             assert "set this host's clock, or mend `urls`" in edgectl(misled, "doctor", code=1)
 
 
@@ -128,7 +140,7 @@ def test_version_that_dies_later_stays_in_its_canary() -> None:
         publish(cluster, bad, "1", [{"stage_id": "canary", "target": {"nodes": ["web-0"]}, "gates": [{"kind": "health"}]}, {"stage_id": "all"}])
         leader = cluster.wait_leader()
         wait_for("its failure", lambda: leader.ask("GET", "/v1/rollouts/p-2/nodes/web-0").json().get("state") == "failed")
-        wait_for("the way back", lambda: leader.ask("GET", "/v1/hosts/web-0").json()["artifacts"][0]["version"] == "1")
+        wait_for("the way back", lambda: on_record(cluster).get("version") == "1")
         publish(cluster, Archive(hosts[0].folder, manifest("tools", "3")), None)
         wait_for("something else, offered later", lambda: all((host.artifact("tools") / "current").exists() for host in hosts))
         assert hosts[0].log().count("an offer artifact=web version=2") == 1, hosts[0].log()
@@ -154,7 +166,8 @@ def test_changed_file_is_on_record_once() -> None:
             answer = cluster.wait_leader().ask("GET", "/v1/audit?event_type=host.file.changed")
             return list(answer.json()["items"])
 
-        wait_for("its record", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-0").json()["artifacts"][0]["version"] == "1")
+        wait_for("its record", lambda: on_record(cluster).get("version") == "1")
+        hosts[0].wait_verified("tools")
         for path in (file, file.with_name(odd), file):
             before = path.read_text()
             path.write_text("go away")

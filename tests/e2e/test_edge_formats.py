@@ -80,6 +80,7 @@ def wait_ran(host: Host, version: str) -> None:
 
 
 def check_files_are_put_back(host: Host, *names: str) -> None:
+    host.wait_verified("tools")
     paths = [host.artifact("tools") / "current" / name for name in names]
     before = [(path.read_bytes(), path.stat().st_mode) for path in paths]
     for path in paths:

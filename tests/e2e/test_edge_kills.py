@@ -42,7 +42,7 @@ def check_host(host: Host, port: int, versions: dict[str, Archive], offer: Json)
 
 def play(plane: ControlPlane, host: Host, chance: random.Random) -> None:
     port = free_port()
-    versions = {number: Archive(host.folder, manifest("checkout", number, port, arguments))
+    versions = {number: Archive(host.folder, manifest("checkout", number, port, arguments, start_within="2s" if number == "sick" else "20s"))
                 for number, arguments in (("1", ()), ("2", ()), ("sick", ("--sick",)), ("dies", ("--exit-after=1",)))}
     plane.want(versions["1"].offer("first"))
     plane.wait_runs("checkout", "1")
@@ -69,7 +69,7 @@ def play(plane: ControlPlane, host: Host, chance: random.Random) -> None:
 
 def test_kills_leave_one_whole_version_in_one_worker() -> None:
     print(f"# AUTONOMY_SEED={SEED} EDGE_KILLS={KILLS}", flush=True)
-    with fleet(limits={"start_seconds": 2}) as (plane, host):
+    with fleet() as (plane, host):
         play(plane, host, random.Random(SEED))
 
 

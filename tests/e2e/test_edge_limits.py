@@ -17,7 +17,7 @@ def test_limits_that_cannot_be_applied_are_never_silent() -> None:
     with Host([]) as host, group_for(host):
         ready(host)
         edgectl(host, "activate", pack(host, "1", grows, probe=UP))
-        worker = status(host)["worker"]["pid"]
+        worker = host.wait_well("web")["worker"]["pid"]
         for version, limit, value in (("2", "memory", "20MiB"), ("3", "cpu", "50%")):
             why = edgectl(host, "activate", pack(host, version, grows, limits={limit: value}), code=1)
             assert f"worker.limits can't be applied: the agent's control group has no {limit} controller" in why, why

@@ -13,6 +13,7 @@ from test_edge_probes import pack, status
 
 TIMED = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3})Z (.*)")
 UP = {"command": ["/bin/sh", "-c", "test -e $EDGED_DATA/up"], "every": "100ms"}
+NEVER_UP = {"command": ["/bin/false"]}  # without a probe, a worker that takes two seconds to end is up
 
 
 def timed_lines(text: str) -> list[tuple[float, str]]:
@@ -26,21 +27,21 @@ def test_each_line_has_its_time_and_reasons_have_none() -> None:
         ready(host)
         began = time.time()
         says = "printf 'one '; sleep 0.3; printf 'line\\n\\n'; echo two >&2; printf 'no\\0end'"
-        why = edgectl(host, "activate", pack(host, "1", f"{says}; exit 1"), code=1)
+        why = edgectl(host, "activate", pack(host, "1", f"{says}; exit 1", probe=NEVER_UP), code=1)
         assert "last lines:\none line\n\ntwo\nno?end" in why, why
         log = host.artifact("web") / "worker/log"
         lines = timed_lines(log.read_text())[:4]
         assert [text for _, text in lines] == ["one line", "", "two", "no\0end"], lines
         assert began - 0.001 <= lines[0][0] <= lines[2][0] <= time.time(), lines
         edgectl(host, "activate", pack(host, "2", "printf half; touch $EDGED_DATA/up; exec sleep 1000", probe=UP))
-        os.kill(status(host)["worker"]["pid"], 9)
+        host.end_worker("web")
         wait_for("a line for each start", lambda: [text for _, text in timed_lines(log.read_text())] == ["half", "half"])
 
 
 def test_log_stays_within_its_size() -> None:
     with Host([], limits={"log_bytes": "100KiB"}) as host:
         ready(host)
-        why = edgectl(host, "activate", pack(host, "1", "seq 100000; exit 1"), code=1)
+        why = edgectl(host, "activate", pack(host, "1", "seq 100000; exit 1", probe=NEVER_UP), code=1)
         assert why.endswith("last lines:\n" + "".join(f"{number}\n" for number in range(99951, 100001))), why
         older, newer = ((host.artifact("web") / "worker" / name).read_text() for name in ("log.1", "log"))
         assert 64 * 1024 < len(older) <= 100 * 1024 and len(newer) <= 100 * 1024
@@ -78,7 +79,7 @@ def test_journal_that_is_absent_stalls_or_ends_holds_up_no_worker() -> None:
     with Host([], journal=True) as host, socket.socket(socket.AF_UNIX) as journal:
         place = start_with_own_journal(host)
         edgectl(host, "activate", pack(host, "1", ticks, probe=UP))
-        assert "there is no journal" in host.log()
+        wait_for("a word of it", lambda: "there is no journal" in host.log())
         journal.bind(str(place))
         journal.listen()
         journal.settimeout(PATIENCE_S)
@@ -91,7 +92,7 @@ def test_journal_that_is_absent_stalls_or_ends_holds_up_no_worker() -> None:
         with journal.accept()[0] as stream:
             assert read_until(stream, b"\ntick\n").startswith(b"web\n")
         assert status(host)["worker"]["exits"] == 0
-        why = edgectl(host, "activate", pack(host, "2", "echo no such table; exit 1"), code=1)
+        why = edgectl(host, "activate", pack(host, "2", "echo no such table; exit 1", probe=NEVER_UP), code=1)
         assert "last lines:\nno such table" in why, why
 
 

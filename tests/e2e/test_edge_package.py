@@ -39,14 +39,14 @@ def test_install_run_restart_remove() -> None:
 
         def worker() -> int:
             status = json.loads(machine.run("edgectl", "status", "--output", "json").stdout)
-            return int(status["artifacts"][0]["worker"]["pid"])
+            return int((status["artifacts"][0]["worker"] or {"pid": 0})["pid"])
 
-        before = worker()
+        before = wait_for("its first look", worker)
         assert machine.run("stat", "-c", "%U", f"/proc/{before}").stdout.strip() == "edged"
         assert "/edged.service/edged-" in machine.run("cat", f"/proc/{before}/cgroup").stdout, "it has a control group"
         machine.run("systemctl", "restart", "edged")
         wait_for("the agent again", lambda: machine.run("edgectl", "status", check=False).returncode == 0)
-        assert wait_for("its first look", worker) == before
+        assert wait_for("the next agent's first look", worker) == before
         machine.run("touch", "/var/lib/edged/artifacts/nap/data/precious")
         machine.run("apt-get", "-q", "remove", "-y", "autonomy-edge")
         assert machine.run("test", "-e", f"/proc/{before}", check=False).returncode != 0, "the worker ends with the package"

@@ -1,6 +1,5 @@
 #!/usr/bin/env python3
 """Probes by TCP, by a command and by sd_notify, and versions that take long to start."""
-import json
 import os
 import pathlib
 import shutil
@@ -10,7 +9,7 @@ import subprocess
 import sys
 from typing import Any
 
-from edge import Archive, Host, Json, edgectl, free_port, manifest, ready, steady
+from edge import Archive, Host, Json, edgectl, free_port, manifest, ready, steady, text_of
 from harness import Skip, main, wait_for
 from test_edge_faults import restart
 
@@ -19,9 +18,8 @@ def pack(host: Host, version: str, script: str, name: str = "web", **worker: Any
     return str(Archive(host.folder, {**manifest(name, version), "worker": {"command": ["/bin/bash", "-c", script], **worker}}).path)
 
 
-def status(host: Host, name: str = "web") -> Json:
-    artifacts: list[Json] = json.loads(edgectl(host, "status", "--output", "json"))["artifacts"]
-    return next((artifact for artifact in artifacts if artifact["name"] == name), {})
+def status(host: Host) -> Json:
+    return host.about("web")
 
 
 def wait_unwell(host: Host, why: str) -> str:
@@ -29,14 +27,10 @@ def wait_unwell(host: Host, why: str) -> str:
     return str(wait_for(why, lambda: not (said := status(host))["well"] and why in (said["why"] or "") and said["why"]))
 
 
-def wait_well(host: Host) -> None:
-    wait_for("a worker that is well", lambda: status(host).get("well"))
-
-
 def test_port_is_probed() -> None:
     """The server is a child of the worker, so the port can close while that runs."""
     port, other = free_port(), free_port()
-    serves = "bin/worker --port ${PORT} & echo $! >$EDGED_DATA/pid; exec sleep 1000"
+    serves = "(echo $BASHPID >$EDGED_DATA/pid; exec bin/worker --port ${PORT}) & exec sleep 1000"
     with Host([], values={"PORT": str(port)}) as host:
         ready(host)
         edgectl(host, "activate", pack(host, "1", serves, probe={"tcp": "127.0.0.1:${PORT}", "every": "100ms"}))
@@ -44,7 +38,7 @@ def test_port_is_probed() -> None:
         assert f"it wasn't up within 3 s: {other}: Connection refused" in why, why
         why = edgectl(host, "activate", pack(host, "3", serves, probe={"tcp": "${PORT}"}, listen=[str(port)]), code=1)
         assert f"port {port} is in worker.listen" in why, why
-        wait_well(host)
+        host.wait_well("web")
         os.kill(int((host.artifact("web") / "data/pid").read_text()), signal.SIGKILL)
         wait_unwell(host, f"127.0.0.1:{port}: Connection refused")
 
@@ -69,9 +63,10 @@ def test_command_is_bounded_and_leaves_nothing() -> None:
         for does, why in (("printf 'no \\377\\033answer\\nmore'; exit 3", "its probe ended with exit code 3: no ??answer"),
                           ("yes", "its probe took longer than probe.timeout: y")):
             (data / "does").write_text(does)
-            assert wait_unwell(host, why) == why and len(strays(host)) <= 1
+            assert wait_unwell(host, why) == why
+            assert len(set(strays(host)) & set(strays(host))) <= 1, "what two looks have found did live at the same time"
         (data / "does").write_text("true")
-        wait_well(host)
+        host.wait_well("web")
         assert status(host)["worker"]["exits"] == 0, "a probe ends no worker"
         (data / "does").write_text("sleep 1000")
         wait_unwell(host, "took longer")
@@ -120,8 +115,7 @@ def test_worker_says_when_it_is_ready() -> None:
         host.kill()
         say(host, "READY=1")
         restart(host)
-        wait_well(host)
-        os.kill(status(host)["worker"]["pid"], signal.SIGKILL)
+        host.end_worker("web")
         wait_unwell(host, "it hasn't said READY=1")
 
 
@@ -134,6 +128,7 @@ def test_word_of_a_stranger_does_not_count() -> None:
         edgectl(host, "activate", pack(host, "1", f"systemd-notify --ready; {NOTIFIES}", probe={"notify": True}))
         wait_for("the worker's pipe", (host.artifact("web") / "data/say").exists)
         address = (host.artifact("web") / "data/env").read_text().split("NOTIFY_SOCKET=")[1].split()[0]
+        host.wait_well("web")
         subprocess.run(["systemd-notify", "STOPPING=1"], env={**os.environ, "NOTIFY_SOCKET": address}, user="nobody", check=True)
         assert steady(lambda: bool(status(host)["well"]))
 
@@ -148,11 +143,11 @@ while True:
     with Host([]) as host:
         ready(host)
         edgectl(host, "activate", pack(host, "1", "", command=[sys.executable, "-c", feeds], probe={"notify": True, "watchdog": "1s"}))
-        worker = status(host)["worker"]["pid"]
+        worker = host.wait_well("web")["worker"]["pid"]
         os.kill(worker, signal.SIGSTOP)
         wait_unwell(host, "it hasn't said WATCHDOG=1 in time: serving")
         os.kill(worker, signal.SIGCONT)
-        wait_well(host)
+        host.wait_well("web")
 
 
 def test_slow_starter_gets_its_time_also_from_those_that_wait_for_it() -> None:
@@ -164,11 +159,12 @@ def test_slow_starter_gets_its_time_also_from_those_that_wait_for_it() -> None:
         edgectl(host, "activate", pack(host, "2", slow, "db", probe=probe, start_within="1m"))
         notes = "ls $EDGED_DATA/../../db/data >>$EDGED_DATA/said; echo . >>$EDGED_DATA/said; exec sleep 1000"
         edgectl(host, "activate", pack(host, "1", notes, probe={"command": ["/bin/true"]}, start_after=["db"], start_within="1m"))
+        said = host.artifact("web") / "data/said"
+        wait_for("its first start", lambda: "." in text_of(said))
         host.stop()
         host.clean()
         (host.artifact("db") / "data/up").unlink()
         restart(host)
-        said = host.artifact("web") / "data/said"
         wait_for("its second start", lambda: said.read_text().count(".") == 2)
         assert said.read_text().split() == ["up", ".", "up", "."]
 

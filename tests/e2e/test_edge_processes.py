@@ -35,8 +35,9 @@ def worker(host: Host) -> int:
     return found[0] if found else 0
 
 
-def answers(port: int, version: str) -> bool:
-    return get(port).startswith(f"web-{version} ")
+def answers(port: int, version: str, other_than: str = "") -> bool:
+    answer = get(port)
+    return answer.startswith(f"web-{version} ") and answer != other_than
 
 
 def test_stray_process_goes_with_its_worker() -> None:
@@ -46,8 +47,8 @@ def test_stray_process_goes_with_its_worker() -> None:
         port = free_port()
         edgectl(host, "activate", stray(host, port, "1"))
         old = get(port)
-        os.kill(worker(host), signal.SIGKILL)
-        wait_for("the next one", lambda: answers(port, "1") and get(port) != old)
+        host.end_worker("web")
+        wait_for("the next one", lambda: answers(port, "1", old))
         edgectl(host, "activate", stray(host, port, "2"))
         assert answers(port, "2"), get(port)
         edgectl(host, "uninstall", "web")
@@ -83,7 +84,7 @@ def test_stray_process_goes_after_its_keeper_was_killed() -> None:
         edgectl(host, "activate", stray(host, port, "1"))
         old = get(port)
         os.kill(host.processes("keeper")[0], signal.SIGKILL)
-        wait_for("the next one", lambda: answers(port, "1") and get(port) != old)
+        wait_for("the next one", lambda: answers(port, "1", old))
         edgectl(host, "uninstall", "web")
         assert get(port) == "" and not [path for path in group.iterdir() if path.is_dir()]
 
@@ -107,9 +108,10 @@ def test_sample_counts_all_processes() -> None:
     command = ["/bin/bash", "-c", 'bash -c "$0" & bash -c "$1" & sleep 1000', files, memory]
     with fleet() as (plane, host), group_for(host):
         offer = Archive(host.folder, {**manifest("web", "1"), "worker": {"command": command}}).offer("1")
+        plane.want(offer)
 
         def sample() -> Any:
-            plane.want(offer)  # so that the host asks again
+            plane.catch_up()  # a new sample alone is no reason to report
             said = plane.artifact("web").get("sample")
             return said and said["memory_mb"] >= 57 and said["fd_used"] > 50 and said
         said = wait_for("both", sample)
@@ -118,13 +120,14 @@ def test_sample_counts_all_processes() -> None:
 
 def test_program_after_a_shell_ends_in_its_own_time() -> None:
     """The shell dies of SIGTERM at once. The program after it has until `stop_after`, and not longer."""
-    saves = "trap 'sleep 1; echo $EDGED_VERSION >>$EDGED_DATA/saved; exit' TERM; while :; do sleep 0.1; done"
-    stays = "trap : TERM; while :; do sleep 0.1; done"
+    saves = "trap 'sleep 1; echo $EDGED_VERSION >>$EDGED_DATA/saved; exit' TERM"
+    stays = "trap : TERM"
+    probe = {"command": ["/bin/sh", "-c", "test -e $EDGED_DATA/up-$EDGED_VERSION"]}
     with Host([]) as host:
         ready(host)
-        for version, program in (("1", saves), ("2", stays), ("3", saves)):
-            command = ["/bin/bash", "-c", 'bash -c "$0"; true', program]
-            about = {**manifest("web", version), "worker": {"command": command, "stop_after": "3s"}}
+        for version, trap, stop_after in (("1", saves, "20s"), ("2", stays, "3s"), ("3", saves, "20s")):
+            command = ["/bin/bash", "-c", 'bash -c "$0"; true', f"{trap}; touch $EDGED_DATA/up-{version}; while :; do sleep 0.1; done"]
+            about = {**manifest("web", version), "worker": {"command": command, "probe": probe, "stop_after": stop_after}}
             began = time.monotonic()
             edgectl(host, "activate", str(Archive(host.folder, about).path))
             assert version != "3" or time.monotonic() - began > 3, "version 2 had its time"
@@ -178,7 +181,7 @@ def test_keeper_of_the_last_release_is_understood() -> None:
         before, keepers = get(port), host.processes("keeper")
         host.stop()
         restart(host)
-        wait_for("its first look", lambda: " well " in edgectl(host, "status"))
+        host.wait_well("web")
         assert get(port) == before and host.processes("keeper") == keepers
         edgectl(host, "activate", stray(host, port, "2"))
         assert answers(port, "2"), get(port)

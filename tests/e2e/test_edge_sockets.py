@@ -1,10 +1,8 @@
 #!/usr/bin/env python3
 """Sockets that a worker takes (`worker.listen`): no client is refused while versions change, workers crash and the agent is restarted."""
-import json
 import os
 import signal
 import socket
-import subprocess
 import threading
 import time
 from collections import Counter
@@ -47,9 +45,7 @@ class Client:
 
 def revert(host: Host, version: str) -> None:
     """Returns before it is done, as edgectl doesn't."""
-    command = ["curl", "-sf", "--unix-socket", host.state / "ctl.sock", "-d", json.dumps({"name": "web", "version": version}),
-               "http://edged/v1/revert"]
-    wait_for("the agent to be done with the one before", lambda: subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode == 0)
+    wait_for("the agent to be done with the one before", lambda: host.ask("/v1/revert", {"name": "web", "version": version})[0] == 202)
 
 
 def test_no_client_is_refused() -> None:
@@ -75,9 +71,10 @@ def test_no_client_is_refused() -> None:
                 wait_for("its end", lambda: worker(host) != old)
             wait_for("the next worker", lambda: worker(host) not in (0, old))
             restart(host)
-            edgectl(host, "revert", "web", "1")
-            count = client.answers["web 1"]
-            wait_for("an answer of the last one", lambda: client.answers["web 1"] > count)
+            last = "1" if host.wait_well("web")["version"] == "2" else "2"  # the update may have ended before the agent did
+            edgectl(host, "revert", "web", last)
+            count = client.answers[f"web {last}"]
+            wait_for("an answer of the last one", lambda: client.answers[f"web {last}"] > count)
         assert not client.faults and set(client.answers) == {"web 1", "web 2"}, (client.faults, client.answers)
         edgectl(host, "uninstall", "web")
         wait_for("the end of the socket", lambda: not connects(port))

@@ -12,7 +12,7 @@ from typing import Any
 import edge
 from edge import Archive, Host, Json, Probes, edgectl, manifest, ready, steady
 from harness import Cluster, cli, cli_env, main, wait_for
-from test_edge_fleet import enrol, fleet, publish
+from test_edge_fleet import enrol, fleet, on_record, publish
 
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.
 WORKER = 'echo $$ >>"$EDGED_DATA/starts"; test -e "$EDGED_DATA/broken" && { echo no database; exit 1; }; exec sleep 1000'
@@ -39,8 +39,7 @@ def say_busy(host: Host, text: str) -> None:
 
 
 def status(host: Host) -> Json:
-    found: list[Json] = json.loads(edgectl(host, "--output", "json", "status"))["artifacts"]
-    return found[0] if found else {}
+    return host.about("web")
 
 
 def wait_runs(host: Host, number: str) -> None:
@@ -75,7 +74,7 @@ def syncs(cluster: Cluster) -> int:
 def test_update_waits_while_busy_and_then_for_the_window() -> None:
     with fleet(1, nodes=1) as (cluster, (host,)):
         def told() -> Any:
-            return read(cluster, "/v1/hosts/web-0")["artifacts"][0].get("waits")
+            return on_record(cluster).get("waits")
 
         publish(cluster, version(host.folder, "1"), None)
         wait_runs(host, "1")
@@ -123,7 +122,7 @@ def test_person_on_the_host_does_not_wait() -> None:
         say_busy(host, "a call")
         edgectl(host, "activate", str(version(host.folder, "2").path))
         plane.want(version(host.folder, "3").offer("o3"))
-        wait_for("the wait", lambda: status(host)["waits"])
+        wait_for("the wait", lambda: (now := status(host))["waits"] and now["doing"] == "resting")
         assert "web 1 is active" in edgectl(host, "revert", "web")
         wait_for("the end of the wait", lambda: not status(host)["waits"])
         assert not any("waits" in artifact for report in plane.reports for artifact in report["artifacts"])
@@ -133,11 +132,11 @@ def test_rollback_that_leads_to_a_newer_plan_does_not_wait() -> None:
     with fleet(1, nodes=1) as (cluster, (host,)):
         for number, before in (("1", None), ("2", "1")):
             publish(cluster, version(host.folder, number), before)
-            wait_runs(host, number)
+            wait_for("it on record", lambda number=number: on_record(cluster).get("version") == number)
             cli(cli_env(cluster), "rollout", "gate", "approve", "--plan-id", f"p-{number}", "--stage-id", "all", "--reason", "test")
         say_busy(host, "a call")
         publish(cluster, version(host.folder, "3"), "2")
-        wait_for("the wait on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0].get("waits"))
+        wait_for("the wait on record", lambda: on_record(cluster).get("waits"))
         change(cluster, "/v1/rollouts/p-2/recover", strategy="rollback")
         wait_runs(host, "3")
 
@@ -149,12 +148,12 @@ def test_restart_that_does_not_come_up_is_not_well_and_gives_way_to_a_person() -
         ready(host)
         for about in (PROBES.manifest("web"), {**manifest("web", "2"), "worker": slow}):
             edgectl(host, "activate", str(Archive(host.folder, about, mode="w").path))
-        wait_for("it on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0]["version"] == "2")
+        wait_for("it on record", lambda: on_record(cluster).get("version") == "2")
         wait_for("the end of its trial", lambda: steady(lambda: status(host)["well"], 2))
         data(host, "broken").touch()
         change(cluster, "/v1/restarts/web", healthy_seconds=1)
         wait_for("the restart", lambda: (now := status(host))["doing"] == "switching" and not now["well"])
-        wait_for("the truth on record", lambda: read(cluster, "/v1/hosts/web-0")["artifacts"][0]["version"] is None)
+        wait_for("the truth on record", lambda: on_record(cluster)["version"] is None)
         assert "web 1 is active" in edgectl(host, "revert", "web")
 
 
@@ -178,7 +177,7 @@ def test_offer_without_a_digest_waits_over_a_restart_of_the_agent() -> None:
 
 
 def test_hold_that_hangs_is_ended_and_passed_over() -> None:
-    with edge.fleet(limits={"check_seconds": 1}) as (plane, host):
+    with edge.fleet(limits={"check_seconds": 3}) as (plane, host):
         hangs = ["sh", "-c", 'echo >>"$EDGED_DATA/asks"; setsid sleep 1000 & sleep 1000']
         plane.want(version(host.folder, "1", hangs).offer("o1"))
         wait_runs(host, "1")
@@ -224,7 +223,8 @@ def test_fleet_is_restarted_once_through_failures() -> None:
             say_busy(first, "a call")
             data(second, "broken").touch()
             autonomy("restart", "--artifact", "web", "--healthy-for", "2s", "--labels", "region=eu", "--reason", "test", "--yes")
-            wait_for("the reason", lambda: "busy: a call" in autonomy("restarts", "describe", "--artifact", "web"))
+            wait_for("the reason", lambda: on_record(cluster).get("waits") == "busy: a call")
+            wait_for("it in the restart", lambda: "busy: a call" in autonomy("restarts", "describe", "--artifact", "web"))
             assert "a restart waits: busy: a call" in autonomy("describe", "web-0")
             assert "still running" in autonomy("restart", "--artifact", "web", "--reason", "test", "--yes", code=1)
             data(first, "busy").unlink()

@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, edgectl, fleet, free_port, get, manifest, ready, steady
+from edge import Archive, Host, Json, edgectl, fleet, free_port, get, manifest, ready, steady, text_of
 from harness import BIN, main, wait_for
 from promtool import promtool
 from test_edge_faults import restart
@@ -40,11 +40,11 @@ def test_port_that_somebody_else_has() -> None:
 
 def test_probe_that_never_answers() -> None:
     """The old version stays, and the agent still hears what else is wanted."""
-    with fleet(limits={"start_seconds": 3}) as (plane, host), listener() as mute:
+    with fleet() as (plane, host), listener() as mute:
         port = free_port()
         plane.want(Archive(host.folder, manifest("web", "1", port)).offer("1"))
         plane.wait_runs("web", "1")
-        about = manifest("web", "2", port)
+        about = manifest("web", "2", port, start_within="3s")
         about["worker"]["probe"]["http"] = f"http://127.0.0.1:{mute}/health"
         late, tools = Archive(host.folder, about).offer("2"), Archive(host.folder, manifest("tools", "1")).offer("3")
         plane.want(late, tools)
@@ -107,7 +107,12 @@ def test_warm_up_that_ends_unseen_counts_for_nobody() -> None:
         plane.wait_runs("web", "1")
         time.sleep(2)
         Page.readable = True
-        sample = wait_for("counters", lambda: (s := plane.artifact("web").get("sample")) and s.get("counts") and "unmeasured" not in s and s)
+
+        def counted() -> Json | None:
+            plane.catch_up()  # a new sample alone is no reason to report
+            said: Json = plane.artifact("web").get("sample", {})
+            return said if said.get("counts") and "unmeasured" not in said else None
+        sample = wait_for("counters", counted)
         assert sample["errors"] == 0 and sample["requests"] == 0, sample
         server.shutdown()
 
@@ -124,9 +129,9 @@ def test_variables_of_the_artifact_and_of_the_host() -> None:
                             "environment_file": str(secrets)}}
         edgectl(host, "activate", str(Archive(host.folder, about).path))
         said = host.artifact("web") / "data/said"
-        assert said.read_text() == "two words, a=b\n"
+        wait_for("its variables", lambda: said.read_text() == "two words, a=b\n")
         secrets.write_text("LEVEL=debug\nPASSWORD=new\n")
-        os.kill(host.processes()[0], signal.SIGKILL)
+        host.end_worker("web")
         wait_for("the next start", lambda: said.read_text() == "new, a=b\n")
         secrets.write_text("PASSWORD=new\nhunter2\n")
         why = edgectl(host, "activate", str(Archive(host.folder, {**about, "version": "2"}).path), code=1)
@@ -137,16 +142,20 @@ def test_worker_starts_after_those_that_it_needs() -> None:
     """When the host starts: all keepers are gone, and what is needed takes a while."""
     with Host([]) as host:
         ready(host)
-        port = free_port()
-        needed = manifest("db", "1", port, command=["/bin/sh", "-c", f"sleep 2; exec bin/worker --port {port} --name db"])
+        port, slow, said = free_port(), host.folder / "slow", host.artifact("app") / "data/said"
+        starts = f"while test -e {slow}; do sleep 0.1; done; exec bin/worker --port {port} --name db"
+        needed = manifest("db", "1", port, command=["/bin/sh", "-c", starts])
         note = f"(: </dev/tcp/127.0.0.1/{port}) && echo after >>$EDGED_DATA/said || echo before >>$EDGED_DATA/said; exec sleep 1000"
         for about in (needed, {**manifest("app", "1"), "worker": {"command": ["/bin/bash", "-c", note], "start_after": ["db", "elsewhere"]}}):
             edgectl(host, "activate", str(Archive(host.folder, about).path))
+        wait_for("its first start", lambda: text_of(said))
         host.stop()
         host.clean()
+        slow.touch()
         restart(host)
-        wait_for("a worker that waits", lambda: "why: it waits for db" in edgectl(host, "status"))
-        said = host.artifact("app") / "data/said"
+        wait_for("a worker that waits", lambda: host.about("app")["why"] == "it waits for db")
+        assert "why: it waits for db" in edgectl(host, "status")
+        slow.unlink()
         wait_for("its start", lambda: said.read_text().split() == ["after", "after"])
 
 
@@ -164,12 +173,12 @@ def test_agent_ends_while_a_worker_waits() -> None:
         slow, app = ({**manifest(name, "1"), "worker": worker} for name, worker in (("slow", stubborn), ("app", waits)))
         for about in (manifest("db", "1", free_port()), slow, app):
             edgectl(host, "activate", str(Archive(host.folder, about).path))
-        os.kill(next(pid for pid in host.processes() if b"--port" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()), signal.SIGSTOP)
-        wait_for("a probe without an answer", lambda: "why: " in edgectl(host, "status"))
+        os.kill(host.wait_well("db")["worker"]["pid"], signal.SIGSTOP)
+        wait_for("a probe without an answer", lambda: not host.about("db")["well"])
         os.kill(keeper_of(host, "app"), signal.SIGKILL)
-        wait_for("a worker that waits", lambda: "why: it waits for db" in edgectl(host, "status"))
+        wait_for("a worker that waits", lambda: host.about("app")["why"] == "it waits for db")
         with subprocess.Popen([str(BIN / "edgectl"), "--socket", str(host.state / "ctl.sock"), "uninstall", "slow"], stderr=subprocess.DEVNULL):
-            wait_for("its end to begin", lambda: "switching" in edgectl(host, "status"))
+            wait_for("its end to begin", lambda: host.about("slow")["doing"] == "switching")
             assert host.stop() == 0
         assert keeper_of(host, "app") == 0, "it was started as if what it needs ran"
 

@@ -51,8 +51,8 @@ class Site(Host):
         return edgectl(self, "relay", *arguments, code=code)
 
     def status(self) -> Json:
-        status: Json = json.loads(self.relay("status", "--output", "json"))
-        return status
+        """What `edgectl relay status --output json` prints."""
+        return self.read("/v1/relay/status")
 
     def queue(self) -> dict[str, int]:
         queue: dict[str, int] = self.status()["queue_depth"]
@@ -90,6 +90,12 @@ class Site(Host):
         """What the relay keeps of segments."""
         return [path for path in (self.state / "relay/segments").rglob("*") if path.is_file()]
 
+    def wait_outbox(self, *left: str) -> None:
+        """Until it holds only these, besides folders. A file is removed after it is on record, and may have arrived by then."""
+        outbox = self.state / "outbox"
+        wait_for(f"an outbox with {left or 'nothing'}",
+                 lambda: {str(path.relative_to(outbox)) for path in outbox.rglob("*") if not path.is_dir()} == set(left))
+
     def wait_delivered(self, count: int, patience_s: float = 60) -> None:
         """`count` segments are acknowledged, and nothing waits."""
         wait_for(f"{count} acknowledgements", lambda: (q := self.queue())["acked"] == count and q["total"] == count, patience_s)
@@ -106,6 +112,7 @@ class Link:
         self.passed = 0  # bytes towards the receiver
         self.open = True
         self.connections: set[socket.socket] = set()
+        self.senders: set[socket.socket] = set()  # whose bytes may still pass
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=128)
         self.port = int(self.listener.getsockname()[1])
         self.free_at = [0.0, 0.0]  # when each direction may send again
@@ -130,6 +137,7 @@ class Link:
                     self.end(near, far)
                     continue
                 budget = [self.cut]
+                self.senders.add(near)
                 for direction, (a, b) in enumerate(((near, far), (far, near))):
                     threading.Thread(target=self.carry, args=(a, b, direction, budget), daemon=True).start()
 
@@ -171,6 +179,7 @@ class Link:
                     changed.notify_all()
                 if direction == 0 and budget[0] == 0:
                     break
+        self.senders.discard(a)
         with changed:
             queue.append((time.monotonic() + self.late, b""))
             changed.notify_all()

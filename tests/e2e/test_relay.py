@@ -22,7 +22,7 @@ def test_file_arrives_and_is_acknowledged() -> None:
         here.drop("report.txt", b"all is well\n")
         wait_for("the file", lambda: there.arrived() == {"report.txt": b"all is well\n"})
         here.wait_delivered(1)
-        assert not list((here.state / "outbox/evidence").iterdir()), "the agent has taken it"
+        here.wait_outbox()
         assert not here.copies(), "nobody needs the copy any more"
 
 
@@ -98,7 +98,8 @@ def test_what_is_no_finished_file_is_left_alone() -> None:
         here.drop("second", b"2")
         here.wait_delivered(2)
         assert sorted(there.arrived()) == ["first", "second"]
-        assert sorted(path.name for path in folder.iterdir()) == [".hidden", "folder", "link", "pipe"]
+        here.wait_outbox("evidence/.hidden", "evidence/link", "evidence/pipe", "no stream/x")
+        assert (folder / "folder").is_dir()
 
 
 def test_file_that_changes_while_it_is_taken_in_arrives_as_it_ends() -> None:
@@ -115,8 +116,8 @@ def test_file_that_changes_while_it_is_taken_in_arrives_as_it_ends() -> None:
             for at in range(0, len(final), 70_000):
                 file.write(final[at:at + 70_000])
                 file.flush()
-        wait_for("the end", lambda: final in there.arrived().values())
-        wait_for("an empty outbox", lambda: not any(folder.iterdir()))
+        wait_for("the end", lambda: any(path.read_bytes() == final for path in there.inbox.glob("web-1/evidence/final*")))
+        here.wait_outbox()
 
 
 def test_file_is_taken_when_its_writer_is_done() -> None:
@@ -149,11 +150,15 @@ def test_upload_under_way_stays_until_it_has_its_name() -> None:
 
 def test_renamed_file_needs_not_settle() -> None:
     with pair(settle="1h", priority=["evidence"]) as (here, there, _):
+        link = here.state / "outbox/evidence/link"
+        link.symlink_to("nowhere")
+        wait_for("the agent to watch the folder", lambda: here.status()["outbox_trouble"])  # it sees no rename before that
+        link.unlink()
         (here.state / "outbox/evidence/written there").write_text("who knows what follows")
         here.drop("renamed", b"whole")
         here.wait_delivered(1)
         assert there.arrived() == {"renamed": b"whole"}
-        assert [path.name for path in (here.state / "outbox/evidence").iterdir()] == ["written there"]
+        here.wait_outbox("evidence/written there")
 
 
 def test_last_state_is_what_an_endpoint_has_in_the_end() -> None:
@@ -274,7 +279,7 @@ def test_damaged_copy_is_a_dead_letter_and_dropping_it_again_mends_it() -> None:
             elif contents["gone"] in data:
                 path.unlink()
         link.open = True
-        wait_for("three dead letters", lambda: here.queue()["deadletter"] == 3)
+        wait_for("an end of all", lambda: (q := here.queue())["deadletter"] == 3 and q["acked"] == 1)
         assert there.arrived() == {"sound": contents["sound"]}
         entries = json.loads(here.relay("deadletter", "list", "--output", "json"))["entries"]
         assert sorted(entry["name"] for entry in entries) == ["cut", "flipped", "gone"]
@@ -313,7 +318,8 @@ def test_damaged_ledger_is_made_anew_and_nothing_comes_twice() -> None:
         link.down()
         for i in range(20):
             here.drop(f"late-{i}", b"late %d" % i)
-        wait_for("all of them in the store", lambda: len(here.copies()) == 20)
+        here.wait_outbox()
+        assert len(here.copies()) == 20
         here.kill()
         tables = sorted((here.state / "relay/ledger").glob("*.log")) + sorted((here.state / "relay/ledger").glob("MANIFEST*"))
         for path in tables:

@@ -44,7 +44,7 @@ def test_subfolders_are_part_of_the_name() -> None:
         wanted |= {f"whole/{i}/file": b"%d" % i for i in range(70)} | {"by/socket": b"sent"}
         here.wait_delivered(len(wanted))
         assert there.arrived() == wanted
-        assert sorted(str(path.relative_to(outbox)) for path in outbox.rglob("*") if path.is_file()) == [".hidden/0/file", "upload.tmp/0/file"]
+        here.wait_outbox("evidence/.hidden/0/file", "evidence/upload.tmp/0/file")
         assert (outbox / "2026/12/21").is_dir(), "a program may write there again"
         assert here.status()["outbox_trouble"] is None
         for name in ("a/../b", "a/%2e%2e/b", "a//b", "/a", "a/", "a/.b/c", "d/" + deepest, longest + "f"):

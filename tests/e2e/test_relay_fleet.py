@@ -26,6 +26,7 @@ def fleet() -> Iterator[tuple[Cluster, Site, Endpoint, list[int]]]:
             site.config.write_text(json.dumps({**settings, "urls": [cluster.nodes[0].url], **enrol(cluster, "web-1")}))
             with site:
                 ready(site)
+                wait_for("the host on record", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-1").status == 200)
                 yield cluster, site, endpoint, refuses
     finally:
         endpoint.close()
@@ -40,7 +41,8 @@ def test_dead_letter_is_seen_and_sent_again_from_afar() -> None:
             found = json.loads(cli(env, "relay", "status", "--output", "json").stdout)
             return found[0]["letters"] if found else []  # type: ignore[no-any-return]
 
-        letter = wait_for("the dead letter", letters)[0]
+        wait_for("the dead letter", lambda: site.queue()["deadletter"] == 1)
+        letter = wait_for("it on record", letters)[0]
         assert letter["peer_id"] == "archive" and letter["why"] == "it answers 422", letter
         resource = f"web-1/{letter['segment_id'][:16]}/archive"
         preview = json.loads(cli(env, "rollback", "preview", "--target", "relay_deadletter", "--resource", resource, "--output", "json").stdout)
@@ -113,7 +115,6 @@ def test_orders_that_no_host_can_do_end_as_failures() -> None:
             items = cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollback.executed").json()["items"]
             assert all(item["outcome"] == "failure" for item in items), items
             return sorted(item["fields"]["detail"] for item in items)
-        wait_for("the host", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-1").status == 200)
         purge("web-1")
         assert "there is no segment" in wait_for("the first outcome", details)[0]
         with Host([cluster.nodes[0].url], name="web-2", **enrol(cluster, "web-2")):

@@ -9,6 +9,7 @@ import random
 import signal
 import time
 
+from edge import ready
 from harness import main, wait_for
 from relay import Site, pair
 
@@ -42,13 +43,14 @@ def test_killed_at_random_moments_everything_arrives_once() -> None:
                 here.drop(f"large-{number}", contents[f"large-{number}"])
             time.sleep(chance.random() * chance.choice((0.05, 0.4, 1.2)))
             again(chance.choice((here, there)))
-        wait_for("both", lambda: (here.state / "ctl.sock").exists() and (there.state / "ctl.sock").exists())
-        wait_for("all of them", lambda: len(there.arrived()) >= len(contents), 300)
+        ready(here)
+        wait_for("all of them", lambda: here.queue()["acked"] >= len(contents), 300)
         here.wait_delivered(len(contents))
         arrived = there.arrived()
         assert sorted(arrived) == sorted(contents), sorted(set(arrived) ^ set(contents))[:20]
         assert arrived == contents
-        assert not here.copies() and not any(path.is_file() for path in (here.state / "outbox").rglob("*"))
+        here.wait_outbox()
+        assert not here.copies()
         print(f"# {KILLS} kills, {len(contents)} segments, each one arrived once")
 
 

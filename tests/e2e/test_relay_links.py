@@ -89,7 +89,7 @@ def test_suspended_while_in_flight_restarted_and_resumed() -> None:
             wait_for("nothing under way", lambda: here.queue()["inflight"] == 0)
             here.restart()
             assert here.status()["suspended"] is True
-            wait_for("the line to be empty", lambda: steady(lambda passed=link.passed: link.passed == passed, 0.5))  # type: ignore[misc]
+            wait_for("the line to be empty", lambda: not link.senders)
             passed = link.passed
             assert steady(lambda: link.passed == passed and here.queue()["inflight"] == 0)
             assert here.queue()["acked"] < 40 or "--drain" in arguments
@@ -101,8 +101,8 @@ def test_suspended_while_in_flight_restarted_and_resumed() -> None:
 
 def test_bandwidth_is_kept_and_changes_at_once() -> None:
     with pair(bytes_per_second=100_000) as (here, there, link):
-        contents = drop_some(here, 1, 400_000)
         begin = time.monotonic()
+        contents = drop_some(here, 1, 400_000)
         here.wait_delivered(1)
         slow = time.monotonic() - begin
         assert slow > 2, slow

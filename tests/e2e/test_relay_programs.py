@@ -52,7 +52,7 @@ def expect_upload_to_arrive(upload: Callable[[pathlib.Path, pathlib.Path], None]
         upload(here.folder / "day", here.state / "outbox/evidence")
         here.wait_delivered(len(files))
         assert there.arrived() == files
-        assert not [path for path in (here.state / "outbox").rglob("*") if path.is_file()]
+        here.wait_outbox()
         assert not keeps_times or {(there.inbox / "web-1/evidence" / name).stat().st_mtime for name in files} == {RECORDED_S}
 
 

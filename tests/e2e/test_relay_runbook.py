@@ -102,6 +102,7 @@ def test_agents_of_tools_up_relay_to_each_other() -> None:
                 return subprocess.run(["edgectl", "relay", *arguments, "--socket", str(at)], capture_output=True, text=True, check=True,
                                       env=ENVIRONMENT).stdout
 
+            wait_for("its acknowledgement", lambda: json.loads(ask("status", "--output", "json"))["queue_depth"]["acked"] == 1)  # noqa: B023
             ask("config", "set-bandwidth", "--bytes-per-second", "1")
             (outbox / ".y").write_text("harmful")
             (outbox / ".y").rename(outbox / "y")

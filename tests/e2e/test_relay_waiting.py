@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Everybody sees what waits: on the host, in metrics, from the control plane, in alerts; and deals with many dead letters at once."""
 import json
+import re
 import socket
 import threading
 import time
@@ -50,7 +51,8 @@ def test_hours_and_quota_say_when_it_goes_on() -> None:
     with pair(bandwidth=[{"from": begin, "to": end, "rate": "paused"}], alert_seconds=1) as (here, there, link):
         here.drop("report", bytes(300_000))
         wait_for("the reason", lambda: peers_of(here)["hub"]["why"] == f"`bandwidth` pauses it; it goes on at {end}")
-        assert steady(lambda: not peers_of(here)["hub"]["stalled"] and link.passed < 10_000, 1.5)
+        assert steady(lambda: link.passed < 10_000, 1.5)
+        wait_for("a pause that isn't the peer's fault", lambda: not peers_of(here)["hub"]["stalled"])  # by now it would stay stalled
         here.change(bytes_per_second=2, bandwidth=[{"from": begin, "to": end, "rate": "unlimited"}], daily_quota_bytes="200kB")
         here.restart()
         wait_for("the quota", lambda: (peers_of(here)["hub"]["why"] or "").startswith("the quota is used up; it goes on at "))
@@ -87,7 +89,7 @@ def test_dead_letters_by_peer_by_stream_and_all() -> None:
                     site.drop(f"f{i}", b"12345", stream)
             wait_for("the dead letters", lambda: site.queue()["deadletter"] == 18)
             listed = site.relay("deadletter", "list", "--peer-id", "other", "--stream", "bills", "--limit", "2")
-            assert "bills/f0: it answers 422" in listed and "(showing 2 of 3)" in listed and " one " not in listed, listed
+            assert len(re.findall(r"bills/f\d: it answers 422", listed)) == 2 and "(showing 2 of 3)" in listed and " one " not in listed, listed
             for wrong in (["--peer-id", "one"], ["--all", "--stream", ""], ["--all", "--segment-id", ""]):  # a script's empty variable
                 site.relay("deadletter", "purge", *wrong, "--force", code=2)
             site.relay("deadletter", "force", "--all", code=1)
@@ -122,7 +124,8 @@ def test_many_dead_letters_from_afar_and_none_that_came_later_is_purged() -> Non
             return sorted(item["fields"]["detail"] for item in items)
         for stream in ("logs", "bills"):
             site.drop("report", b"12345", stream)
-        wait_for("the dead letters", lambda: cli(env, "relay", "status", "--host", "web-1").stdout.count("it answers 422") == 2)
+        wait_for("the dead letters", lambda: site.queue()["deadletter"] == 2)
+        wait_for("them on record", lambda: cli(env, "relay", "status", "--host", "web-1").stdout.count("it answers 422") == 2)
         refuses[0] = 201
         execute("web-1/stream=bills/archive", "retry")
         wait_for("the bill", lambda: [path for path, _, _ in endpoint.got] == ["/in/bills/report"]
@@ -154,6 +157,7 @@ def test_control_plane_shows_the_worst_first_and_has_each_trouble_on_record() ->
 
             def states() -> list[tuple[str, str]]:
                 return [(row["host_id"], row["worst"]) for row in json.loads(cli(env, "relay", "status", "--output", "json").stdout)]
+            wait_for("the troubles", lambda: peers_of(site)["archive"]["denied"] and peers_of(away)["hub"]["stalled"])
             wait_for("all three", lambda: states() == [("web-1", "denied"), ("web-2", "stalled"), ("hub", "inbox low")])
             lines = cli(env, "relay", "status").stdout.splitlines()
             assert "archive" in lines[1] and "1, 2 KiB" in lines[1] and lines[1].endswith("it answers 401"), lines

@@ -1,11 +1,12 @@
 #!/usr/bin/env python3
 """Health monitors over real nodes: hosts say what they count, and the cluster decides, also while its leader dies."""
+import contextlib
 import json
 import threading
 import time
 from typing import Any
 
-from harness import Cluster, cli, cli_env, main, wait_for
+from harness import Answer, Cluster, cli, cli_env, main, wait_for
 
 SETTINGS = {"interval_ms": 900, "watch_ms": 5000}
 
@@ -45,6 +46,7 @@ class Host:
 class Fleet:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.env = cluster, {**cli_env(cluster), "AUTONOMY_ASSUME_YES": "1"}
+        self.node = cluster.wait_leader()
 
     def run(self, *words: str, check: bool = True, **more: str) -> Any:
         return cli({**self.env, **more}, *words, check=check)
@@ -61,7 +63,14 @@ class Fleet:
         assert self.cluster.client().change("POST", f"/v1/rollouts/{plan_id}/nodes/{host}", {"state": "activated"}).status == 200
 
     def get(self, path: str) -> Any:
-        return self.cluster.wait_leader().ask("GET", path).json()
+        """From the node that answered last, while it lives and has a leader."""
+        def ask() -> Answer | None:
+            with contextlib.suppress(OSError):
+                if (answer := self.node.ask("GET", path)).status not in (503, 504):
+                    return answer
+            self.node = self.cluster.wait_leader()
+            return None
+        return wait_for(f"an answer to GET {path}", ask).json()
 
     def phase(self, plan_id: str) -> str:
         return self.get(f"/v1/rollouts/{plan_id}")["phase"]
@@ -85,9 +94,8 @@ def bad_canary_is_rolled_back_through_the_death_of_a_leader(fleet: Fleet) -> Non
     assert monitor["state"] == "rolled_back" and monitor["checks"] >= before, monitor
     assert fleet.get("/v1/kill-switches/DISABLE_NEW")["active"]
     dead.start()
-    logs = "".join(node.log() for node in fleet.cluster.nodes)
     for line in ("Starting post-promotion health monitoring", "CRITICAL: Executing automatic rollback", "Flag update: DISABLE_NEW=1"):
-        assert line in logs, line
+        wait_for(line, lambda line=line: any(line in node.log() for node in fleet.cluster.nodes))
 
 
 def exports_show_the_decision(fleet: Fleet) -> None:
@@ -129,7 +137,6 @@ def silent_host_pauses_the_plan(fleet: Fleet) -> None:
     assert monitor["state"] == "escalated" and "no_sample" in monitor["reason"], monitor
     assert not fleet.get("/v1/kill-switches/DISABLE_NEW")["active"], "a switch was activated though nothing was measured"
     host = Host(fleet.cluster, "mute", "e1", error_percent=0)
-    time.sleep(1)
     fleet.run("rollout", "plan", "resume", "--plan-id", "mute")
     wait_for("a new watch", lambda: fleet.get("/v1/monitors/mute")["state"] == "watching" and fleet.checks("mute") > 0)
     fleet.run("monitor", "stop", "mute", "--reason", "seen enough")
@@ -171,9 +178,9 @@ def errors_of_a_newer_version_are_its_own(fleet: Fleet) -> None:
     hosts = [Host(fleet.cluster, "old", "e2", error_percent=0), Host(fleet.cluster, "new", "e1", error_percent=60)]
     wait_for("the rollback", lambda: fleet.phase("new") == "rolled_back")
     wait_for("a later check", lambda: fleet.checks("old") >= 5)
-    for host in hosts:
-        host.stop()
     assert fleet.phase("old") == "active" and fleet.get("/v1/monitors/old")["decision"] == "healthy", fleet.get("/v1/monitors/old")
+    for host in hosts:  # only now: silence isn't healthy
+        host.stop()
 
 
 def settings_come_from_the_environment(fleet: Fleet) -> None:

@@ -2,6 +2,7 @@
 
 Used by test_kills.py (three rounds of each) and by `tools/soak kills --rounds N`.
 """
+import concurrent.futures
 import http.client
 import random
 import threading
@@ -110,10 +111,11 @@ def check(cluster, ledger, tag):
 def round_of(cluster, whom, number, resend):
     """One round: load, kill `whom` ("leader" or "all") somewhere in the middle, restart, check."""
     ledger, tag = Ledger(), f"{whom}{number}"
-    load = threading.Thread(target=lambda: write_all(cluster, ledger, tag, resend))
-    load.start()
+    background = concurrent.futures.ThreadPoolExecutor(1)
+    load = background.submit(write_all, cluster, ledger, tag, resend)
+    background.shutdown(wait=False)
     target = WRITERS * (1 + number % 3) // 5
-    wait_for("load under way", lambda: ledger.count() >= target or not load.is_alive())
+    wait_for("load under way", lambda: ledger.count() >= target or load.done())
     victims = [cluster.wait_leader()] if whom == "leader" else list(cluster.nodes)
     for node in victims:
         node.process.kill()
@@ -121,7 +123,7 @@ def round_of(cluster, whom, number, resend):
         node.process.wait(30)
     for node in victims:
         node.start()
-    load.join()
+    load.result()  # raises what a writer has found
     cluster.wait_ready()
     check(cluster, ledger, tag)
     return len(ledger.acknowledged), len(ledger.refused), len(ledger.unknown)

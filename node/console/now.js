@@ -42,7 +42,7 @@ export async function overview() {
     title(verdict, counts.harm > 0 && "harm"), soft(basis), group(items, "harm", counts.harm),
     counts.waits > 0 && section("Waiting for someone", group(items, "waits", counts.waits)),
     counts.held > 0 && section("Kill switches that are on", group(items, "held", counts.held)),
-    open.items?.length > 0 && section("Open incidents", rows(open.items.map(incidentRow))),
+    (open.error || open.items.length > 0) && section("Open incidents", open.error ? unread(open.error) : rows(open.items.map(incidentRow))),
     section("Recent changes", changes(changed, open.items?.length === 0)),
   ];
 }

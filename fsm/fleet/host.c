@@ -145,7 +145,7 @@ bool host_key_is(struct span key)
 
 /* --- how it is --- */
 
-static enum host_health health_of(const struct host *host)
+enum host_health host_health_of(const struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count && host->silent_ms == 0; i++) {
         const struct host_artifact *row = &host->artifacts[i];
@@ -166,7 +166,7 @@ static bool count_host(void *context, struct span key, struct span value)
     arena_init(&one, HOST_ARENA_BYTES);
     if (schema_unpack(&host_schema, value, &one, &host, &error) ==
         ERROR_OK) /* who needs a damaged one says so */
-        tally[TALLY_HOSTS + health_of(&host)]++;
+        tally[TALLY_HOSTS + host_health_of(&host)]++;
     arena_done(&one);
     return true;
 }
@@ -190,7 +190,7 @@ bool host_read(struct reader reader, const char *host_id, struct arena *arena, s
     if (!reader_get_record(reader, &key, &host_schema, arena, out))
         return false;
     out->there = true;
-    out->stored_health = health_of(out);
+    out->stored_health = host_health_of(out);
     return true;
 }
 
@@ -200,7 +200,7 @@ void host_write(struct apply *apply, struct host *host)
     store_put_record(apply->store, &key, &host_schema, host);
     host_uncount(apply, host);
     host->there = true;
-    host->stored_health = health_of(host);
+    host->stored_health = host_health_of(host);
     store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health]++;
 }
 

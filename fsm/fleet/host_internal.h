@@ -6,6 +6,7 @@
 
 struct store_key host_key(const char *host_id); /* "": the prefix of all */
 void host_write(struct apply *apply, struct host *host);
+enum host_health host_health_of(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);
 /** Absent and empty are the same. */

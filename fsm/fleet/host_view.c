@@ -278,14 +278,10 @@ static json_t *host_json(struct reader reader, const struct host *host, struct a
 
 static bool is_troubled(const struct host *host)
 {
-    bool troubled = host->silent_ms != 0;
-    for (size_t i = 0; !troubled && i < host->artifact_count; i++) {
-        const struct host_artifact *row = &host->artifacts[i];
-        const enum host_end end = row->version != NULL ? host_end_of(row, &row->told) : HOST_DONE;
-        troubled =
-            end == HOST_GAVE_UP || end == HOST_UNWELL || row->told.restarts != 0 || row->told.changed_ms != 0;
-    }
-    return troubled;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].told.changed_ms != 0)
+            return true;
+    return host_health_of(host) != HEALTH_WELL;
 }
 
 static json_t *host_item(void *context, struct view *view, struct span key, struct span value,

@@ -46,6 +46,18 @@ static const char *state_of(struct fixture *fixture, const char *host_id)
     return host_says(fixture, host_id, "state");
 }
 
+static size_t count_troubled(struct fixture *fixture)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_hosts(view, &(struct page){.limit = 100}, true, &json, &error), ERROR_OK);
+    view_close(view);
+    const size_t count = json_array_size(json_object_get(json, "items"));
+    json_decref(json);
+    return count;
+}
+
 static const char *recovered(struct fixture *fixture, const char *plan_id, const char *how)
 {
     pass_time(fixture, 1000);
@@ -53,6 +65,19 @@ static const char *recovered(struct fixture *fixture, const char *plan_id, const
         run(fixture, "rollout.recover", "{\"plan_id\": \"%s\", \"reason\": \"r\"%s}", plan_id, how);
     assert_result(answer, RESULT_OK);
     return fixture_text(fixture, answer, "message");
+}
+
+/* Goal: a host is listed as troubled while what it was given by hand doesn't run well.
+ * Method: no plan has the host, so no offer has failed there. */
+static void unwell_version_by_hand_is_trouble(void **state)
+{
+    struct fleet fleet;
+    fleet_start(&fleet, *state);
+    change_by_hand(&fleet, &fleet.hosts[4], "7");
+    assert_int_equal(count_troubled(*state), 0);
+    fleet.hosts[4].unwell = true;
+    fleet_settle(&fleet);
+    assert_int_equal(count_troubled(*state), 1);
 }
 
 /* Goal: what somebody changes on a host stays, counts as it is, and is on record once for each change.
@@ -305,6 +330,7 @@ static int set_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(unwell_version_by_hand_is_trouble, set_up, fixture_tear_down),
         cmocka_unit_test_setup_teardown(change_by_hand_stays_and_is_on_record, set_up, fixture_tear_down),
         cmocka_unit_test_setup_teardown(worker_that_keeps_ending_is_named, set_up, fixture_tear_down),
         cmocka_unit_test_setup_teardown(many_changes_by_hand_share_a_record, set_up, fixture_tear_down),

@@ -30,7 +30,8 @@ struct artifact {
 
 /* The first names after the cursor, in order: one more than the page has, which says that there is a next one. */
 struct listing {
-    const char *after, *find;
+    const char *after;
+    const struct page *page;
     struct artifact **all;
     uint32_t count, count_max;
 };
@@ -46,7 +47,7 @@ static void artifact_free(struct artifact *self)
 static struct artifact *list_artifact(struct listing *self, const char *name)
 {
     uint32_t low = 0, high = self->count;
-    if (strcmp(name, self->after) <= 0 || (self->find != NULL && strcasestr(name, self->find) == NULL))
+    if (strcmp(name, self->after) <= 0 || !page_finds(self->page, span_text(name)))
         return NULL;
     while (low < high) {
         const uint32_t middle = low + (high - low) / 2;
@@ -156,8 +157,8 @@ static json_t *page_json(struct view *view, const struct listing *listing, uint3
                                             : json_null());
 }
 
-enum error_code view_artifacts(struct view *view, const char *find, const struct page *page,
-                               struct attention_time *time, struct json_t **out, struct error *error)
+enum error_code view_artifacts(struct view *view, const struct page *page, struct attention_time *time,
+                               struct json_t **out, struct error *error)
 {
     const size_t head = strlen(CURSOR_HEAD);
     if (page->limit == 0 || page->limit > PAGE_LIMIT_MAX)
@@ -170,7 +171,7 @@ enum error_code view_artifacts(struct view *view, const char *find, const struct
         return error_set(error, ERROR_CONFLICT,
                          "listing artifacts needs schema 2 of the stored state; run: autonomy migrate apply");
     struct listing listing = {.after = page->cursor == NULL ? "" : page->cursor + head,
-                              .find = find,
+                              .page = page,
                               .all = memory_zero(page->limit + 1, sizeof(struct artifact *)),
                               .count_max = page->limit + 1};
     list_released(view, &listing);

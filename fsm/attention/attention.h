@@ -64,10 +64,9 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
 
 /* --- artifacts_view.c --- */
 
-/** A page of artifacts by name; it looks at all hosts. @param find  part of the name, in any case; NULL: all */
-enum error_code view_artifacts(struct view *view, const char *find, const struct page *page,
-                               struct attention_time *time, struct json_t **out,
-                               struct error *error) MUST_USE;
+/** A page of artifacts by name; it looks at all hosts. */
+enum error_code view_artifacts(struct view *view, const struct page *page, struct attention_time *time,
+                               struct json_t **out, struct error *error) MUST_USE;
 
 /* --- release_view.c --- */
 

@@ -41,7 +41,6 @@ struct surveys {
 struct question {
     uint64_t index; /* what was applied when it came */
     const struct page *page;
-    const char *find;
 };
 
 struct surveys *surveys_new(uint64_t stale_after_ms)
@@ -193,14 +192,11 @@ enum error_code artifact_list_check(struct request *request, struct error *error
 {
     const enum error_code code = query_page(request, error);
     const struct page *page = request->parsed;
-    const char *find = request_query(request, "find");
     if (code != ERROR_OK)
         return code;
-    if (find != NULL && strlen(find) > NAME_BYTES_MAX)
+    if (page->find != NULL && strlen(page->find) > NAME_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "find: longer than %u bytes", NAME_BYTES_MAX);
-    struct question *question = note_question(request);
-    question->page = page;
-    question->find = find;
+    note_question(request)->page = page;
     return ERROR_OK;
 }
 
@@ -223,12 +219,11 @@ enum error_code artifact_list(struct request *request, struct view *view, json_t
     struct kept_page *kept =
         page_of(server_surveys(request->server),
                 arena_printf(&request->arena, "%u %zu %s%s", question->page->limit, strlen(cursor), cursor,
-                             question->find == NULL ? "" : question->find));
+                             question->page->find == NULL ? "" : question->page->find));
     struct stamp now = stamp_now(request, view);
     if (!stamp_serves(&kept->stamp, &now, request)) {
         json_t *json = NULL;
-        const enum error_code code =
-            view_artifacts(view, question->find, question->page, &now.time, &json, error);
+        const enum error_code code = view_artifacts(view, question->page, &now.time, &json, error);
         if (code != ERROR_OK)
             return code;
         json_decref(kept->json);

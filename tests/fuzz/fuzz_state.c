@@ -257,7 +257,7 @@ static void check_views(struct fsm *fsm)
     SHOW(view_preview(view, "rollout_stage", "p1/s1", "halt", &json, &error));
     SHOW(view_preview(view, "rollout_plan", "p1", "rollback", &json, &error));
     SHOW(survey(view, &json, &error));
-    SHOW(view_artifacts(view, NULL, &page, &(struct attention_time){START_MS, UINT64_MAX}, &json, &error));
+    SHOW(view_artifacts(view, &page, &(struct attention_time){START_MS, UINT64_MAX}, &json, &error));
     SHOW(view_flag(view, "f1", &json, &error));
     SHOW(view_flags(view, &page, &json, &error));
     SHOW(view_switch(view, "k1", &json, &error));

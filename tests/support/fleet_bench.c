@@ -247,7 +247,7 @@ static void read_as_console(struct bench *self, const char *plan_id)
     end_read(self, began, attention_json(survey, &cluster, time.now_ms), "/v1/attention again");
     attention_survey_free(survey);
     began = processor_ms();
-    CHECK(view_artifacts(view, NULL, &(struct page){.limit = 200}, &time, &json, &error) == ERROR_OK, "%s",
+    CHECK(view_artifacts(view, &(struct page){.limit = 200}, &time, &json, &error) == ERROR_OK, "%s",
           error.message);
     end_read(self, began, json, "/v1/artifacts");
     began = processor_ms();

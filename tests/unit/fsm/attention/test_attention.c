@@ -605,8 +605,7 @@ static void failed_read_is_no_answer(void **state)
     assert_int_not_equal(attention_survey_new(view, &time, &survey, &error), ERROR_OK);
     view_close(view);
     view = view_open(self->fsm);
-    assert_int_not_equal(view_artifacts(view, NULL, &(struct page){.limit = 1}, &time, &json, &error),
-                         ERROR_OK);
+    assert_int_not_equal(view_artifacts(view, &(struct page){.limit = 1}, &time, &json, &error), ERROR_OK);
     view_close(view);
 }
 
@@ -641,8 +640,9 @@ static const char *artifacts_at(struct fixture *self, const char *find, struct p
     struct attention_time time = {self->log->wall_ms, UINT64_MAX};
     struct error error = {0};
     json_t *json = NULL;
+    page.find = find;
     struct view *view = view_open(self->fsm);
-    const bool is_there = view_artifacts(view, find, &page, &time, &json, &error) == ERROR_OK;
+    const bool is_there = view_artifacts(view, &page, &time, &json, &error) == ERROR_OK;
     view_close(view);
     const char *text = is_there ? text_at(self, json, path) : fixture_copy(self, error.message);
     json_decref(json);

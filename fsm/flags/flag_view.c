@@ -118,6 +118,9 @@ json_t *flag_changes_json(const struct flag *flags, size_t count)
 
 /* --- lists --- */
 
+_Static_assert(FLAGS_MAX <= VIEW_PAGE_ROWS_MAX && KILL_SWITCH_ROWS_MAX <= VIEW_PAGE_ROWS_MAX,
+               "a search reads all names for one page");
+
 typedef const char *built_in_fn(size_t position); /* NULL past the last */
 
 struct name_list {

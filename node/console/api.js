@@ -13,6 +13,12 @@ export function query(values) {
 
 export const pause = ms => new Promise(goOn => setTimeout(goOn, ms));
 
+/** Waits, and then for as long as the tab is hidden. */
+export async function pauseUntilSeen(ms) {
+  await pause(ms);
+  while (document.hidden) await new Promise(goOn => document.addEventListener("visibilitychange", goOn, { once: true }));
+}
+
 function proof() {
   if (sessionStorage.token) return { Authorization: `Bearer ${sessionStorage.token}` };
   return localStorage.operator ? { "X-Autonomy-Operator": localStorage.operator } : {};

@@ -1,5 +1,5 @@
 // Which screen is read when, and whether what it shows still holds.
-import { SILENCE_MS, listen, now, pause, silence, status } from "./api.js";
+import { SILENCE_MS, listen, now, pauseUntilSeen, silence, status } from "./api.js";
 import { incident, incidents } from "./incident.js";
 import { logIn, logOut } from "./login.js";
 import { machines } from "./machines.js";
@@ -125,7 +125,7 @@ async function start() {
   } catch (error) {
     // Without a leader a node can't be sure that a token is bad, and doesn't say 401.
     show(screen, [title("Unknown", "harm"), soft(error.message), sessionStorage.token && actions(button("Use another token", logOut))]);
-    await pause(1000);
+    await pauseUntilSeen(1000);
     return start();
   }
   listen(() => { due = true; });

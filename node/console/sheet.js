@@ -4,12 +4,13 @@
 //   fields     what is asked for, [{name, label, value, optional, long, list}]; without them a reason, which begins as `why`
 //   told       {title, text, deed}: its own words, where the node isn't asked for a preview
 //   alone      another deed, for when no leader answers
+//   repeats    for a route that ignores the key: what it means that each try counts
 //   instead    {code, label, deed}: what is offered when the node refuses with that code
 //   guard      the name that has to be typed, since the deed skips a guard
 //   exposes    it may expose users
-//   follow     async () => {title, value, max, by}: how far it has got, as the state says; null: it hasn't happened
+//   follow     async () => {title, value, max, by}: how far it has got, as the state says; null: it hasn't happened. It is over when value reaches max
 //   done       its heading afterwards; or answer => the place to go to
-import { ask, optional, pause, status } from "./api.js";
+import { ask, optional, pause, pauseUntilSeen, status } from "./api.js";
 import { actions, button, soft } from "./parts.js";
 import { h, show } from "./view.js";
 import { capital, who } from "./words.js";
@@ -89,9 +90,10 @@ class Sheet {
     ], submit);
   }
 
-  /** Sends it until the outcome is known. Under one key it happens once, however often it arrives. */
+  /** Sends it until the outcome is known. Under one key it happens once, however often it arrives, unless the deed `repeats`. */
   async send(preview) {
     const headers = { "Idempotency-Key": newKey(), ...preview.token && { "X-Autonomy-Preview": preview.token } };
+    const { repeats = "It can't happen twice" } = this.deed;
     this.show("send", "Asking the cluster");
     for (let tries = 0; this.lives; tries++) {
       const answer = await optional(ask("POST", this.deed.path, { body: this.body(), headers, ms: ANSWER_MS })), { error } = answer;
@@ -101,7 +103,7 @@ class Sheet {
       const keptOut = tries > 0 && [401, 403].includes(error.status); // that says nothing of the tries before
       if (certain(error) && !keptOut) return this.refuse(error, button("Back", () => this.preview()));
       this.show("unknown", "Not known yet whether it happened",
-        [h("p", null, "Asking again. It can't happen twice, and it may still happen if you close this."), soft(error.message), actions(closer("Close"))]);
+        [h("p", null, `Asking again. ${repeats}, and it may still happen if you close this.`), soft(error.message), actions(closer("Close"))]);
       await pause(AGAIN_MS);
     }
   }
@@ -126,7 +128,8 @@ class Sheet {
       const progress = await optional(this.deed.follow()), { title, value, max, error } = progress ?? {};
       const bar = max > 0 && h("progress", { value, max, "aria-labelledby": "sheet-title" });
       if (progress) this.show("end", error ? "It was carried out. How far it has got is not known" : title, [soft(note), bar, actions(closer("Close"))]);
-      await pause(AGAIN_MS);
+      if (value >= max) return;
+      await pauseUntilSeen(AGAIN_MS);
     }
   }
 }

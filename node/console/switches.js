@@ -33,11 +33,13 @@ function turnOn(name) {
   const route = path`/v1/kill-switches/${name}`, done = `Kill switch ${name} is on`;
   async function follow() {
     const [one, reach] = await Promise.all([read(route), readReach(name)]), max = reach.clients + reach.hosts;
-    return isOn(one) ? { by: one.local?.actor ?? one.activated_by, title: `${done}. ${reachText(reach)}`, max, value: max - reach.behind - reach.hosts_behind } : null;
+    if (!isOn(one) || !reach.active) return null; // before the switch is on, nobody lags
+    return { by: one.local?.actor ?? one.activated_by, title: `${done}. ${reachText(reach)}`, max, value: max - reach.behind - reach.hosts_behind };
   }
   const told = { title: `Turn kill switch ${name} on?`, deed: "Turn it on without a majority",
     text: `No leader answers. ${status.node} turns it on by itself and tells the nodes that it reaches. It goes on record when a majority is back.` };
-  sheet({ path: `${route}/activate`, done, follow, alone: { path: `${route}/activate-here`, done, follow, told } });
+  const repeats = "Each try turns it on, even after a reset in between";
+  sheet({ path: `${route}/activate`, done, follow, alone: { path: `${route}/activate-here`, done, follow, told, repeats } });
 }
 
 function reset({ name }) {

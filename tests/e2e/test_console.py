@@ -16,6 +16,16 @@ MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 CANARY = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "manual"}]}, {"stage_id": "all"}]
 PATIENT = {"interval_ms": 900, "watch_ms": 3600000, "error_rate_bps": 6000, "degraded_bps": 500, "consecutive_failures": 100, "switch": "none"}
 
+# Counts for two of the sheet's pauses. The page's timers fire in order, however slow the machine is.
+ASKED = """const [part, hidden, done] = arguments, real = fetch, asked = [];
+const hide = value => {
+  Object.defineProperty(document, "hidden", {value, configurable: true});
+  document.dispatchEvent(new Event("visibilitychange"));
+};
+window.fetch = (url, options) => (asked.push(url), real(url, options));
+hide(hidden);
+setTimeout(() => { window.fetch = real; hide(false); done(asked.filter(url => url.includes(part))); }, 1500);"""
+
 
 def change(cluster: Cluster, method: str, path: str, **body: Any) -> Any:
     answer = cluster.client().change(method, path, body)
@@ -67,6 +77,12 @@ def test_files_are_few_and_strictly_served() -> None:
         assert b'href="console/"' in fetch("/console")[1]
 
 
+def block(browser: Browser, *patterns: str) -> None:
+    """Only requests like these fail from now on."""
+    browser.devtools("Network.enable")
+    browser.devtools("Network.setBlockedURLs", urls=patterns)
+
+
 def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
     publish(cluster, "2.5.0", monitor=PATIENT)
     wait_for("the canary", lambda: fleet.on("2.5.0") == 2)
@@ -88,8 +104,13 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
     browser.sheet("h0, h1")
     assert browser.run("return document.activeElement.id") == "sheet-title"
     browser.look("sheet")
+    fleet.hosts[1].away = True
     browser.press("Roll back 2 hosts in shop-eu")
+    browser.sheet("1 of 2 hosts is back on 2.4.0")
+    assert browser.driver.execute_async_script(ASKED, "/v1/", True) == [], "a hidden tab asks nothing"
+    fleet.hosts[1].away = False
     browser.sheet("2 of 2 hosts are back on 2.4.0")
+    assert browser.driver.execute_async_script(ASKED, "/v1/rollouts/", False) == [], "there is nothing left to follow"
     counter.stop()
     (record,) = records(cluster, "rollout.recovered")
     assert fleet.on("2.4.0") == 4 and record["actor"] == "oncall@example.com" and record["reason"].startswith("web 2.5.0 "), record
@@ -193,6 +214,9 @@ def test_a_day_with_a_bad_release() -> None:
         browser.sees("4 hosts")
         browser.verdict("No known problems")  # so soon after an election nobody knows which hosts are silent
         browser.look("calm")
+        block(browser, "*/v1/incidents*")
+        browser.sees("Not known: ", "[data-id='Open incidents']")
+        block(browser)
         keys_end_a_bad_release(browser, cluster, fleet)
         an_incident_is_opened_and_closed(browser, cluster)
         a_switch_is_turned_on_and_reset(browser, cluster)
@@ -295,10 +319,14 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         browser.sees("n1 has no majority", "#doubt")
         browser.tap("Turn on…", "DISABLE_NEW")
         browser.sheet("without a majority")
+        block(browser, "*/activate-here")
         browser.type("reason", "errors\n")
+        browser.sheet("Asking again. Each try turns it on, even after a reset in between")
+        block(browser)
         browser.sheet("Kill switch DISABLE_NEW is on")
         assert here.ask("GET", "/v1/kill-switches/DISABLE_NEW/reach").json()["active"]
-        browser.go("", "Kill switch DISABLE_NEW is on")
+        browser.go("", "Kill switches that are on")
+        browser.sees("Kill switch DISABLE_NEW is on")
         assert browser.faults() == []
 
 

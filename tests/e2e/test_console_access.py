@@ -70,7 +70,8 @@ def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
             browser.tap("Halt…")
             browser.sheet("Nothing has changed")
             assert "operator" in browser.text("dialog") and not get(cluster, "/v1/rollouts/web-2.6.0")["halted"], "it says who may"
-            browser.go("", "Not known:")  # a viewer may not read the trail, and that is not "no changes"
+            browser.go("", "Recent changes")
+            browser.sees("Not known:", "[data-id='Recent changes']")  # a viewer may not read the trail, and that is not "no changes"
             change(cluster, "DELETE", "/v1/credentials/lead@example.com", reason="a lost phone")
             browser.verdict("Log in to")
         assert browser.faults() == []

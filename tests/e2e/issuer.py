@@ -7,7 +7,6 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import subprocess
 import tempfile
 import time
@@ -15,8 +14,8 @@ import urllib.parse
 import urllib.request
 from typing import Any
 
+import npm
 from harness import Skip, wait_for
-from npm import node_modules
 
 LOOPBACK = "http://127.0.0.1:"
 
@@ -78,8 +77,7 @@ class Provider:
     def __init__(self, folder: pathlib.Path, port: int) -> None:
         self.port, self.url = port, f"{LOOPBACK}{port}"
         self.log, self.hold = folder / "issuer.log", folder / "hold-userinfo"
-        self.script = node_modules().parent / "issuer.mjs"
-        shutil.copy(pathlib.Path(__file__).with_name("issuer.mjs"), self.script)
+        self.script = npm.script("issuer.mjs")
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:

@@ -1,5 +1,6 @@
 """The official clients of tests/npm/package.json, installed once into build/npm."""
 import fcntl
+import os
 import pathlib
 import shutil
 import subprocess
@@ -27,3 +28,11 @@ def node_modules() -> pathlib.Path:
             assert run.returncode == 0, f"npm ci failed (is the npm registry reachable?):\n{run.stdout}{run.stderr}"
             installed.write_text(wanted)
     return FOLDER / "node_modules"
+
+
+def script(name: str) -> pathlib.Path:
+    """A script of this folder, put beside the clients in one step: another test may be starting it right now."""
+    path = node_modules().with_name(name)
+    fresh = path.with_suffix(f".{os.getpid()}")
+    shutil.copy(pathlib.Path(__file__).with_name(name), fresh)
+    return fresh.replace(path)

@@ -3,13 +3,12 @@
 import json
 import os
 import shlex
-import shutil
 import subprocess
 import urllib.parse
 from typing import Any
 
 import npm
-from harness import BIN, ROOT, Cluster, cli, cli_env, main, wait_for
+from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from test_flags import Programs, define, evaluate
 from test_host_flags import cluster_and_host
 from test_mcp import Server
@@ -135,8 +134,7 @@ def test_typed_words_get_the_flags_types() -> None:
 
 def test_without_a_quorum_commands_say_what_programs_get() -> None:
     """The official MCP client previews and activates; a refused command names the line that works; lists agree with evaluations."""
-    script = npm.node_modules().parent / "mcp_no_quorum.mjs"
-    shutil.copy(ROOT / "tests/e2e/mcp_no_quorum.mjs", script)
+    script = npm.script("mcp_no_quorum.mjs")
     with cluster_and_host(3, slice(2, 3)) as (cluster, host):
         node = cluster.nodes[2]
         define(cluster, {"flags": {"pay": {**ON, "safe": "off"}, "cart": {**ON, "safe": "off"}, "careless": ON}})

@@ -9,7 +9,6 @@ import pathlib
 import re
 import resource
 import selectors
-import shutil
 import socket
 import subprocess
 import tempfile
@@ -19,7 +18,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import npm
-from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
+from harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
 
 FILE: dict[str, Any] = {
     "$schema": "https://flagd.dev/schema/v0/flags.json",
@@ -63,12 +62,10 @@ class Programs:
     """A process with OpenFeature's own clients."""
 
     def __init__(self, cluster: Cluster, authorities: pathlib.Path | None = None) -> None:
-        modules = npm.node_modules()
-        shutil.copy(ROOT / "tests/e2e/ofrep.mjs", modules.parent)
+        script = npm.script("ofrep.mjs")
         self.cluster = cluster
         env = {**os.environ, **({"NODE_EXTRA_CA_CERTS": str(authorities or cluster.security.authority)} if cluster.security else {})}
-        self.process = subprocess.Popen(["node", "ofrep.mjs"], cwd=modules.parent, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        text=True)
+        self.process = subprocess.Popen(["node", script], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def do(self, *command: Any) -> Any:
         assert self.process.stdin and self.process.stdout
@@ -94,7 +91,7 @@ class Programs:
 def news(node: Node, last: str = "") -> Iterator[list[dict[str, str]]]:
     """The events of a stream as they come."""
     events: list[dict[str, str]] = []
-    streams = node.ask("POST", "/ofrep/v1/evaluate/flags", {}).json()["eventStreams"]
+    streams = wait_for("the node to answer programs", lambda: node.ask("POST", "/ofrep/v1/evaluate/flags", {}).json().get("eventStreams"))
     connection = node.connect(timeout_s=60)
     headers = {"Last-Event-ID": last} if last else {}
     connection.request("GET", streams[0]["endpoint"]["requestUri"], headers=headers)
@@ -126,7 +123,7 @@ def test_official_clients_evaluate_and_hear_of_changes() -> None:
     """The server's client gets each type, and the default in its code where the flag has none; the web client gets a change by itself."""
     with Cluster(3) as cluster, Programs(cluster) as programs:
         define(cluster, FILE)
-        follower = next(n for n in cluster.nodes if n is not cluster.leader())
+        follower = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         wait_for("the flags on the follower", lambda: follower.ask("GET", "/v1/flags/later?consistency=stale").status == 200)
         programs.connect("server", follower)
         staff = {"targetingKey": "u1", "email": "ann@example.com"}
@@ -262,7 +259,7 @@ def test_local_kill_switch_holds_without_a_quorum_and_is_on_record_afterwards() 
         with news(node) as events:
             wait_for("the event that every stream begins with", lambda: events)
             assert evaluate(node, "new-checkout", staff)["value"] is True
-            assert cli(env, "kill-switch", "activate", "none", "--local", "--reason", "errors", check=False).returncode == 1
+            assert cli(env, *"kill-switch activate none --local --reason errors --timeout 30s".split(), check=False).returncode == 1
             cli(env, "kill-switch", "activate", "DISABLE_NEW", "--local", "--reason", "errors")
             answer = evaluate(node, "new-checkout", staff)
             assert (answer["value"], answer["metadata"]["killSwitch"]) == (False, "DISABLE_NEW"), answer
@@ -293,6 +290,7 @@ def test_local_kill_switch_holds_without_a_quorum_and_is_on_record_afterwards() 
         assert late.status == 409 and "stays active" in late.json()["detail"], late
         assert cluster.client().change("POST", "/v1/kill-switches/DISABLE_NEW/reset", reset).status == 200
         wait_for("the file of the activation to be gone", lambda: not any((node.data / "switches").iterdir()))
+        cluster.wait_equal()  # the reset was sent to another node
         assert evaluate(node, "new-checkout", staff)["value"] is True
 
 
@@ -415,7 +413,7 @@ def test_bad_questions_get_answers_that_clients_know() -> None:
 def test_command_line_imports_exports_and_evaluates() -> None:
     """A file goes in and comes out as it was; a second import changes nothing, and a mistake in it nothing either."""
     with Cluster(1) as cluster, tempfile.TemporaryDirectory() as folder:
-        env, path = cli_env(cluster), pathlib.Path(folder) / "flags.json"
+        env, path = cli_env(cluster, AUTONOMY_TIMEOUT="30s"), pathlib.Path(folder) / "flags.json"
         many = {f"flag-{i}": {"state": "ENABLED", "variants": {"a": "x" * 900, "b": ""}, "defaultVariant": "a"} for i in range(150)}
         whole = {**FILE, "flags": {**FILE["flags"], **many}}  # more than one command holds
         path.write_text(json.dumps(whole))

@@ -5,8 +5,8 @@ import os
 import shutil
 import subprocess
 
-from harness import BIN, ROOT, Cluster, Skip, cli, cli_env, main
-from npm import node_modules
+import npm
+from harness import BIN, Cluster, Skip, cli, cli_env, main
 
 
 class Server:
@@ -56,8 +56,7 @@ def test_official_clients() -> None:
     """The client that says `initialize` and the one that doesn't read, preview, execute, and execute once only."""
     if not shutil.which("node"):
         raise Skip("NOT CHECKED: no node for the official clients; tools/test installs it")
-    script = node_modules().parent / "mcp_client.mjs"
-    shutil.copy(ROOT / "tests/e2e/mcp_client.mjs", script)
+    script = npm.script("mcp_client.mjs")
     with Cluster() as cluster:
         env = cli_env(cluster)
         for kind in ("older", "newer"):

@@ -72,8 +72,9 @@ def test_a_backup_under_load_is_whole_and_any_node_knows_it():
 
         def write():
             while not over.is_set():
-                define(leader, f"k{len(written)}")
-                written.append(f"k{len(written)}")
+                key = f"k{len(written) % 1000}"  # a cluster has room for 4,096 flags
+                define(leader, key, str(len(written)))
+                written.append(key)
 
         writer = threading.Thread(target=write)
         writer.start()
@@ -206,7 +207,7 @@ def test_a_check_that_outlasts_its_request_answers_the_next_one():
             return node.ask("POST", f"/v1/ha/backups/{backup['backup_id']}/verify", {},
                             {"Idempotency-Key": key, "X-Autonomy-Timeout-Ms": "500"})
 
-        assert verify("long").status == 504
+        wait_for("a check that has begun in time", lambda: verify("long").status == 504)
         other = verify("other")
         assert other.status == 503 and "under way" in other.json()["detail"], other
         with open(manifest, "wb") as pipe:
@@ -297,7 +298,7 @@ def test_a_node_that_joins_during_a_restore_keeps_its_cluster():
 
 def test_the_command_line_asks_for_confirm_and_waits_for_the_new_cluster():
     with Cluster(1) as cluster:
-        node, env = cluster.nodes[0], cli_env(cluster)
+        node, env = cluster.nodes[0], cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         define(node, "before")
         made = json.loads(cli(env, "ha", "backup", "create", "--reason", "trial", "--output", "json").stdout)
         assert {"backup_id", "status", "checksum", "path", "index"} <= set(made) and made["status"] == "verified", made

@@ -83,6 +83,7 @@ class Follower(threading.Thread):
             pass  # it broke by itself meanwhile
 
     def move_to(self, node):
+        wait_for("the follower at some node", lambda: self.sock)
         if self.nodes[-1] != node.name or not self.sock:
             self.wanted = node
             self.hang_up()
@@ -120,7 +121,8 @@ def test_a_follower_sees_every_record_once_through_leader_kills():
             client, i = cluster.client(), 0
             try:
                 while not stop.is_set():
-                    define(client, f"events.{w}.{i}", start=w)
+                    answer = client.change("PUT", "/v1/flags/PROMPT_MODE", {"value": f"events.{w}.{i}", "reason": "events"}, start=w)
+                    assert answer.status == 200, answer
                     written.append(i)
                     i += 1
             except BaseException as error:  # pylint: disable=broad-except

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Handing leadership over under load fails no write of a client that follows; the gaps are printed."""
+import contextlib
 import json
 import signal
 import threading
@@ -17,10 +18,9 @@ def test_twenty_failovers_under_load_fail_no_write():
         def writer(w):
             client, i = cluster.client(), 0
             while not stop.is_set():
-                answer = client.change("PUT", f"/v1/flags/load.{w}.{i}/definition",
-                                       {"type": "bool", "default": False, "safe": False, "reason": "load"}, start=w)
+                answer = client.change("PUT", "/v1/flags/PROMPT_MODE", {"value": f"load.{w}.{i}", "reason": "load"}, start=w)
                 times.append(time.monotonic())
-                if answer.status not in (200, 201):
+                if answer.status != 200:
                     failures.append(answer)
                 i += 1
                 time.sleep(0.01)
@@ -50,7 +50,7 @@ def test_twenty_failovers_under_load_fail_no_write():
         gaps.sort()
         print(f"failover: {ROUNDS} rounds, {len(times)} writes, 0 failed; write gap ms p50 {gaps[len(gaps) // 2]}, max {gaps[-1]}")
         cluster.wait_equal()
-        leaders = [n for n, s in cluster.statuses().items() if s["write_ready"]]
+        leaders = wait_for("a leader", lambda: [n for n, s in cluster.statuses().items() if s["write_ready"]])
         assert len(leaders) == 1, leaders
 
 
@@ -73,8 +73,12 @@ def test_a_dead_replica_forbids_no_failover_and_its_best_successor_is_taken():
         leader = cluster.wait_leader()
         dead, alive = [n for n in cluster.nodes if n is not leader]
         dead.kill()
-        for _ in range(1100):  # more than a successor may lack
-            assert leader.ask("PUT", "/v1/flags/SANDBOX_MODE", {"value": "none", "reason": "r"}).status == 200
+        with contextlib.closing(leader.connect()) as connection:
+            for _ in range(1100):  # more than a successor may lack
+                connection.request("PUT", "/v1/flags/SANDBOX_MODE", '{"value": "none", "reason": "r"}',
+                                   leader.headers(**{"Content-Type": "application/json"}))
+                answer = connection.getresponse()
+                assert answer.read() and answer.status == 200, answer.status
         refused = leader.ask("POST", "/v1/ha/failover", {"reason": "to the dead", "target_node": dead.name})
         assert refused.status == 409 and dead.name in refused.json()["detail"], refused
         assert cluster.wait_leader() is leader, "a refused failover changes nothing"

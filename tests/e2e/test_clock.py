@@ -20,6 +20,19 @@ def at(when: str) -> dict[str, str]:
     return {"LD_PRELOAD": str(FAKETIME), "FAKETIME": when, "DONT_FAKE_MONOTONIC": "1", "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
 
 
+def set_clock(file: pathlib.Path, when: str) -> None:
+    """In one step: the node may be reading it."""
+    file.with_suffix(".new").write_text(f"{when}\n")
+    file.with_suffix(".new").replace(file)
+
+
+def clock_of(file: pathlib.Path, when: str = "+0", wall_only: bool = True) -> dict[str, str]:
+    """The environment of a node whose clock follows set_clock() within a second."""
+    set_clock(file, when)
+    return {"LD_PRELOAD": at(when)["LD_PRELOAD"], "FAKETIME_TIMESTAMP_FILE": str(file), "FAKETIME_CACHE_DURATION": "1",
+            "DONT_FAKE_MONOTONIC": str(int(wall_only)), "ASAN_OPTIONS": "detect_leaks=1:verify_asan_link_order=0"}
+
+
 def test_cluster_that_was_off_for_100_days_comes_back() -> None:
     """Certificates are good for 30 days, and nobody has renewed any. Then one clock is a year off: nodes don't mind, people do."""
     later, wrong = at("+100d"), at("+400d")
@@ -48,39 +61,40 @@ def test_certificate_follows_a_clock_that_is_set() -> None:
     """The node starts a year ahead and is corrected; then its clock leaps ahead again. Clients with either clock connect."""
     with Cluster(1, secure=True) as cluster:
         node, clock = cluster.nodes[0], cluster.folder / "clock"
-        faked = {name: value for name, value in at("+0").items() if name != "FAKETIME"}
 
-        def connects(when: str) -> bool:
-            run = cli({**cli_env(cluster), **at(when)}, "ha", "status", check=False)
+        def connects(when: str, timeout: str = "2s") -> bool:
+            run = cli({**cli_env(cluster), **at(when)}, "ha", "status", "--timeout", timeout, check=False)
             return run.returncode != 3 and "certificate verification failed" not in run.stderr
 
         node.stop()
-        clock.write_text("+365d\n")
-        node.start(environment={**faked, "FAKETIME_TIMESTAMP_FILE": str(clock), "FAKETIME_CACHE_DURATION": "1"})
+        node.start(environment=clock_of(clock, "+365d"))
         wait_for("a client that is a year ahead, too", lambda: connects("+365d"))
         assert not connects("+0")
-        clock.write_text("+0\n")
+        set_clock(clock, "+0")
         wait_for("a client with the right time", lambda: connects("+0"))
-        clock.write_text("+730d\n")
+        set_clock(clock, "+730d")
         wait_for("a client that is two years ahead", lambda: connects("+730d"))
-        assert connects("+365d")
+        assert connects("+365d", "30s")
 
 
 def test_clock_set_to_tomorrow_ends_no_soak() -> None:
-    if not FAKETIME.exists():
-        raise Skip("libfaketime is not installed")
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         clock = node.folder / "clock"
-        clock.write_text("+0\n")
         node.stop()
-        node.start(environment={"LD_PRELOAD": str(FAKETIME), "FAKETIME_TIMESTAMP_FILE": str(clock), "FAKETIME_CACHE_DURATION": "1",
-                                "DONT_FAKE_MONOTONIC": "1", "ASAN_OPTIONS": "detect_leaks=1:verify_asan_link_order=0"})
+        node.start(environment=clock_of(clock))
         cluster.wait_ready()
         began_s = time.monotonic()
         assert node.ask("POST", "/v1/rollouts", PLAN).status == 201
-        clock.write_text("+86400\n")
-        wait_for("the plan to be over", lambda: node.ask("GET", "/v1/rollouts/p").json()["phase"] == "completed", 3 * SOAK_S)
+        set_clock(clock, "+86400")
+        index = "0"
+
+        def is_over() -> bool:
+            nonlocal index
+            answer = node.ask("GET", f"/v1/rollouts/p?index={index}&wait=20s")
+            index = answer.headers["X-Autonomy-Index"]
+            return bool(answer.json()["phase"] == "completed")
+        wait_for("the plan to be over", is_over, 3 * SOAK_S)
         assert time.monotonic() - began_s >= SOAK_S, "the soak ended early"
         records = [json.loads(line) for line in node.ask("GET", "/v1/audit?order=asc&limit=1000&format=jsonl").body.splitlines()]
         names = [r["event_name"] for r in records]

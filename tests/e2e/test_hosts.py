@@ -7,6 +7,7 @@ import threading
 import time
 from typing import Any
 
+from gauges import wait_gauge
 from harness import Cluster, cli, cli_env, main, wait_for
 from hosts import Fleet, Host, Waiting
 
@@ -59,7 +60,7 @@ def test_hosts_follow_plans() -> None:
 def test_undo_takes_back_what_hosts_run() -> None:
     """In a canary it asks which version is meant, and the commands that it prints do what they say; the next one goes a step further."""
     with Cluster() as cluster, Fleet(cluster, 8) as fleet:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
 
         def undo(question: str) -> list[str]:
             refused = cli(env, "rollout", "undo", "web", "--reason", "INC 7", "--yes", check=False)
@@ -152,14 +153,17 @@ def test_request_that_was_given_up_does_not_wait_on() -> None:
     with Cluster(1) as cluster:
         node, host = cluster.wait_leader(), Host(cluster, "h", "1")
         assert host.ask(node, "0s").status == 200
-        older = threading.Thread(target=host.ask, args=(node, "20s"))
+        older = threading.Thread(target=host.ask, args=(node, "25s"))
+        wait_for("the host on record", lambda: node.ask("GET", "/v1/hosts/h").status == 200)
         older.start()
-        time.sleep(0.5)
+        wait_for("the older request to be made", lambda: host.requests == 2)
+        wait_gauge(node, "autonomy_http_requests_in_flight", 2)  # with the question for it
         host.version = "2"
         assert host.ask(node, "2s").status == 200
+        older.join(10)
         assert not older.is_alive(), "the older request still waits"
-        reports = [r for r in node.ask("GET", "/v1/hosts/h").json()["artifacts"] if r["version"] == "2"]
-        assert reports and node.ask("GET", "/v1/ha/status").json()["applied_index"] < 50
+        wait_for("the newer report", lambda: [r for r in node.ask("GET", "/v1/hosts/h").json()["artifacts"] if r["version"] == "2"])
+        assert node.ask("GET", "/v1/ha/status").json()["applied_index"] < 50
 
 
 def test_host_that_installs_something_asks_less_often() -> None:

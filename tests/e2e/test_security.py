@@ -2,6 +2,7 @@
 
 The other tests run with it, too: tools/test --secure.
 """
+import contextlib
 import gzip
 import hashlib
 import http.client
@@ -21,7 +22,10 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
+from gauges import wait_gauge  # noqa: E402
 from harness import BIN, PEOPLE, ROOT, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
+from released import pages  # noqa: E402
+from test_clock import clock_of, set_clock  # noqa: E402
 
 SECRETS = [b"planted-plan-name", b"planted-reason", b"planted-flag-value"]
 
@@ -68,7 +72,7 @@ def test_nothing_readable_leaves_a_node():
     """Planted words in a plan, a reason and a flag go to the leader, over a follower, and to all disks: none is seen on the way."""
     with Cluster() as cluster:
         ports = {p for n in cluster.nodes for p in (n.port, n.wire_port)}
-        follower = next(n for n in cluster.nodes if n is not cluster.leader())
+        follower = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         with Capture(ports) as capture:
             env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=follower.url)
             cli(env, "rollout", "plan", "create", "--plan-id", "planted-plan-name", "--artifact", "checkout", "--artifact-version", "2",
@@ -87,14 +91,19 @@ def test_nothing_readable_leaves_a_node():
 
 def ask(node, token=None, path="/v1/ha/status", method="GET", headers=None, context=None):
     context = context or node.cluster.security.context()
-    connection = http.client.HTTPSConnection("127.0.0.1", node.port, timeout=10, context=context)
-    try:
-        connection.request(method, path, headers={**({"Authorization": f"Bearer {token}"} if token else {}), **(headers or {})})
-        answer = connection.getresponse()
-        is_endless = answer.getheader("Content-Type", "").startswith("text/event-stream")
-        return answer.status, "" if is_endless else answer.read().decode()
-    finally:
+    with contextlib.closing(http.client.HTTPSConnection("127.0.0.1", node.port, timeout=10, context=context)) as connection:
+        return ask_over(connection, token, path, method, headers)
+
+
+def ask_over(connection, token, path, method="GET", headers=None):
+    """A stream closes the connection; the next request opens it again."""
+    connection.request(method, path, headers={**({"Authorization": f"Bearer {token}"} if token else {}), **(headers or {})})
+    answer = connection.getresponse()
+    if answer.getheader("Content-Type", "").startswith("text/event-stream"):
+        answer.close()
         connection.close()
+        return answer.status, ""
+    return answer.status, answer.read().decode()
 
 
 def test_only_the_proven_are_served():
@@ -160,7 +169,7 @@ def test_log_in_work_and_lose_a_laptop():
         whoami = json.loads(cli(env, "rbac", "whoami", "--output", "json").stdout)
         assert (whoami["principal"], whoami["roles"], whoami["enforced"]) == ("ann@example.com", ["admin"], True), whoami
         issued = cli(env, "rbac", "token", "issue", "bob@example.com", "--reason", "on call").stdout.strip()
-        bob = {"HOME": str(cluster.folder / "bob"), "AUTONOMY_ASSUME_YES": "1"}
+        bob = {"HOME": str(cluster.folder / "bob"), "AUTONOMY_ASSUME_YES": "1", "AUTONOMY_TIMEOUT": "30s"}
         cli(bob, "login", node.url, "--pin", pin, stdin=issued)
         denied = cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r", check=False)
         assert denied.returncode == 4 and re.search("bob@example.com may not .* ann@example.com can give the role", denied.stderr), denied
@@ -221,7 +230,7 @@ def test_a_stolen_token_breaks_no_glass():
 def test_a_node_that_was_away_refuses_nobody_it_has_not_heard_of():
     """Clients take 401 and 403 as final, whichever node says it. Alone it can't tell, and says who gets in."""
     with Cluster() as cluster:
-        away = next(n for n in cluster.nodes if n is not cluster.leader())
+        away = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         away.kill()
         cluster.security.issue(cluster.wait_leader(), "ann")
         assert cluster.client().change("PUT", "/v1/roles/ann/admin", {"reason": "r"}).status == 200
@@ -236,8 +245,7 @@ def test_a_node_that_was_away_refuses_nobody_it_has_not_heard_of():
         for node in others:
             node.start()
         seen = set()
-        while 200 not in seen:
-            seen.add((answer_of(away, token) or (0, ""))[0])
+        wait_for("it to know the token", lambda: seen.add((answer_of(away, token) or (0, ""))[0]) or 200 in seen)
         assert seen <= {0, 503, 200}, seen
         assert ask(away, "aut_0000")[0] == 401
 
@@ -274,6 +282,10 @@ def test_a_certificate_of_ones_own():
     own = f"tls:\n  listen: 127.0.0.1:{port}\n  certificate: {certificate}\n  key: {company / 'node.key'}\n"
     node.config.write_text(node.config.read_text().replace("tls:\n", own))
     with cluster:
+        clock = cluster.folder / "clock"  # a node looks at the files every 30 s: the test skips that time
+        node.stop()
+        node.start(environment=clock_of(clock, wall_only=False))
+        cluster.wait_ready()
         url, home = f"https://127.0.0.1:{port}", {"HOME": str(cluster.folder / "ann"), "XDG_CONFIG_HOME": ""}
         stranger = cli(home, "login", url, check=False, stdin=cluster.security.admin)
         assert stranger.returncode == 4 and "AUTONOMY_CA_FILE" in stranger.stderr, stranger
@@ -287,9 +299,11 @@ def test_a_certificate_of_ones_own():
 
         before = shown()
         (company / "node.pem").write_text("half a certif")
+        set_clock(clock, "+30")
         wait_for("half a certificate seen", lambda: "the certificate from before is still shown" in node.log_path.read_text(), 90)
         assert shown() == before
         company_certificate(company, "127.0.0.1")
+        set_clock(clock, "+60")
         wait_for("the new one", lambda: shown() != before, 90)
         cli(home, "flags", "set", "SANDBOX_MODE=all", "--reason", "r")
         assert (cluster.folder / "ann/.config/autonomy/authority.pem").read_bytes() == authority.read_bytes()
@@ -323,21 +337,22 @@ OPEN = {"get_health", "get_health_alias", "get_live", "get_joined", "get_read_re
 def test_a_long_poll_ends_with_its_token():
     """And not with what came later."""
     with Cluster(1) as cluster:
-        node, answers = cluster.nodes[0], []
+        node = cluster.nodes[0]
         leaver = cluster.security.issue(node, "leaver@example.com")
         index = json.loads(ask(node, leaver)[1])["applied_index"]
-        poll = threading.Thread(target=lambda: answers.append(ask(node, leaver, f"/v1/flags/PROMPT_MODE?index={index + 100}&wait=9s")))
-        poll.start()
-        cli(cli_env(cluster), "rbac", "token", "revoke", "leaver@example.com", "--reason", "he left")
-        poll.join()
-        assert answers[0][0] == 401 and "while this request waited" in answers[0][1], answers
+        with contextlib.closing(node.connect(90)) as poll:
+            poll.request("GET", f"/v1/flags/PROMPT_MODE?index={index + 100}&wait=60s", headers={"Authorization": f"Bearer {leaver}"})
+            wait_gauge(node, "autonomy_readers_waiting", 1)
+            cli(cli_env(cluster), "rbac", "token", "revoke", "leaver@example.com", "--reason", "they left")
+            answer = poll.getresponse()
+            assert answer.status == 401 and b"while this request waited" in answer.read(), answer.status
 
 
 def test_each_role_may_do_what_its_permissions_say():
     """Every route with every role against a real node: refused exactly where the role lacks what the route asks for."""
     with Cluster(1) as cluster:
         node, security = cluster.nodes[0], cluster.security
-        admin, token = cli_env(cluster), security.tokens["oncall@example.com"]
+        admin, token = cli_env(cluster, AUTONOMY_TIMEOUT="30s"), security.tokens["oncall@example.com"]
         assert "first role must be admin" in cli(admin, "rbac", "assign", "x", "--role", "viewer", "--reason", "r", check=False).stderr
         people = {role: security.issue(node, f"{role}@example.com") for role in ROLES}
         cli(admin, "rbac", "assign", "oncall@example.com", "--role", "admin", "--reason", "the first")
@@ -352,15 +367,17 @@ def test_each_role_may_do_what_its_permissions_say():
             may = json.loads(ask(node, own, "/v1/whoami")[1]).get("permissions", [])
             assert bool(may) == (role not in (None, "responder", "blocked")), (role, may)
             assert ("ha:write" in may) == (role in ("operator", "admin")), (role, may)
+            connection = node.connect()  # a handshake costs more than a request
             for method, path, operation in operations:
                 wanted, name = operation.get("x-permission"), operation["operationId"]
-                status, body = ask(node, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
+                status, body = ask_over(connection, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
                 forbidden = status == 403 and '"code":"forbidden"' in body
                 no_person = role in ("agent", "client", "alertmanager", "scraper") and name == "begin_break_glass"
                 barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and status == 403 and "a only, and" in body)
                 assert role != "limited" or status >= 400 or method == "GET" or wanted in ("flags:read", "audit:read"), (method, path, body)
                 assert forbidden == (barred or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)
                 looked_at, refused = looked_at + 1, refused + forbidden
+            connection.close()
         assert looked_at > 300 and refused > 100, (looked_at, refused)
         denied = json.loads(ask(node, token, "/v1/audit?event_type=auth.access.denied&limit=1000")[1])["items"]
         assert 0 < len(denied) <= 10 * (2 + (time.monotonic() - began) // 60), f"{len(denied)} records of {refused} refusals"
@@ -424,7 +441,7 @@ def test_what_is_taken_back_stops_what_is_on_its_way():
         admin = cli_env(cluster)
         cli(admin, "rbac", "assign", "oncall@example.com", "--role", "admin", "--reason", "the first")
         cli(admin, "rbac", "assign", "tester@example.com", "--role", "operator", "--reason", "r")
-        lagging = next(n for n in cluster.nodes if n is not cluster.leader())
+        lagging = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         change = {"value": "none", "reason": "r"}
 
         def change_behind(key, *taken_back, method="PUT", path="/v1/flags/SANDBOX_MODE", body=change):
@@ -447,7 +464,7 @@ def test_what_is_taken_back_stops_what_is_on_its_way():
         revoked = change_behind("later", "token", "revoke", "tester@example.com")
         assert revoked.status in (401, 403) and b"was revoked" in revoked.body, revoked
         cluster.security.tokens.pop("tester@example.com")
-        cluster.security.issue(cluster.leader(), "tester@example.com")
+        cluster.security.issue(cluster.wait_leader(), "tester@example.com")
         revoked = change_behind("latest", "token", "revoke", "tester@example.com", method="POST", path="/v1/ha/failover", body={"reason": "r"})
         assert revoked.status in (401, 403) and b"was revoked" in revoked.body, revoked
         cluster.security.tokens.pop("tester@example.com")
@@ -463,13 +480,13 @@ def test_a_dead_kept_connection_is_not_used():
         maker = next(n for n in cluster.nodes if n.name == backup["node"])
         other = next(n for n in cluster.nodes if n is not maker)
 
-        def verify():
-            return other.ask("POST", f"/v1/ha/backups/{backup['backup_id']}/verify", {}, {"X-Autonomy-Timeout-Ms": "3000"})
+        def verify(timeout="15s"):
+            return other.ask("POST", f"/v1/ha/backups/{backup['backup_id']}/verify?timeout={timeout}", {})
 
         assert verify().status == 200
         maker.kill()
         cluster.wait_leader(other_than=maker)
-        dead = verify()
+        dead = verify("3s")  # it is answered at the deadline
         assert dead.status == 409 and dead.json()["code"] == "node_silent", dead
         maker.start()
         cluster.wait_ready()
@@ -542,7 +559,7 @@ def test_tools_up_secure():
     up = [str(ROOT / "tools/up"), "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port(2))]
     try:
         subprocess.run(up, check=True, capture_output=True, timeout=600)
-        shell = f". {folder}/env; autonomy ha failover trigger --reason 'it works' && autonomy audit query --event-type ha.failover.triggered"
+        shell = f". {folder}/env; export AUTONOMY_TIMEOUT=30s; autonomy ha failover trigger --reason 'it works' && autonomy audit query --event-type ha.failover.triggered"
         run = subprocess.run(["bash", "-c", shell], check=True, capture_output=True, text=True, timeout=60)
         assert "@localhost" in run.stdout, run.stdout
     finally:
@@ -641,7 +658,7 @@ def test_a_cluster_is_turned_over_while_it_serves():
                     kept = http.client.HTTPConnection("127.0.0.1", node.port, timeout=10)
                     assert plainly(kept, "/v1/flags/SANDBOX_MODE")[0] == 200
                     assert plainly(kept, "/v1/internal/authority")[0] == 400, "the authority's key went over the wire in clear"
-                    cluster.leader().ask("POST", "/v1/ha/failover", {"reason": "so that a node without TLS leads", "target_node": "n3"})
+                    cluster.wait_leader().ask("POST", "/v1/ha/failover", {"reason": "so that a node without TLS leads", "target_node": "n3"})
                     late = Node(cluster, 4)
                     late.security = security
                     late.configure()
@@ -650,19 +667,18 @@ def test_a_cluster_is_turned_over_while_it_serves():
                         m["name"] == "n4" and m["role"] == "voter" for m in cluster.nodes[1].status()["members"]))
         assert not writer.lost and len(writer.done) > 10, writer.lost
         cluster.security = security
-        flags = ask(cluster.nodes[2], security.tokens["tester@example.com"], "/v1/flags?limit=1000")[1]
-        assert all(f'"{key}"' in flags for key in writer.done)
+        assert set(writer.done) <= {flag["key"] for flag in pages(cluster.nodes[2], "/v1/flags")}
         late.stop()
-        assert plainly(kept, "/v1/flags/SANDBOX_MODE")[0] == 400, "who came before the end goes on without a proof"
         for port in [node.port for node in cluster.nodes]:
             wait_for("nobody to be served without encryption",
                      lambda at=port: plainly(http.client.HTTPConnection("127.0.0.1", at, timeout=10), "/v1/health")[0] == 400)
+        assert plainly(kept, "/v1/flags/SANDBOX_MODE")[0] == 400, "who came before the end goes on without a proof"
 
 
 def test_a_new_authority_while_it_serves():
     """Renewed under writes with one node away, which gets it later; who believed the old one goes on; old invitations end."""
     with Cluster() as cluster:
-        env, away = cli_env(cluster), next(n for n in cluster.nodes if n is not cluster.leader())
+        env, away = cli_env(cluster), next(n for n in cluster.nodes if n is not cluster.wait_leader())
         first, old = keys(cluster), cluster.security.admin
         assert len(first) == 1
         away.kill()
@@ -682,7 +698,7 @@ def test_a_new_authority_while_it_serves():
 
         # a leader that dies in the middle: the old one or the new one holds, the same for all, and it can be repeated
         for i in range(3):
-            leader = cluster.leader()
+            leader = cluster.wait_leader()
             renewal = threading.Thread(
                 target=lambda i=i: cli(env, "rbac", "renew-authority", "--reason", "r", "--request-id", f"half-{i}", check=False))
             renewal.start()
@@ -701,7 +717,7 @@ def test_a_new_authority_while_it_serves():
         in_the_way.rmdir()
         wait_for("all to have it", lambda: len(keys(cluster)) == 1 and keys(cluster) != before)
         cli(env, "flags", "set", "SANDBOX_MODE=none", "--reason", "r", "--request-id", "used")
-        used = cli(env, "rbac", "renew-authority", "--reason", "r", "--request-id", "used", check=False)
+        used = cli(env, "rbac", "renew-authority", "--reason", "r", "--request-id", "used", "--timeout", "30s", check=False)
         assert used.returncode == 1 and "another request" in used.stderr, used
 
         # root's way in believes the pin, however many there were; so does whoever logs in
@@ -732,7 +748,7 @@ def test_a_new_authority_outlives_a_crash_of_all():
 def test_lost_key_files():
     """A node without its own key makes another one and stays a member; one without the authority's says what to do."""
     with Cluster() as cluster:
-        node = next(n for n in cluster.nodes if n is not cluster.leader())
+        node = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         key, authority = node.data / "node.key", node.folder / "security/authority.key"
         before = key.read_bytes()
         node.stop()
@@ -822,7 +838,7 @@ def test_a_restore_brings_no_revoked_token_back():
 def test_a_removed_node_stays_out():
     """It has the authority's key, its own key, and all addresses; nobody listens."""
     with Cluster() as cluster:
-        gone = next(n for n in cluster.nodes if n is not cluster.leader())
+        gone = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         cluster.wait_equal()
         gone.kill()
         cli(cli_env(cluster), "ha", "members", "remove", gone.name, "--reason", "stolen", "--yes")

@@ -15,6 +15,7 @@ import urllib.error
 from collections.abc import Iterator
 from typing import Any
 
+from gauges import wait_gauge
 from harness import BIN, Answer, Cluster, Node, cli, cli_env, main, wait_for
 from issuer import Provider, Signer, fetch, sign_in
 
@@ -177,6 +178,7 @@ def changes_hold_at_once(world: World) -> None:
     with contextlib.closing(node.connect(90)) as poll:
         poll.request("GET", f"/v1/flags?index={1 << 40}&wait=60s", headers={"Authorization": f"Bearer {token}"})
         assert ask(node, "GET", "/v1/flags", token=token).status == 200
+        wait_gauge(node, "autonomy_readers_waiting", 1)
         world.admin("rbac", "token", "revoke", "ann@example.com", "--reason", "r")
         answer = poll.getresponse()
         assert answer.status == 401 and b"while this request waited" in answer.read()

@@ -92,7 +92,7 @@ def test_printed_configurations_hold() -> None:
             file = cluster.folder / "n4.yaml"
             file.write_text(printed.stdout)
             subprocess.run([str(BIN / "autonomyd"), "--check-config", "--config", str(file)], check=True)
-        refused = cli(cli_env(cluster), "ha", "members", "add", "n4", "--host", "0.0.0.0", check=False)
+        refused = cli(cli_env(cluster), "ha", "members", "add", "n4", "--host", "0.0.0.0", "--timeout", "30s", check=False)
         assert refused.returncode == 1 and "means every address of this host" in refused.stderr, refused
 
 

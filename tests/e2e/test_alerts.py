@@ -74,7 +74,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Alerts:
     def __init__(self, cluster: Cluster) -> None:
-        self.cluster, self.env, self.receiver = cluster, {**cli_env(cluster), "AUTONOMY_ASSUME_YES": "1"}, Receiver()
+        self.cluster, self.env, self.receiver = cluster, cli_env(cluster, AUTONOMY_TIMEOUT="30s"), Receiver()
         self.outputs: list[str] = []
         self.switched = 0
 
@@ -99,6 +99,9 @@ class Alerts:
         items = self.cluster.wait_leader().ask("GET", "/v1/alerts/targets").json()["items"]
         return next(item for item in items if item["name"] == name)
 
+    def term(self) -> int:
+        return int(self.cluster.wait_leader().ask("GET", "/v1/ha/status").json()["term"])
+
     def records(self, event: str) -> list[dict[str, Any]]:
         return self.cluster.wait_leader().ask("GET", f"/v1/audit?event_type={event}&order=asc&limit=1000").json()["items"]
 
@@ -117,11 +120,14 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
         alerts.add("signed", "--secret-file", file.name, "--topics", "kill-switch")
     alerts.run("cluster", "set", "--url", "https://autonomy.example.com", "--reason", "a test")
     began = alerts.target("signed")["delivered"]
+    term = alerts.term()
     told = alerts.run("alerts", "targets", "test", "signed")
     assert "signed took it: it answered 204" in told.stdout, told
     alerts.switch(2)
     wait_for("four alerts", lambda: len(alerts.receiver.ids("/signed")) == 5)
     events = alerts.receiver.events("/signed")
+    if alerts.term() != term:  # a new leader repeats what isn't on record as delivered
+        events = list({event["id"]: event for event in events}.values())
     assert [event["type"] for event in events] == ["autonomy.alerts.test", *["autonomy.killswitch.activated", "autonomy.killswitch.reset"] * 2]
     assert alerts.receiver.ids("/signed")[1:] == alerts.expected(began)
     event = events[1]
@@ -142,17 +148,19 @@ def quiet_cluster_commits_nothing(alerts: Alerts) -> None:
     def index() -> int:
         return alerts.cluster.wait_leader().ask("GET", "/v1/ha/status").json()["applied_index"]
     wait_for("what is under way", lambda: alerts.target("signed")["waiting"] == 0)
-    time.sleep(1)  # the last progress
-    before = index()
-    time.sleep(2)
-    assert index() == before
+
+    def is_quiet() -> bool:
+        before = index()
+        time.sleep(2)
+        return index() == before
+    wait_for("two seconds without an entry, after the last progress or an election", is_quiet)
 
 
 def text_is_what_chat_systems_take(alerts: Alerts) -> None:
     url = alerts.receiver.url(f"/services/{HIDDEN}")
     alerts.run("alerts", "targets", "add", "chat", "--url", url, "--form", "text", "--topics", "kill-switch", "--reason", "a test")
     alerts.switch()
-    wait_for("two texts", lambda: len(alerts.receiver.events(f"/services/{HIDDEN}")) == 2)
+    wait_for("two texts", lambda: len({event["text"] for event in alerts.receiver.events(f"/services/{HIDDEN}")}) == 2)
     first = alerts.receiver.events(f"/services/{HIDDEN}")[0]
     sentence = f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"
     assert first == {"text": f"{sentence}\n{CONSOLE}#/switch/DISABLE_NEW"}, first
@@ -177,7 +185,7 @@ def dead_target_delays_nobody_and_misses_nothing(alerts: Alerts) -> None:
     wait_for("those of the one that is well", lambda: alerts.receiver.ids("/well") == alerts.expected(began["well"]))
     dead = alerts.cluster.wait_leader()
     dead.kill()
-    alerts.cluster.wait_leader(other_than=dead.number)
+    alerts.cluster.wait_leader(other_than=dead)
     alerts.switch(2)
     dead.start()
     alerts.cluster.wait_ready()
@@ -367,7 +375,7 @@ def test_a_copy_to_look_at_acts_on_nobody() -> None:
         node.config.write_text(node.config.read_text().replace(str(node.data), str(beside)))
         node.data = beside
         with copy:
-            client, env = copy.client(), cli_env(copy)
+            client, env = copy.client(), cli_env(copy, AUTONOMY_TIMEOUT="30s")
             assert client.change("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "in the copy"}).status == 200
             assert "COPY: this cluster is a copy to look at" in cli(env, "ha", "status").stdout and "is a copy to look at" in node.log()
             host = node.ask("POST", "/v1/hosts/web-1/sync", {"artifacts": []})

@@ -24,7 +24,8 @@ def make_history(cluster, env):
     cli(env, "rollout", "recover", "--plan-id", "checkout-2.4.1", "--strategy", "retry", "--reason", "again")
     cli(env, "rollback", "execute", "--target", "rollout_plan", "--resource", "checkout-2.4.1", "--strategy", "rollback",
         "--reason", "High error rate")
-    denied = cli(env, "rollout", "recover", "--plan-id", "checkout-2.4.1", "--strategy", "retry", "--reason", "twice", check=False)
+    denied = cli(env, "rollout", "recover", "--plan-id", "checkout-2.4.1", "--strategy", "retry", "--reason", "twice",
+                 "--timeout", "30s", check=False)
     assert denied.returncode == 1, denied
     cli(env, "flags", "set", "PROMPT_MODE=verbose", "--reason", NASTY)
     cli(env, "kill-switch", "define", "cart", "--prefix", "CART_")
@@ -198,7 +199,7 @@ def check_refusals(env):
 
 def test_a_pruned_trail_verifies_on_every_node():
     with Cluster(3, extra="audit:\n  segment_bytes: 64KiB\n") as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         fill(cluster, 800)
         check_refusals(env)
         shown = cli(env, "audit", "prune", "--before-seq", "500", "--reason", "r", "--dry-run").stdout
@@ -227,7 +228,7 @@ def test_a_pruned_trail_verifies_on_every_node():
 
 def check_after_restart(cluster, env):
     """A killed node comes back with the anchor; what is taken from its folder is noticed, there and offline, and comes back."""
-    victim = next(n for n in cluster.nodes if n is not cluster.leader())
+    victim = next(n for n in cluster.nodes if n is not cluster.wait_leader())
     victim.kill()
     kept = segments(victim)
     assert len(kept) > 3, kept

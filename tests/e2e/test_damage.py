@@ -146,7 +146,7 @@ def test_damage_that_only_a_copy_shows_is_told_by_whose_it_is() -> None:
         source.start()
         other.start()
         wait_for("the source to know", lambda: "backup restore" in source.log())
-        assert "the source's store is damaged" in other.log()
+        wait_for("the other one to say so", lambda: "the source's store is damaged" in other.log())
         assert source.ask("GET", "/v1/flags/stored-001?consistency=stale").status == 200
         assert not set_aside(source)
 

@@ -96,7 +96,7 @@ def test_a_write_told_that_nothing_happened_never_happens():
         wait_for("load under way", lambda: len(told) > 200)
         third.process.kill()
         leader.process.kill()
-        wait_for("answers without a leader", lambda: sum(1 for s in told.values() if s in (503, 504)) >= 30)
+        wait_for("answers without a leader", lambda: sum(1 for s in list(told.values()) if s in (503, 504)) >= 30)
         stop.set()
         load.join()
         for node in (leader, third):

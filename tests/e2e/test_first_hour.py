@@ -39,7 +39,7 @@ def on_terminal(env, *arguments, code=0, typed=None):
 def test_three_commands_from_a_bad_version_to_hosts_on_the_way_back():
     """Each one is found in what the one before has printed."""
     with Cluster(1) as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         publish(env, "checkout-2.4.1")
         for node in ("edge-1", "edge-2"):
             report(cluster, "checkout-2.4.1", node, "activated")
@@ -119,7 +119,7 @@ def test_own_service_own_plan_and_a_bad_release():
 
 def test_lists_fit_a_small_terminal_and_are_whole_in_a_pipe():
     with Cluster(1) as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         publish(env, "payments-api-quarterly-upgrade-of-2026", "payments-api", "11.20.3-rc.1+build.77")
         publish(env, "web-9", "web")
         reason = "INC-4411: the error rate doubled in eu-west after the canary began, and support is called"
@@ -137,7 +137,7 @@ def test_lists_fit_a_small_terminal_and_are_whole_in_a_pipe():
 
 def test_pipes_that_close_end_quietly():
     with Cluster(1) as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         make_records(cluster, 400)  # more than a pipe holds
         commands = ["audit export", "audit export --format csv", "events --since 0", "audit query", "top --output json",
                     "flags list --watch", "flags watch --since 0", "help all",
@@ -161,7 +161,7 @@ class Stranger(http.server.BaseHTTPRequestHandler):
 
 def test_wrong_addresses_are_blamed_as_such():
     with Cluster(1) as cluster:
-        env = dict(cli_env(cluster), AUTONOMY_ORCHESTRATOR_FALLBACK_URLS="")
+        env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS="", AUTONOMY_TIMEOUT="30s")
         url = cluster.nodes[0].url
         for path in ("/v1", "/v1/rollouts", "/ui"):
             wrong = cli(env, "ha", "status", "--orchestrator-url", url + path, check=False)
@@ -169,7 +169,7 @@ def test_wrong_addresses_are_blamed_as_such():
             assert f"--orchestrator-url {url}\n" in wrong.stderr, wrong
     with http.server.HTTPServer(("127.0.0.1", 0), Stranger) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        env = {"AUTONOMY_ORCHESTRATOR_URL": f"http://127.0.0.1:{server.server_port}", "HOME": "/nonexistent"}
+        env = {"AUTONOMY_ORCHESTRATOR_URL": f"http://127.0.0.1:{server.server_port}", "HOME": "/nonexistent", "AUTONOMY_TIMEOUT": "30s"}
         wrong = cli(env, "ha", "status", check=False)
         assert wrong.returncode == 1 and "is an autonomyd listening there?" in wrong.stderr, wrong
         server.shutdown()

@@ -26,7 +26,7 @@ def test_first_node_with_a_lost_folder_founds_nothing() -> None:
         shutil.rmtree(first.data)
         first.start()
         wait_for("the first node to ask", lambda: founds(first))
-        refused = first.ask("POST", f"{SWITCH}/reset", {"reason": "r", "approver": "a@example.com", "root_cause": "c"})
+        refused = first.ask("POST", f"{SWITCH}/reset?timeout=2s", {"reason": "r", "approver": "a@example.com", "root_cause": "c"})
         assert refused.status == 503 and "will create a new cluster" in refused.json()["detail"], refused
         assert first.ask("GET", "/v1/kill-switches?consistency=stale").status == 503
         for node in others:

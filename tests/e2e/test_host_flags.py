@@ -122,7 +122,7 @@ def test_local_kill_switch_reaches_hosts_without_a_quorum() -> None:
         cluster.wait_ready()
         assert steady(lambda: programs.value("new-checkout", STAFF) is False)
         path = "/v1/kill-switches/DISABLE_NEW"
-        wait_for("the activation on record", lambda: "local" not in cluster.wait_leader().ask("GET", path).json())
+        wait_for("the activation on record", lambda: (switch := node.ask("GET", path).json()).get("active") and "local" not in switch)
         assert cluster.client().change("POST", f"{path}/reset", RESET).status == 200
         wait_for("the new checkout again", lambda: programs.value("new-checkout", STAFF) is True)
 

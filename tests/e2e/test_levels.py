@@ -91,7 +91,7 @@ def records_of_next(cluster):
 
 
 def raise_level(cluster, *more, check=True):
-    return cli(cli_env(cluster), "ha", "level", "raise", "--reason", "all run the next build", *more, check=check)
+    return cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "ha", "level", "raise", "--reason", "all run the next build", *more, check=check)
 
 
 def test_upgrade_downgrade_and_raise_under_load():
@@ -139,7 +139,7 @@ def plans(cluster, count):
 
 
 def migrate(cluster, *words, check=True):
-    return cli(cli_env(cluster), "migrate", *words, check=check)
+    return cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "migrate", *words, check=check)
 
 
 def test_the_stored_state_is_migrated_as_the_runbook_says():

@@ -44,7 +44,7 @@ def test_a_wiped_first_node_founds_no_second_cluster():
         wait_for("its old name to be held against it", lambda: "not let in yet" in first.log())
         status = first.status()
         assert not status["write_ready"] and status["cluster_id"] in (None, "", before), status
-        refused = first.ask("PUT", "/v1/flags/nowhere/definition", FLAG)
+        refused = first.ask("PUT", "/v1/flags/nowhere/definition?timeout=2s", FLAG)
         assert refused.status == 503, refused
         define(cluster.wait_leader(), "kept")
 

@@ -9,7 +9,7 @@ class Fleet:
     """A new cluster, the command line, and nodes that report by hand."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.cluster, self.env = cluster, {**cli_env(cluster), "AUTONOMY_ASSUME_YES": "1"}
+        self.cluster, self.env = cluster, cli_env(cluster, AUTONOMY_TIMEOUT="30s")
 
     def run(self, *words: str, check: bool = True, **more: str) -> Any:
         return cli({**self.env, **more}, *words, check=check)

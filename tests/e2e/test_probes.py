@@ -102,7 +102,8 @@ def test_joined_outlasts_the_quorum_but_not_a_restart() -> None:
 def test_live_ends_while_the_loop_or_the_disk_hangs() -> None:
     with supervised(1.0) as (_, node):
         def verdict() -> str:
-            return "" if is_green(node, "live") else str(node.ask("GET", "/v1/health/live").json()["reason"])
+            answer = node.ask("GET", "/v1/health/live")
+            return str(answer.json()["reason"]) if answer.status == 503 else ""
 
         wait_joined(node)
         with held(node, "epoll_wait,epoll_pwait", whole_process=False):

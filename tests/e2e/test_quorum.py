@@ -48,8 +48,8 @@ def lose_and_find(how, back):
         for cycle in (1, 2):
             leader = cluster.wait_leader()
             others = [n for n in cluster.nodes if n is not leader]
+            wait_for("health", lambda: quorum(leader)["quorum_health"] == "healthy")
             before = quorum(leader)["detected_loss_count"]
-            assert quorum(leader)["quorum_health"] == "healthy"
             for node in others:
                 how(node)
             assert_lost(leader, others)

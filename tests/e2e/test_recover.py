@@ -294,13 +294,13 @@ def test_kill_in_the_middle_leaves_the_old_state_or_the_new_one():
         for node in cluster.nodes:
             node.kill()
         forced = 0
-        for attempt in range(20):
+        for delay_s in [0.002 * i for i in range(20)] + [0.04 * 2**i for i in range(9)]:  # a busy disk needs the long ones
             run = subprocess.Popen([str(BIN / "autonomyd"), "recover", "force-quorum", "--config", str(first.config),
                                     "--cluster-id", cluster_id, *REASON], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
             for line in run.stdout:
                 if line.startswith("Compare before"):  # the write is next
                     break
-            time.sleep(attempt * 0.002)
+            time.sleep(delay_s)
             run.kill()
             run.communicate()
             plan = recover(first, "--dry-run").stdout

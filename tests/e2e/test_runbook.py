@@ -102,7 +102,7 @@ def test_runbook_rolls_a_bad_plan_back():
                                "--strategy rollback --reason \"INCIDENT-$(date +%Y%m%d): elevated error rate on canary nodes\"")
         assert recovered["new_phase"] == "rolled_back", recovered
         assert recovered["previous_phase"] == "active", recovered
-        again = shell.run("autonomy rollout recover --plan-id \"$PLAN_ID\" --strategy retry --reason again", check=False)
+        again = shell.run("autonomy rollout recover --plan-id \"$PLAN_ID\" --strategy retry --reason again --timeout 30s", check=False)
         assert again.returncode == 1 and "rolled_back" in again.stderr, again
 
         # Phase 1b: cancel a plan that no node has activated
@@ -166,7 +166,7 @@ def test_terminal_action_without_confirmation_is_refused_and_names_the_command()
     with Shell() as shell:
         shell.exports = {"AUTONOMY_OPERATOR": "oncall@example.com"}
         shell.create_plan("careful")
-        run = shell.run("autonomy rollout recover --plan-id careful --strategy rollback --reason 'no confirmation'", check=False)
+        run = shell.run("autonomy rollout recover --plan-id careful --strategy rollback --reason 'no confirmation' --timeout 30s", check=False)
         assert run.returncode == 2 or run.returncode == 1, run
         assert "--yes" in run.stderr, run.stderr
         phase = shell.run("autonomy rollout plan describe --plan-id careful --output json | jq -r .phase").stdout.strip()
@@ -190,7 +190,7 @@ def test_the_page_about_full_disks_on_a_full_disk():
     sections = ["\n".join(re.findall(r"^```sh\n(.*?)^```$", text, re.M | re.S)) for text in re.split(r"^## ", page, flags=re.M)[1:]]
     assert len(sections) == 3 and all(sections), sections
     with small_disk() as (cluster, node):
-        env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", **cli_env(cluster))
+        env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", **cli_env(cluster, AUTONOMY_TIMEOUT="30s"))
         curl = curl_with_token(cluster, cli_env(cluster))
 
         def run(script):

@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, free_base_port, in_parallel, main
+from harness import BIN, ROOT, free_base_port, in_parallel, main, wait_for
 
 PRESET = ["--release"] if "/release/" in str(BIN) else []
 
@@ -23,6 +23,12 @@ def status(folder, node):
     url = (folder / node / "url").read_text().strip()
     with urllib.request.urlopen(url + "/v1/ha/status", timeout=10) as answer:
         return json.load(answer)
+
+
+def has_voters(folder, count):
+    """Without waiting: tools/up has, until the leader knew of them. The others hear of it later."""
+    voters = {f"n{i}": "voter" for i in range(1, count + 1)}
+    return any({m["name"]: m["role"] for m in status(folder, name)["members"]} == voters for name in voters)
 
 
 def pids(folder):
@@ -43,10 +49,11 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
     try:
         tool("up", "--dir", str(folder), "--base-port", base, *PRESET)
         first = pids(folder)
-        assert {m["name"] for m in status(folder, "n2")["members"]} == {"n1", "n2", "n3"}
+        assert has_voters(folder, 3)
         tool("up", "--dir", str(folder))
         assert pids(folder) == first, "what runs is left alone"
         subprocess.run(["kill", "-9", str(first["n2"])], check=True)
+        wait_for("its end", lambda: not runs(first["n2"]))
         tool("up", "--dir", str(folder))
         second = pids(folder)
         assert second["n2"] != first["n2"] and second["n1"] == first["n1"] and second["n3"] == first["n3"]
@@ -55,8 +62,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
             assert name in env, name
         cluster_id = status(folder, "n1")["cluster_id"]
         tool("up", "--dir", str(folder), "--nodes", "5")
-        grown = {m["name"]: m["role"] for m in status(folder, "n5")["members"]}
-        assert grown == {f"n{i}": "voter" for i in range(1, 6)}, "three grow to five voters"
+        assert has_voters(folder, 5), "three grow to five voters"
         assert pids(folder) == second, "and run on"
         tool("down", "--dir", str(folder))
         assert [p for p in second.values() if runs(p)] == []

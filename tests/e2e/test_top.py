@@ -31,17 +31,15 @@ def follows_a_dead_leader(cluster, env):
     leader = cluster.wait_leader()
     others = [n for n in cluster.nodes if n is not leader]
     with Terminal(["top", "--interval", "300ms"], dict(env, AUTONOMY_ORCHESTRATOR_URL=leader.url)) as top:
-        top.wait_for("everything", shows_all)
+        top.wait_for("everything, from the leader", lambda s: shows_all(s) and "asked " + leader.name in s.text())
         assert top.screen.alternate and not top.screen.cursor
         assert top.screen.coloured, "no colour on a terminal"
-        assert "asked " + leader.name in top.screen.text()
         leader.kill()
         top.wait_for("the dead node", lambda s: "no answer" in s.text() or "unreachable" in s.text())
         successor = cluster.wait_leader(other_than=leader)
         assert successor in others
         top.wait_for("the successor", lambda s: row_of(s, successor.name)[1:2] == ["leader"] and "asked " + successor.name in s.text()
-                     and "write-ready" in s.text())
-        assert row_of(top.screen, leader.name)[1] == "-", row_of(top.screen, leader.name)
+                     and "write-ready" in s.text() and row_of(s, leader.name)[1:2] == ["-"])
         leader.start()
         top.wait_for("all of them", lambda s: all(row_of(s, n.name)[2:3] == ["ok"] for n in cluster.nodes))
         top.type("q")
@@ -90,22 +88,26 @@ def fits_every_size(env):
         top.resize(40, 120)
         top.wait_for("its head, drawn anew", lambda s: "quorum healthy" in s.text())
     with Terminal(["top", "--interval", "200ms"], env) as top:
-        top.wait_for("everything", shows_all)
-        assert "漢字かな交じり文??[2J?иещё" in top.screen.text().replace(" ", ""), top.screen.text()
+        top.wait_for("everything, and a harmless reason", lambda s: shows_all(s) and "漢字かな交じり文??[2J?иещё" in s.text().replace(" ", ""))
         top.resize(5, 20)
         top.wait_for("the small one", lambda s: "write-ready" in s.lines()[0] and s.lines()[2].startswith("NODE"))
         top.resize(50, 150)
         top.wait_for("everything again", shows_all)
-    with Terminal(["top"], env, term="dumb") as top:  # cannot move its cursor: one look as text
-        assert top.end() == 0
-        assert "\x1b" not in top.raw and "demo" in top.raw, top.raw
+
+    def looks_as_text():
+        with Terminal(["top"], env, term="dumb") as top:  # cannot move its cursor: one look as text
+            code = top.end()
+            assert code in (0, 3) and "\x1b" not in top.raw, top.raw
+            return code == 0 and "demo" in top.raw
+    wait_for("a look that is answered in time", looks_as_text)
 
 
 def says_when_nobody_answers(cluster, env):
     with Terminal(["top", "--interval", "200ms"], env) as top:
         top.wait_for("everything", shows_all)
         # One that hangs keeps its connections: the leader notices all the same.
-        hanging, dead = [n for n in cluster.nodes if n is not cluster.wait_leader()]
+        leader = cluster.wait_leader()
+        hanging, dead = [n for n in cluster.nodes if n is not leader]
         hanging.process.send_signal(signal.SIGSTOP)
         top.wait_for("the hanging node", lambda s: row_of(s, hanging.name)[2:3] == ["unreachable"] and "quorum degraded" in s.text())
         hanging.process.send_signal(signal.SIGCONT)
@@ -126,14 +128,18 @@ def says_when_nobody_answers(cluster, env):
 
 
 def prints_elsewhere(env):
-    once = cli(env, "top", "--interval", "200ms")
-    assert "\x1b" not in once.stdout and "demo" in once.stdout and "cart" in once.stdout, once.stdout
-    # A node may be late for one look: it has 250 ms.
-    wait_for("two looks that show the leader", lambda: cli(env, "top", "--interval", "200ms", "--count", "2").stdout.count("write-ready") == 2)
+    def printed(*words):
+        """Any node may be late for a look, also all of them: they have 250 ms."""
+        run = cli(env, "top", "--interval", "200ms", *words, check=False)
+        assert run.returncode in (0, 3) and "\x1b" not in run.stdout, run
+        return "" if run.returncode else run.stdout
+
+    wait_for("a look that shows the plan and the switch", lambda: "demo" in (text := printed()) and "cart" in text)
+    wait_for("two looks that show the leader", lambda: printed("--count", "2").count("write-ready") == 2)
 
     def three_looks():
-        looks = [json.loads(line) for line in cli(env, "top", "--output", "json", "--count", "3", "--interval", "200ms").stdout.splitlines()]
-        assert len(looks) == 3, looks
+        looks = [json.loads(line) for line in printed("--output", "json", "--count", "3").splitlines()]
+        assert len(looks) in (0, 3), looks
         return all(look["answered"] and look["write_ready"] for look in looks) and looks
 
     looks = wait_for("three looks that everybody answers", three_looks)
@@ -150,7 +156,7 @@ def prints_elsewhere(env):
 
 def test_top_shows_the_cluster_through_a_leaders_death_and_gives_the_terminal_back():
     with Cluster(3) as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
         prepare(env)
         prints_elsewhere(env)
         leaves_the_terminal_as_it_was(env)

@@ -109,7 +109,7 @@ def a_screen_outlives_the_servers(cluster, env):
         watch.type("q")
         assert watch.end() == 0
         watch.given_back()
-    with Terminal(["flags", "get", "NO_SUCH", "--watch"], env) as watch:  # a wrong name is no reason to take the screen
+    with Terminal(["flags", "get", "NO_SUCH", "--watch", "--timeout", "30s"], env) as watch:  # a wrong name is no reason to take the screen
         assert watch.end() == 1
         assert "NO_SUCH" in watch.raw and "\x1b[?1049h" not in watch.raw, watch.raw
 
@@ -133,7 +133,7 @@ def test_watch_prints_changes_and_draws_screens_through_dead_nodes():
         cli(env, "incident", "open", "something to look at")
         every_status_command_is_watched(env)
         a_change_is_one_line(cluster, env)
-        the_end_says_why(env)
+        the_end_says_why({**env, "AUTONOMY_TIMEOUT": "30s"})
         a_screen_outlives_the_servers(cluster, env)
         a_plan_that_is_over_ends_its_watch(env)
 

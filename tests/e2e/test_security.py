@@ -559,7 +559,8 @@ def test_tools_up_secure():
     up = [str(ROOT / "tools/up"), "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port(2))]
     try:
         subprocess.run(up, check=True, capture_output=True, timeout=600)
-        shell = f". {folder}/env; export AUTONOMY_TIMEOUT=30s; autonomy ha failover trigger --reason 'it works' && autonomy audit query --event-type ha.failover.triggered"
+        shell = (f". {folder}/env; export AUTONOMY_TIMEOUT=30s; "
+                 "autonomy ha failover trigger --reason 'it works' && autonomy audit query --event-type ha.failover.triggered")
         run = subprocess.run(["bash", "-c", shell], check=True, capture_output=True, text=True, timeout=60)
         assert "@localhost" in run.stdout, run.stdout
     finally:

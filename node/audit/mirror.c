@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/disk.h"
 #include "base/file.h"
+#include "base/gzip.h"
 #include "base/logger.h"
 #include "node/audit/segments.h"
 
@@ -90,6 +91,29 @@ static bool segment_scan(struct mirror *self, uint64_t first, FILE *file, uint64
     return good;
 }
 
+/** The newest segment is a compressed one when those after it were lost. Nothing is appended to it: the next record
+ * begins a segment. @return ERROR_NOT_FOUND when it was damaged, and is removed */
+static enum error_code compressed_resume(struct mirror *self, uint64_t first, struct error *error)
+{
+    char path[SEGMENT_PATH_BYTES];
+    uint64_t good_bytes = 0;
+    segment_compressed_path(self->folder, first, path);
+    FILE *file = gzip_open(path);
+    if (!file)
+        return io_error(error, "can't open", path);
+    const bool readable = segment_scan(self, first, file, &good_bytes);
+    const bool failed = !readable && errno != EBADMSG;
+    const bool whole = readable && good_bytes > 0 && feof(file);
+    fclose(file);
+    if (failed)
+        return error_set(error, ERROR_IO, "audit mirror: can't read %s", path);
+    if (whole)
+        return ERROR_OK;
+    self->written_seq = 0;
+    self->has_hash = false;
+    return unlink(path) == 0 ? ERROR_NOT_FOUND : io_error(error, "can't remove", path);
+}
+
 /** Opens the segment that begins with `first` and cuts off what isn't whole. @return ERROR_NOT_FOUND when
  * nothing was left. */
 static enum error_code segment_resume(struct mirror *self, uint64_t first, struct error *error)
@@ -99,7 +123,7 @@ static enum error_code segment_resume(struct mirror *self, uint64_t first, struc
     segment_path(self->folder, first, path);
     FILE *file = fopen(path, "re");
     if (!file)
-        return io_error(error, "can't open", path);
+        return errno == ENOENT ? compressed_resume(self, first, error) : io_error(error, "can't open", path);
     bool good = segment_scan(self, first, file, &good_bytes);
     fclose(file);
     if (!good)

@@ -1,5 +1,5 @@
 /* The audit trail as JSON lines in a folder, so that jq works when the cluster doesn't:
- * DATA_DIR/audit/NNNNNNNNNN.jsonl.
+ * DATA_DIR/audit/NNNNNNNNNN.jsonl. Older segments may be compressed meanwhile (compressor.h).
  *
  * The store is the truth, and this is a copy of it. What a crash took from its end is written again from the
  * store. A line reaches the page cache before its change is answered, so it survives the process, but not

@@ -1,7 +1,9 @@
 /* How fast the audit trail is checked: makes a trail through the state machine and its mirror, then walks
  * both as GET /v1/audit/verify and `autonomy audit verify --audit-dir` do. Run by tools/bench verify.
  *
- *   audit_bench FOLDER RECORDS      FOLDER is there and empty; prints one JSON object */
+ *   audit_bench FOLDER RECORDS [SEGMENT_BYTES]      FOLDER is there and empty; prints one JSON object
+ *
+ * With a size for the segments, it then compresses the folder as audit.compress does, and checks it again. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -11,10 +13,12 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/disk.h"
 #include "base/hash.h"
 #include "fsm/commands.h"
 #include "fsm/fsm.h"
 #include "node/audit/mirror.h"
+#include "node/audit/segments.h"
 #include "tools/autonomy/audit_folder.h"
 
 #define GROUP         1000u
@@ -73,7 +77,7 @@ static bool to_mirror(void *context, const struct audit_record *record)
     return true;
 }
 
-static void generate(struct fsm *fsm, const char *folder, uint64_t records)
+static void generate(struct fsm *fsm, const char *folder, uint64_t records, uint64_t segment_bytes)
 {
     struct error error = {0};
     struct mirror *mirror = NULL;
@@ -83,7 +87,7 @@ static void generate(struct fsm *fsm, const char *folder, uint64_t records)
         done += left < GROUP ? left : GROUP;
     }
     CHECK(fsm_flush(fsm, &error) == ERROR_OK, "%s", error.message);
-    CHECK(mirror_open(folder, SEGMENT_BYTES, &mirror, &error) == ERROR_OK, "%s", error.message);
+    CHECK(mirror_open(folder, segment_bytes, &mirror, &error) == ERROR_OK, "%s", error.message);
     struct view *view = view_open(fsm);
     CHECK(view_audit(view, NULL, true, 0, to_mirror, mirror, &error) == ERROR_OK, "%s", error.message);
     view_close(view);
@@ -140,21 +144,37 @@ static json_t *walk_folder(const char *path)
     return json;
 }
 
+static json_t *compress_folder(const char *path)
+{
+    static const _Atomic bool never;
+    struct error error = {0};
+    size_t count = 0;
+    const uint64_t before = disk_folder_bytes(path), began_us = cpu_us();
+    CHECK(segments_compress(path, 0, &never, &count, &error) == ERROR_OK, "%s", error.message);
+    const uint64_t used_us = cpu_us() - began_us;
+    return json_pack("{s:I, s:I, s:I, s:f, s:o}", "segments", (json_int_t)count, "bytes_before",
+                     (json_int_t)before, "bytes_after", (json_int_t)disk_folder_bytes(path), "cpu_seconds",
+                     (double)used_us / 1e6, "folder", walk_folder(path));
+}
+
 int main(int argc, char **argv)
 {
-    uint64_t records = 0;
+    uint64_t records = 0, segment_bytes = SEGMENT_BYTES;
     char state[1024], mirror[1024];
     struct error error = {0};
     struct fsm *fsm = NULL;
-    if (argc != 3 || !parse_u64(argv[2], 100000000u, &records) || records == 0) {
-        fprintf(stderr, "usage: audit_bench FOLDER RECORDS\n");
+    if (argc < 3 || argc > 4 || !parse_u64(argv[2], 100000000u, &records) || records == 0 ||
+        (argc == 4 && !parse_size(argv[3], &segment_bytes))) {
+        fprintf(stderr, "usage: audit_bench FOLDER RECORDS [SEGMENT_BYTES]\n");
         return 2;
     }
     snprintf(state, sizeof state, "%s/state", argv[1]);
     snprintf(mirror, sizeof mirror, "%s/audit", argv[1]);
     CHECK(fsm_open(state, true, &fsm, &error) == ERROR_OK, "%s", error.message);
-    generate(fsm, mirror, records);
+    generate(fsm, mirror, records, segment_bytes);
     json_t *json = json_pack("{s:o, s:o}", "state", walk_state(fsm), "folder", walk_folder(mirror));
+    if (argc == 4)
+        json_object_set_new(json, "compressed", compress_folder(mirror));
     fsm_close(fsm);
     json_dumpf(json, stdout, JSON_INDENT(2));
     putchar('\n');

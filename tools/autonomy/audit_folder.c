@@ -11,11 +11,13 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/gzip.h"
 #include "base/schema/schema.h"
 
 #define BLOCK_BYTES        (1024u * 1024u) /* read at once */
 #define TEXT_BYTES         (BLOCK_BYTES + AUDIT_LINE_BYTES_MAX + 1u)
-#define SEGMENT_NAME_BYTES 16u /* ten digits, ".jsonl" */
+#define SEGMENT_NAME_BYTES 16u          /* ten digits, ".jsonl" */
+#define UNPACKED_BYTES_MAX (512u << 20) /* of a compressed segment; no node makes a larger one */
 
 struct audit_folder {
     char *path;
@@ -25,8 +27,8 @@ struct audit_folder {
 
 static bool segment_name(const char *name)
 {
-    return strlen(name) == SEGMENT_NAME_BYTES && strspn(name, "0123456789") == 10 &&
-           strcmp(name + 10, ".jsonl") == 0;
+    return strspn(name, "0123456789") == 10 &&
+           (strcmp(name + 10, ".jsonl") == 0 || strcmp(name + 10, ".jsonl.gz") == 0);
 }
 
 static int by_name(const void *a, const void *b)
@@ -34,23 +36,37 @@ static int by_name(const void *a, const void *b)
     return strcmp(a, b);
 }
 
+static void sort_names(struct audit_folder *self)
+{
+    uint32_t kept = 0;
+    if (self->count > 0)
+        qsort(self->names, self->count, sizeof *self->names, by_name);
+    for (uint32_t i = 0; i < self->count; i++)
+        if (kept == 0 || strcmp(self->names[i], self->names[kept - 1]) != 0)
+            memmove(self->names[kept++], self->names[i], sizeof *self->names);
+    self->count = kept;
+}
+
+/* Adds the plain name of each segment. */
 static enum error_code read_names(struct audit_folder *self, DIR *folder, struct error *error)
 {
     const struct dirent *entry;
+    const uint32_t known = self->count;
+    rewinddir(folder);
     while ((entry = readdir(folder))) {
         if (!segment_name(entry->d_name))
             continue;
-        if (self->count == AUDIT_SEGMENTS_MAX)
+        if (self->count - known == AUDIT_SEGMENTS_MAX)
             return error_set(error, ERROR_TOO_BIG, "%s: more than %u segments", self->path,
                              AUDIT_SEGMENTS_MAX);
         if (self->count == self->capacity) {
             self->capacity = self->capacity ? self->capacity * 2 : 16;
             self->names = memory_resize(self->names, self->capacity * sizeof *self->names);
         }
-        memcpy(self->names[self->count++], entry->d_name, SEGMENT_NAME_BYTES + 1);
+        memcpy(self->names[self->count], entry->d_name, SEGMENT_NAME_BYTES);
+        self->names[self->count++][SEGMENT_NAME_BYTES] = '\0';
     }
-    if (self->count > 0)
-        qsort(self->names, self->count, sizeof *self->names, by_name);
+    sort_names(self);
     return ERROR_OK;
 }
 
@@ -63,6 +79,8 @@ enum error_code audit_folder_open(const char *path, struct audit_folder **out, s
     struct audit_folder *self = memory_zero(1, sizeof *self);
     self->path = text_copy(path);
     enum error_code code = read_names(self, folder, error);
+    if (code == ERROR_OK) /* one pass can miss both names of a segment that its node is compressing */
+        code = read_names(self, folder, error);
     closedir(folder);
     if (code == ERROR_OK)
         *out = self;
@@ -88,8 +106,11 @@ uint32_t audit_folder_segments(const struct audit_folder *self)
 /* --- lines --- */
 
 struct segment {
-    const char *name;
+    char name[SEGMENT_NAME_BYTES + sizeof ".gz"];
     bool last; /* of the folder: its last line may be torn */
+    bool compressed;
+    const char *damage;    /* why the rest of a compressed one can't be read; NULL: it can */
+    struct bytes unpacked; /* all of a compressed one, to be read from its end */
     FILE *file;
     char *text;        /* blocks of the file */
     size_t from, upto; /* forwards: what of them was read and not yet taken */
@@ -100,12 +121,24 @@ static enum error_code segment_open(const struct audit_folder *self, uint32_t nu
                                     struct error *error)
 {
     char path[4096];
-    if ((size_t)snprintf(path, sizeof path, "%s/%s", self->path, self->names[number]) >= sizeof path)
-        return error_set(error, ERROR_INVALID, "audit folder %s: the path is too long", self->path);
-    *out = (struct segment){
-        .name = self->names[number], .last = number + 1 == self->count, .file = fopen(path, "re")};
-    if (!out->file)
-        return error_set(error, ERROR_IO, "%s: %s", path, strerror(errno));
+    char compressed[sizeof path + sizeof ".gz"];
+    if ((size_t)snprintf(path, sizeof path, "%s/%s", self->path, self->names[number]) >= sizeof path) {
+        (void)error_set(error, ERROR_INVALID, "audit folder %s: the path is too long", self->path);
+        return ERROR_INVALID;
+    }
+    snprintf(compressed, sizeof compressed, "%s.gz", path);
+    *out = (struct segment){.file = fopen(path, "re")};
+    out->compressed = !out->file && errno == ENOENT;
+    if (out->compressed)
+        out->file = gzip_open(compressed);
+    if (!out->file) {
+        (void)error_set(error, ERROR_IO, "%s: %s", out->compressed && errno != ENOENT ? compressed : path,
+                        strerror(errno));
+        return ERROR_IO;
+    }
+    snprintf(out->name, sizeof out->name, "%s%s", self->names[number], out->compressed ? ".gz" : "");
+    out->last = number + 1 == self->count && !out->compressed;
+    bytes_init(&out->unpacked, 0);
     out->text = memory_new(TEXT_BYTES);
     arena_init(&out->arena, 16ul * AUDIT_LINE_BYTES_MAX);
     return ERROR_OK;
@@ -114,12 +147,30 @@ static enum error_code segment_open(const struct audit_folder *self, uint32_t nu
 static enum error_code segment_close(const struct audit_folder *self, struct segment *segment,
                                      struct error *error)
 {
-    bool failed = ferror(segment->file) != 0;
+    bool failed = ferror(segment->file) != 0 && !segment->damage;
     fclose(segment->file);
+    bytes_done(&segment->unpacked);
     free(segment->text);
     arena_done(&segment->arena);
     return failed ? error_set(error, ERROR_IO, "%s/%s: it can't be read", self->path, segment->name)
                   : ERROR_OK;
+}
+
+/* The next block of the file. @return its length; 0: there is no more */
+static size_t segment_read(struct segment *segment, char *out)
+{
+    if (ferror(segment->file))
+        return 0;
+    const size_t length = fread(out, 1, BLOCK_BYTES, segment->file);
+    if (segment->compressed && ferror(segment->file) && errno == EBADMSG)
+        segment->damage = "the compressed file is damaged or cut short";
+    return length;
+}
+
+/* @return false when the walk wants no more */
+static bool tell_damage(const struct segment *segment, struct audit_walk *walk)
+{
+    return !segment->damage || walk->damaged(walk->context, segment->name, segment->damage);
 }
 
 /* Reads one line as a record. @param json  NULL: nobody asks for it  @return false after writing why */
@@ -178,7 +229,7 @@ static bool read_block(struct segment *segment)
     if (left > AUDIT_LINE_BYTES_MAX)
         left = AUDIT_LINE_BYTES_MAX + 1;
     memmove(segment->text, segment->text + segment->from, left);
-    const size_t fresh = fread(segment->text + left, 1, BLOCK_BYTES, segment->file);
+    const size_t fresh = segment_read(segment, segment->text + left);
     segment->from = 0;
     segment->upto = left + fresh;
     return fresh > 0;
@@ -203,7 +254,7 @@ static bool next_line(struct segment *segment, struct span *line, bool *ended)
             continue;
         *line = span_of(segment->text, segment->upto);
         segment->from = segment->upto;
-        return line->bytes > 0;
+        return line->bytes > 0 && !segment->damage;
     }
 }
 
@@ -216,7 +267,7 @@ static bool walk_forwards(struct segment *segment, struct audit_walk *walk)
         snprintf(where, sizeof where, "%s:%llu", segment->name, (unsigned long long)number);
         more = take_line(segment, line, ended, where, walk);
     }
-    return more;
+    return more && tell_damage(segment, walk);
 }
 
 enum error_code audit_folder_walk(struct audit_folder *self, struct audit_walk *walk, struct error *error)
@@ -262,8 +313,32 @@ static size_t take_block(struct segment *segment, size_t length, long offset, bo
     }
 }
 
+/* A compressed stream can't seek: its content in memory takes its place. @return false: nothing can be read */
+static bool unpack_segment(struct segment *segment)
+{
+    struct bytes *unpacked = &segment->unpacked;
+    for (size_t length; (length = segment_read(segment, segment->text)) > 0;) {
+        if (unpacked->length + length > UNPACKED_BYTES_MAX) {
+            segment->damage = "it is too large to be read from its end: gunzip it";
+            break;
+        }
+        bytes_append(unpacked, segment->text, length);
+    }
+    if (unpacked->length == 0 || (ferror(segment->file) && !segment->damage))
+        return false;
+    fclose(segment->file);
+    segment->file = fmemopen(unpacked->data, unpacked->length, "r");
+    CHECK(segment->file, "no memory for a stream");
+    return true;
+}
+
 static bool walk_backwards(struct segment *segment, struct audit_walk *walk)
 {
+    const bool readable = !segment->compressed || unpack_segment(segment);
+    if (!tell_damage(segment, walk))
+        return false;
+    if (!readable)
+        return true;
     size_t carried = 0; /* the end of a line whose beginning stands in an earlier block */
     bool ended = false;
     long position = fseek(segment->file, 0, SEEK_END) == 0 ? ftell(segment->file) : -1;

@@ -1,4 +1,5 @@
 /* A node's audit folder, read without the node: segments NNNNNNNNNN.jsonl, one record a line, oldest first.
+ * A segment may be compressed, as NNNNNNNNNN.jsonl.gz; where both files exist, the plain one counts.
  *
  * Reading streams, forwards or from the end: a record lives until the visitor returns. The last line of the
  * last segment may be torn (the node was killed while it wrote); that is told, and is no failure. */

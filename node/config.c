@@ -50,7 +50,7 @@ struct raw_wire {
     const char *listen, *advertise;
 };
 struct raw_audit {
-    const char *segment_bytes;
+    const char *segment_bytes, *keep, *compress;
 };
 struct raw_rollout {
     const char *stuck_after, *monitor;
@@ -143,6 +143,8 @@ static const struct setting settings[] = {
             "0", false),
     SETTING("audit.segment_bytes", KIND_BYTES, audit.segment_bytes, audit_segment_bytes, 4096, 16 * GIB,
             "64MiB", false),
+    SETTING("audit.keep", KIND_DURATION, audit.keep, audit_keep_ms, 0, 36500ull * 24u * HOUR_MS, "0", false),
+    SETTING("audit.compress", KIND_BOOL, audit.compress, audit_compress, 0, 1, "false", false),
     SETTING("rollout.stuck_after", KIND_DURATION, rollout.stuck_after, rollout_stuck_after_ms, 1000,
             720ull * HOUR_MS, "1h", false),
     SETTING("rollout.monitor", KIND_TEXT, rollout.monitor, rollout_monitor, 1, 1024, NULL, false),
@@ -191,7 +193,8 @@ static const struct field tls_fields[] = {WRITTEN(raw_tls, dir),    WRITTEN(raw_
                                           WRITTEN(raw_tls, listen), WRITTEN(raw_tls, certificate),
                                           WRITTEN(raw_tls, key),    WRITTEN(raw_tls, advertise_url)};
 SECTION_SCHEMA(tls);
-static const struct field audit_fields[] = {WRITTEN(raw_audit, segment_bytes)};
+static const struct field audit_fields[] = {WRITTEN(raw_audit, segment_bytes), WRITTEN(raw_audit, keep),
+                                            WRITTEN(raw_audit, compress)};
 SECTION_SCHEMA(audit);
 static const struct field rollout_fields[] = {WRITTEN(raw_rollout, stuck_after),
                                               WRITTEN(raw_rollout, monitor)};

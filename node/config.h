@@ -50,6 +50,8 @@ struct config {
     uint64_t reserve_bytes;
     uint64_t transfer_bytes_per_s; /* 0: no bound */
     uint64_t audit_segment_bytes;
+    uint64_t audit_keep_ms; /* whole days; 0: records stay until they are pruned by hand */
+    bool audit_compress;
     uint64_t rollout_stuck_after_ms;
     char *rollout_monitor; /* settings of health monitors, "production error_rate_bps=10%"; NULL: none */
     char *ofrep_origins;   /* of web pages that may evaluate flags; NULL: none */

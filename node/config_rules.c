@@ -7,6 +7,10 @@
 #include "node/config_host.h"
 #include "node/config_text.h"
 
+#define DAY_MS                 (24ull * 3600u * 1000u)
+#define AUDIT_KEEP_DAYS_MIN    7u   /* as long as the trail holds an alert for its target */
+#define COMPRESSED_SEGMENT_MIB 256u /* a query of the folder holds a compressed segment in memory */
+
 static void check_exposure(struct source *source, const struct config *config)
 {
     const char *exposed = !address_is_loopback(config->api_listen)    ? "api.listen"
@@ -163,6 +167,21 @@ static void check_needs(struct source *source, const struct config *config)
                CONFIG_MEMORY_BYTES_MIN >> 20);
 }
 
+/** A bare number is seconds, and `12m` is minutes: either would delete the whole trail. */
+static void check_audit(struct source *source, const struct config *config)
+{
+    const uint64_t keep_ms = config->audit_keep_ms;
+    if (keep_ms != 0 && (keep_ms < AUDIT_KEEP_DAYS_MIN * DAY_MS || keep_ms % DAY_MS != 0))
+        refuse(
+            source, "audit.keep",
+            "audit.keep: this would delete records after %llu seconds; write whole days, at least %u, like "
+            "400d, or 0 to keep all records",
+            (unsigned long long)(keep_ms / 1000), AUDIT_KEEP_DAYS_MIN);
+    if (config->audit_compress && config->audit_segment_bytes > (uint64_t)COMPRESSED_SEGMENT_MIB << 20)
+        refuse(source, "audit.compress", "audit.compress: it needs an audit.segment_bytes of at most %uMiB",
+               COMPRESSED_SEGMENT_MIB);
+}
+
 void config_complete(struct source *source, struct config *config)
 {
     check_schemes(source, config);
@@ -174,4 +193,5 @@ void config_complete(struct source *source, struct config *config)
     check_exposure(source, config);
     check_own_tls(source, config);
     check_needs(source, config);
+    check_audit(source, config);
 }

@@ -30,6 +30,7 @@ struct leader {
     uint64_t tick_again_ms;
     uint64_t deadline_index, deadline_ms; /* of the state, as of that index */
     struct membership *membership;
+    struct retention *retention;
     bool closing_action;
     uint64_t action_index, action_seen_ms; /* an open one, and since when it has been seen */
     uint64_t own_action;
@@ -180,6 +181,7 @@ struct leader *leader_open(struct service *service)
     struct leader *self = memory_zero(1, sizeof *self);
     self->service = service;
     self->membership = membership_open(service);
+    self->retention = retention_open(service);
     return self;
 }
 
@@ -196,11 +198,19 @@ void leader_turn(struct leader *self)
     tick(self);
     membership_turn(self->membership);
     finish_actions(self);
+    retention_turn(self->retention);
+}
+
+const struct retention_wait *leader_prune_wait(const struct leader *self)
+{
+    return retention_waiting(self ? self->retention : NULL);
 }
 
 void leader_close(struct leader *self)
 {
-    if (self)
-        membership_close(self->membership);
+    if (!self)
+        return;
+    membership_close(self->membership);
+    retention_close(self->retention);
     free(self);
 }

@@ -1,8 +1,8 @@
 /* The room of leadership and members. This file is what only the leader does, on a timer.
  *
  * The leader lets time pass in the state (a tick at its earliest deadline), looks after the membership
- * (membership.h), and finishes what its predecessors left open. All of it is a command or a change of the
- * membership, so doing it twice, or on two nodes, is harmless.
+ * (membership.h), prunes expired audit records (retention.h), and finishes what its predecessors left open.
+ * All of it is a command or a change of the membership, so doing it twice, or on two nodes, is harmless.
  *
  * The room owns what the leader has under way, the file of quorum losses (quorum.h), and the way of a node
  * into its cluster (join.h, bootstrap_check.h).
@@ -12,6 +12,8 @@
 
 #include <stdint.h>
 
+#include "node/membership/retention.h"
+
 struct service;
 struct leader;
 
@@ -20,6 +22,9 @@ struct leader *leader_open(struct service *service);
  * ready. */
 void leader_turn(struct leader *self);
 void leader_close(struct leader *self);
+
+/** Why expired audit records aren't being pruned. @param self  may be NULL */
+const struct retention_wait *leader_prune_wait(const struct leader *self);
 
 /** An operation of this process will close the action that was requested at `index`: leave it alone.
  * @param index  0: none will */

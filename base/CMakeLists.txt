@@ -4,7 +4,7 @@
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/schema/*.c)
 list(FILTER sources EXCLUDE REGEX "/(disk|worker|resolver|tarball|tarball_reader|tarball_unpack|http_call)\\.c$")
 add_library(autonomy_base STATIC ${sources})
-target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML)
+target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML PkgConfig::ZLIB)
 target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERSION}")
 
 add_library(autonomy_disk STATIC disk.c)

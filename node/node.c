@@ -23,6 +23,7 @@
 #include "base/reaper.h"
 #include "base/version.h"
 #include "node/alerts/alerts.h"
+#include "node/audit/compressor.h"
 #include "node/audit/mirror_feed.h"
 #include "node/backup/jobs.h"
 #include "node/fleet/hosts.h"
@@ -238,6 +239,7 @@ void node_on_publish(uv_timer_t *handle)
     skip_report_turn(self->skip_report);
     if (!self->service.stopping)
         flush_turn(self->flush);
+    compressor_turn(self->compressor);
     damage_turn(&self->damage);
     backup_jobs_turn(self->backups);
     monitors_turn(self->monitors);
@@ -273,6 +275,9 @@ static void describe(void *context, struct service_status *out)
 {
     struct node *self = context;
     out->backup_newest_ms = backup_jobs_newest_ms(self->backups);
+    const struct retention_wait *wait = leader_prune_wait(self->leader);
+    out->prune_waiting = wait->records;
+    memcpy(out->prune_wait, wait->why, sizeof out->prune_wait);
     out->alert_targets_failing = alerts_failing(self->alerts);
     out->hang_ms = supervisor_hang_ms(&self->supervisor);
     if (join_is_returning(self->join) && !out->founding[0])

@@ -25,6 +25,7 @@ struct alerts;
 struct backup_jobs;
 struct bootstrap_check;
 struct client_call;
+struct compressor;
 struct detector;
 struct flush;
 struct hosts;
@@ -59,6 +60,7 @@ struct node {
     struct issuers *issuers;
     struct rehearsals rehearsals;
     struct flush *flush;
+    struct compressor *compressor;
     struct hosts *hosts;
     struct silence *silence;
     struct reach *reach;

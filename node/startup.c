@@ -14,6 +14,7 @@
 #include "base/resolver.h"
 #include "base/worker.h"
 #include "node/alerts/alerts.h"
+#include "node/audit/compressor.h"
 #include "node/audit/mirror_feed.h"
 #include "node/backup/access_today.h"
 #include "node/backup/copy.h"
@@ -511,6 +512,8 @@ static enum error_code fetching_open(struct node *self, struct error *error)
          service->checkpoints = checkpoints_open(service->config->data_dir, service->state,                  \
                                                  service->store_worker, service->clock))                     \
     PART(flush, flush, self->flush = flush_open(service->state, service->store_worker, service->clock))      \
+    PART(compressor, compressor,                                                                             \
+         (void)!compressor_open(&self->loop, service->clock, service->config, &self->compressor, error))     \
     PART(leader, leader, self->leader = leader_open(service))                                                \
     PART(alerts, alerts, self->alerts = alerts_open(service))                                                \
     PART(issuers, issuers, self->issuers = issuers_open(service))                                            \

@@ -524,6 +524,9 @@ static const struct metric table[] = {
           FIELD(READ_U64, node.mirror_seq)),
     GAUGE("audit_mirror_failed", "", "", "1 while this node's audit folder can't be written.",
           FIELD(READ_BOOL, node.mirror_failed)),
+    GAUGE("audit_prune_waiting", "", "",
+          "On the leader: records older than audit.keep that it isn't pruning.",
+          FIELD(READ_U64, node.prune_waiting)),
 
     GAUGE("store_bytes", "bytes", "", "Disk space used by the state.", FIELD(READ_U64, usage.store_bytes)),
     GAUGE("log_bytes", "bytes", "", "Disk space used by the log.", FIELD(READ_U64, usage.log_bytes)),

@@ -159,6 +159,9 @@ static const char *const mirror_names[] = {"ok", "behind", "failed", "damaged"};
     ROW(YES_NO, "mirror_failed", json_boolean(node->mirror_failed))                                          \
     ROW(TEXT, "mirror_damage", status_text(node->mirror_damage),                                             \
         .help = "what was missing when the node started", OR_NULL)                                           \
+    ROW(COUNT, "prune_waiting", status_u64(node->prune_waiting),                                             \
+        .help = "on the leader: records older than audit.keep that it isn't pruning")                        \
+    ROW(TEXT, "prune_wait", status_text(node->prune_wait), .help = "why it isn't", OR_NULL)                  \
     ROW(TIME, "queried_at", status_time(node->wall_ms))
 static const struct field audit_fields[] = {AUDIT(DESCRIBED)};
 const struct schema health_audit_shape = SHAPE("audit health", audit_fields);

@@ -234,6 +234,8 @@ struct service_status {
     uint64_t mirror_seq; /* audit records in this node's mirror folder */
     bool mirror_failed;
     char mirror_damage[256]; /* what was missing of it when the node started; "": nothing */
+    uint64_t prune_waiting;  /* expired audit records that this node, as leader, isn't pruning */
+    char prune_wait[320];    /* why; "": nothing waits */
     uint64_t audit_seq;      /* audit records in the state */
     uint64_t break_glass;    /* roles that somebody took for a while, and nobody else has looked at yet */
     uint64_t active_switches;

@@ -67,6 +67,7 @@ OWNERS = {
     r"microhttpd\.h": ["node/http/*", "node/serve/serve.c"],
     r"curl/.*|base/http_call\.h": ["base/http_call.[ch]", "node/client/*", "node/state/transfer_http.c", "node/edge/*", "node/relay/courier*", "tools/autonomy/*", "tools/autonomy/mcp/*"],
     r"yaml\.h": ["base/document*.c"],
+    r"zlib\.h": ["base/gzip.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
     r"gnutls/.*": ["base/hash.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "base/jwt.c", "tools/load/channel.c"],

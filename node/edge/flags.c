@@ -166,6 +166,14 @@ void edge_flags_turn(struct edge_flags *self)
     keep_changed(self);
 }
 
+uint64_t edge_flags_next_turn_ms(const struct edge_flags *self)
+{
+    const uint64_t now_ms = clock_now_ms(&self->clock);
+    const uint64_t due_ms =
+        self->write_ms != 0 && self->write_ms < self->until_ms ? self->write_ms : self->until_ms;
+    return due_ms > now_ms ? due_ms - now_ms : 0;
+}
+
 bool edge_flags_tags(const struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
                      char seen[EDGE_FLAGS_TAG_BYTES])
 {

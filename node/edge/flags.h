@@ -36,8 +36,10 @@ bool edge_flags_tags(const struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTE
 void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only);
 /** A node has answered: the lease begins anew. */
 void edge_flags_heard(struct edge_flags *self);
-/** Looks at the time; call it every second. */
+/** Does what is due by now. */
 void edge_flags_turn(struct edge_flags *self);
+/** How long it is until something is due; 0: now. */
+uint64_t edge_flags_next_turn_ms(const struct edge_flags *self);
 
 /* What programs and people ask: any thread. */
 

@@ -29,7 +29,7 @@
 #define BACKOFF_MIN_MS   1000u
 #define BACKOFF_MAX_MS   30000u
 #define FIRST_LOOK_MS    5000u /* for the workers that ran before this start */
-#define TURN_MS          1000u /* between two looks at what time brings */
+#define TURN_MS          1000u /* between two looks at a token that has to be renewed */
 #define ANSWER_BYTES_MAX (1024u * 1024u + 2 * FLAG_FILE_BYTES_MAX) /* a text in JSON has more quotes */
 #define MEMORY           (8u * 1024u * 1024u + FLAG_FILE_BYTES_MAX)
 
@@ -142,6 +142,13 @@ static void forget_wakes(const struct sync *self)
     (void)!read(agent_wake_fd(self->agent), &count, sizeof count);
 }
 
+/** How long this thread may sleep, but for what libcurl waits for. */
+static int sleep_ms(const struct sync *self, uint64_t max_ms)
+{
+    const uint64_t flags_ms = edge_flags_next_turn_ms(agent_flags(self->agent));
+    return (int)(flags_ms < max_ms ? flags_ms : max_ms);
+}
+
 enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED, OUTCOME_UNPROVEN /* 401 */ };
 
 static void renew_if_due(struct sync *self)
@@ -183,7 +190,8 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
     CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
     while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
            !agent_is_stopping(self->agent) && agent_changes(self->agent) == changes) {
-        (void)curl_multi_poll(self->multi, &wake, 1, TURN_MS, NULL);
+        const uint64_t max_ms = self->renewal.report.ends_ms != 0 ? TURN_MS : WAIT_S * 1000 + MARGIN_MS;
+        (void)curl_multi_poll(self->multi, &wake, 1, sleep_ms(self, max_ms), NULL);
         edge_flags_turn(agent_flags(self->agent));
         forget_wakes(self);
     }
@@ -243,6 +251,7 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     set_trust(self, &pinned, &call);
     CURL *curl = pinned.curl = http_call_prepare(NULL, &call);
     curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
+    curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 0L); /* else libcurl wakes up every second to measure */
     enum outcome outcome = perform(self, curl, changes, &result);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     if (outcome == OUTCOME_ANSWERED)
@@ -337,7 +346,7 @@ static void pause_for(struct sync *self, uint64_t ms, uint64_t changes)
         struct pollfd wake = {.fd = agent_wake_fd(self->agent), .events = POLLIN};
         if (agent_is_stopping(self->agent) || agent_changes(self->agent) != changes)
             return;
-        (void)poll(&wake, 1, (int)(end_ms - now < TURN_MS ? end_ms - now : TURN_MS));
+        (void)poll(&wake, 1, sleep_ms(self, end_ms - now));
         edge_flags_turn(agent_flags(self->agent));
         forget_wakes(self);
     }

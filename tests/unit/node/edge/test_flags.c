@@ -115,9 +115,12 @@ static void lease_ends_once_nobody_answers(void **state)
         assert_value(flags, "\"value\":true");
         edge_flags_heard(flags);
     }
+    assert_int_equal(edge_flags_next_turn_ms(flags), LEASE_S * 1000);
     time_ms += LEASE_S * 1000;
+    assert_int_equal(edge_flags_next_turn_ms(flags), 0);
     edge_flags_turn(flags);
     assert_value(flags, "\"value\":false");
+    assert_true(edge_flags_next_turn_ms(flags) > LEASE_S * 1000); /* nothing is due any more */
     edge_flags_heard(flags);
     edge_flags_turn(flags);
     assert_value(flags, "\"value\":false");
@@ -181,6 +184,7 @@ static void full_disk_is_told(void **state)
     assert_int_equal(mkdir(folder, 0700), 0);
     edge_flags_turn(flags);
     assert_false(is_written(flags));
+    assert_int_equal(edge_flags_next_turn_ms(flags), 10000);
     time_ms += 10000; /* it tries again by itself */
     edge_flags_turn(flags);
     assert_true(is_written(flags));

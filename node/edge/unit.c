@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -12,7 +13,6 @@
 #include "node/edge/unit_internal.h"
 
 #define DATA          "data"
-#define LOOK_MS       500u /* how often the worker is looked at */
 #define HELD_PAUSE_MS 100u
 #define ROOM_MS       5000u /* how long somebody waits for room */
 #define DISK_PAUSE_MS 5000u /* after the disk refused the journal */
@@ -96,7 +96,7 @@ bool unit_still_wants(void *context)
     if (wants && now >= self->look_at_ms) {
         activate_look(self);
         drift_look(self);
-        self->look_at_ms = now + LOOK_MS;
+        self->look_at_ms = now + UNIT_LOOK_MS;
     }
     return wants;
 }
@@ -382,11 +382,14 @@ static void give_room(struct unit *self)
     pthread_mutex_unlock(&self->lock);
 }
 
-static void follow_restart(struct unit *self)
+/** @return whether a restart is ordered that has yet to begin, or has just begun */
+static bool follow_restart(struct unit *self)
 {
-    if (!restart_follow(self))
+    const bool is_ordered = restart_follow(self);
+    if (!is_ordered)
         hold_end(self);
     sweep(self);
+    return is_ordered;
 }
 
 static void *run(void *context)
@@ -394,12 +397,13 @@ static void *run(void *context)
     struct unit *self = context;
     (void)keepers_end_check(&self->keepers); /* of an agent that was killed */
     while (!unit_is_stopping(self)) {
+        bool is_idle = false;
         if (self->journal.step != STEP_RESTING)
             activate_finish(self);
         else if (take_offer(self))
             deal(self);
         else
-            follow_restart(self);
+            is_idle = !follow_restart(self);
         unit_publish(self, UNIT_RESTING);
         if (self->journal.step == STEP_RESTING)
             activate_watch(self);
@@ -409,12 +413,23 @@ static void *run(void *context)
             drift_look(self);
         if (self->journal.step == STEP_RESTING)
             give_room(self);
-        pause_until(self, self->journal.step == STEP_RESTING ? LOOK_MS : DISK_PAUSE_MS);
+        const uint64_t pause_ms = self->journal.step != STEP_RESTING ? DISK_PAUSE_MS
+                                  : is_idle                          ? rest_until_due(self)
+                                                                     : UNIT_LOOK_MS;
+        if (pause_ms > 0)
+            pause_until(self, pause_ms);
     }
     return NULL;
 }
 
 /* --- from any thread --- */
+
+/** The lock is held. */
+static void wake_thread(struct unit *self)
+{
+    pthread_cond_broadcast(&self->wake);
+    (void)eventfd_write(self->wake_fd, 1);
+}
 
 static enum error_code open_folders(struct unit *self, struct error *error)
 {
@@ -459,6 +474,7 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     arena_init(&self->arena, ARTIFACT_MEMORY);
     pthread_mutex_init(&self->lock, NULL);
     pthread_cond_init(&self->wake, NULL);
+    self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     unit_publish(self, UNIT_RESTING);
     restart_recall(self);
     const int failed = pthread_create(&self->thread, NULL, run, self);
@@ -471,7 +487,7 @@ void unit_stop(struct unit *self)
 {
     pthread_mutex_lock(&self->lock);
     self->stopping = true;
-    pthread_cond_signal(&self->wake);
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -482,6 +498,8 @@ void unit_join(struct unit *self)
 
 void unit_free(struct unit *self)
 {
+    if (self->wake_fd >= 0)
+        close(self->wake_fd);
     pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
     arena_done(&self->arena);
@@ -534,7 +552,7 @@ void unit_want(struct unit *self, const struct offer *offer, bool held)
         *wanted = *offer;
     else if (offer || !held)
         *wanted = (struct offer){0};
-    pthread_cond_signal(&self->wake);
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -555,7 +573,7 @@ enum error_code unit_command(struct unit *self, const struct offer *offer, struc
                          self->name, wanted->release.version);
     else
         *wanted = *offer;
-    pthread_cond_signal(&self->wake);
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
     return code;
 }
@@ -566,7 +584,7 @@ void unit_ask_room(struct unit *self, enum room kind)
     self->room_bytes = 0;
     self->room_asked = self->report.doing == UNIT_RESTING ? kind : ROOM_NONE;
     self->room_until_ms = clock_monotonic_ms() + ROOM_MS;
-    pthread_cond_broadcast(&self->wake);
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -586,7 +604,7 @@ void unit_repair(struct unit *self)
 {
     pthread_mutex_lock(&self->lock);
     self->repairs_asked++;
-    pthread_cond_signal(&self->wake);
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
 }
 

@@ -7,7 +7,8 @@
 #include "node/edge/keepers.h"
 #include "node/edge/unit.h"
 
-#define DOWNLOAD ".part" /* how the name of a download ends */
+#define DOWNLOAD     ".part" /* how the name of a download ends */
+#define UNIT_LOOK_MS 500u    /* how often the worker is looked at; but see rest.c */
 
 /** Who wants something: somebody on this host comes first. */
 enum wish { WISH_HERE, WISH_CONTROL_PLANE, WISHES };
@@ -18,6 +19,7 @@ struct unit {
     char folder[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES], journal_path[PATH_TEXT_BYTES];
     char archives[PATH_TEXT_BYTES], seals[PATH_TEXT_BYTES];
     pthread_t thread;
+    int wake_fd; /* written with each `wake`, for rest_until_due(); -1: there was no descriptor, and it never rests */
 
     pthread_mutex_t lock; /* of these: */
     pthread_cond_t wake;
@@ -111,3 +113,6 @@ void activate_describe(char out[DETAIL_BYTES], const char *reason, const char *r
 void activate_relink(struct unit *self);
 /** Puts back what somebody has changed in the version in use, when it is time to look. */
 void drift_look(struct unit *self);
+/** After a turn in which nothing was wanted: sleeps while there is nothing to see.
+ * @return how long to pause before the next turn; UNIT_LOOK_MS at most */
+uint64_t rest_until_due(struct unit *self);

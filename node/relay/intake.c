@@ -61,7 +61,8 @@ struct intake {
     size_t of_stream, of_look; /* files that were taken in */
     struct error hitch;        /* why a file wasn't, in this look */
     struct error stuck_why;
-    bool left; /* there may be files aside */
+    bool left;     /* there may be files aside */
+    bool is_empty; /* the last look met no file to take, and nothing happened meanwhile */
     uint64_t
         rests_until_ms; /* files can't be removed and would be copied again and again, or looks cost much */
     uint64_t tell_ms;   /* the next warning comes then at the earliest */
@@ -279,6 +280,7 @@ static bool visit_file(void *context, const struct intake_file *file)
     struct intake *self = context;
     struct error error = {0};
     const enum error_code code = take(self, file, &error);
+    self->is_empty = false;
     if (code != ERROR_OK && code != ERROR_NOT_FOUND) {
         self->hitch = error;
         intake_blame(&self->hitch, file->stream, file->name);
@@ -354,19 +356,27 @@ size_t intake_look(struct intake *self)
                                .aside_first = self->left};
     if (clock_monotonic_ms() < self->rests_until_ms) {
         quiet_listen(self->quiet, clock_monotonic_ms());
+        self->is_empty = false;
         return 0;
     }
-    const uint64_t began_ms = thread_cpu_ms();
+    const uint64_t began_ms = thread_cpu_ms(), news = quiet_news(self->quiet);
     self->hitch = (struct error){0};
     self->of_look = 0;
     self->left = false;
+    self->is_empty = true;
     intake_walk(&walk);
     self->left = self->left || walk.met_aside;
+    self->is_empty = self->is_empty && !self->left && quiet_news(self->quiet) == news;
     note_trouble(self, &walk);
     const uint64_t used_ms = thread_cpu_ms() - began_ms, rest_ms = used_ms * IDLE_FACTOR;
     if (self->of_look == 0 && used_ms > IDLE_CPU_MS && self->rests_until_ms < clock_monotonic_ms())
         self->rests_until_ms = clock_monotonic_ms() + (rest_ms < REST_MS ? rest_ms : REST_MS);
     return self->of_look;
+}
+
+int intake_rest_fd(const struct intake *self)
+{
+    return self->is_empty ? quiet_fd(self->quiet) : -1;
 }
 
 uint64_t intake_stuck(const struct intake *self)

@@ -25,6 +25,9 @@ void intake_close(struct intake *self);
 void intake_stop(struct intake *self);
 /** Takes in some of what is there. @return how many files; 0: there was nothing to do */
 size_t intake_look(struct intake *self);
+/** After a look that found the outbox empty: a descriptor that is readable once a program on this host has put something
+ * there. @return -1: a file waits, or may have been missed; look again soon */
+int intake_rest_fd(const struct intake *self);
 /** Why files stay in the outbox; "": none does, as far as it is known. */
 void intake_trouble(struct intake *self, char out[ERROR_MESSAGE_BYTES]);
 /** How many files there will never be taken, such as links, or those of a stream that no peer takes. */

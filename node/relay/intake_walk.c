@@ -261,6 +261,7 @@ static void meet_stream(struct intake_walk *self, int outbox, const char *entry)
 void intake_walk(struct intake_walk *self)
 {
     const struct dirent *entry;
+    (void)quiet_watch(self->quiet, self->settings->outbox); /* for new streams */
     DIR *outbox = opendir(self->settings->outbox);
     if (!outbox && errno != ENOENT) {
         (void)path_error(&self->example, self->settings->outbox);
@@ -271,4 +272,5 @@ void intake_walk(struct intake_walk *self)
     while ((entry = readdir(outbox)))
         meet_stream(self, dirfd(outbox), entry->d_name);
     closedir(outbox);
+    quiet_listen(self->quiet, clock_monotonic_ms()); /* also when there is no stream */
 }

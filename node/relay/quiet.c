@@ -27,6 +27,7 @@ struct quiet {
     int events;   /* -1: there are none */
     bool crowded; /* since quiet_listen() */
     uint64_t listened_ms;
+    uint64_t news;
     struct waiting files[QUIET_PLACES];
 };
 
@@ -98,8 +99,9 @@ static struct waiting *find(struct quiet *self, uint64_t key, bool looked_at, ui
 
 int quiet_watch(struct quiet *self, const char *folder)
 {
-    const int watch =
-        inotify_add_watch(self->events, folder, IN_MOVED_TO | IN_MODIFY | IN_CLOSE_WRITE | IN_ONLYDIR);
+    const int watch = inotify_add_watch(self->events, folder,
+                                        IN_CREATE | IN_MOVED_TO | IN_MODIFY | IN_CLOSE_WRITE | IN_ONLYDIR);
+    self->news += watch < 0;
     uint64_t sum = 1;
     for (const char *at = folder; *at; at++)
         sum = mix(sum, (unsigned char)*at);
@@ -109,6 +111,9 @@ int quiet_watch(struct quiet *self, const char *folder)
 
 static void note_event(struct quiet *self, const struct inotify_event *event, uint64_t now_ms)
 {
+    self->news++;
+    if (event->mask & IN_CREATE) /* it only ends a rest */
+        return;
     struct waiting *file = event->len > 0 && event->name[0] != '.'
                                ? find(self, key_of(event->wd, event->name), false, now_ms)
                                : NULL;
@@ -132,6 +137,16 @@ void quiet_listen(struct quiet *self, uint64_t now_ms)
             note_event(self, event, now_ms);
             at += (ssize_t)(sizeof *event + event->len);
         }
+}
+
+uint64_t quiet_news(const struct quiet *self)
+{
+    return self->news;
+}
+
+int quiet_fd(const struct quiet *self)
+{
+    return self->events;
 }
 
 enum writers quiet_writers(int fd)

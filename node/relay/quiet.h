@@ -23,6 +23,10 @@ void quiet_close(struct quiet *self);
 int quiet_watch(struct quiet *self, const char *folder);
 /** Takes in what has happened. To be called before files are looked at. */
 void quiet_listen(struct quiet *self, uint64_t now_ms);
+/** Goes up with each event that was taken in, and whenever a folder can't be watched. */
+uint64_t quiet_news(const struct quiet *self);
+/** Readable when quiet_listen() has something to take in. */
+int quiet_fd(const struct quiet *self);
 /** @param fd  the file, open for reading @param now  how it is */
 bool quiet_is_done(struct quiet *self, int folder, const char *name, int fd, const struct stat *now,
                    uint64_t now_ms);

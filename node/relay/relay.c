@@ -2,9 +2,12 @@
 
 #include <errno.h>
 #include <jansson.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -18,7 +21,7 @@
 #define BATCH_BYTES_MIN 65536u
 #define BATCH_S         10u /* what goes at a time takes about so long at most, when there is a rate */
 #define ENDPOINT_BATCH  16u
-#define LOOK_MS         200u   /* between two looks at an empty outbox */
+#define LOOK_MS         200u   /* between two looks at the outbox that take nothing */
 #define TIDY_MS         60000u /* between two writes of the counts, and the like */
 #define BEHIND_MS       600000u
 #define LISTEN_MS       5000u /* between two tries */
@@ -43,8 +46,10 @@ void relay_wake(struct relay *self, bool now)
 {
     dispatch_wake(&self->dispatch, now);
     pthread_mutex_lock(&self->lock);
+    self->is_resting = false;
     pthread_cond_broadcast(&self->wake);
     pthread_mutex_unlock(&self->lock);
+    (void)eventfd_write(self->wake_fd, 1);
 }
 
 static void follow(struct relay *self, const struct relay_orders *orders)
@@ -245,7 +250,7 @@ static void *work(void *context)
         if (job != DISPATCH_NOTHING)
             continue;
         pthread_mutex_lock(&self->lock);
-        more = wait_for(self, wait_ms + 1);
+        more = wait_for(self, self->is_resting ? TIDY_MS : wait_ms + 1);
         pthread_mutex_unlock(&self->lock);
     }
     parcels_done(&parcels);
@@ -280,6 +285,46 @@ static void listen_for_others(struct relay *self)
         log_info("relay", "others can send to this host again", "listen=%s", self->settings->accept.listen);
 }
 
+/** Nothing waits for any peer, and no peer has to be asked whether it is back. */
+static bool are_peers_served(struct relay *self)
+{
+    for (size_t i = 0; i < self->settings->peer_count; i++) {
+        struct tally tally;
+        struct peer_state state;
+        ledger_tally(self->ledger, i, &tally);
+        dispatch_look(&self->dispatch, i, &state);
+        if (tally_waiting(&tally) > 0 || !state.reached || state.denied || state.why[0])
+            return false;
+    }
+    return true;
+}
+
+/** Sleeps while there is nothing to do, and lets the workers sleep. It ends when relay_fleet_changed() is due, once a
+ * second: that turn also finds what came without an event, such as a file on NFS.
+ * @return how long to pause before the next look */
+static uint64_t rest(struct relay *self)
+{
+    struct pollfd events[] = {{self->wake_fd, POLLIN, 0}, {intake_rest_fd(self->intake), POLLIN, 0}};
+    const bool is_resting = events[0].fd >= 0 && events[1].fd >= 0 && are_peers_served(self);
+    const uint64_t began_ms = ledger_now_ms(self->ledger);
+    eventfd_t wakes;
+    pthread_mutex_lock(&self->lock);
+    if (self->is_resting && !is_resting)
+        pthread_cond_broadcast(&self->wake);
+    self->is_resting = is_resting;
+    pthread_mutex_unlock(&self->lock);
+    if (!is_resting)
+        return LOOK_MS;
+    const int ready =
+        poll(events, 2, self->told.look_ms > began_ms ? (int)(self->told.look_ms - began_ms) : 0);
+    const uint64_t now_ms = ledger_now_ms(self->ledger);
+    (void)eventfd_read(self->wake_fd, &wakes);
+    for (size_t i = 0; i < self->settings->peer_count; i++)
+        meter_excuse(&self->meters[i], now_ms); /* no peer was stalled meanwhile */
+    /* At the usual pace, so that files that come together go together. */
+    return ready == 0 ? 0 : LOOK_MS - (now_ms - began_ms) % LOOK_MS;
+}
+
 /** Looks into the outbox, and does what is to be done now and then. */
 static void *keep(void *context)
 {
@@ -301,8 +346,9 @@ static void *keep(void *context)
             note_throttle(self);
             inbox_tidy(self->inbox);
         }
+        const uint64_t pause_ms = taken > 0 ? 0 : rest(self);
         pthread_mutex_lock(&self->lock);
-        more = taken > 0 ? !self->stopping : wait_for(self, LOOK_MS);
+        more = pause_ms == 0 ? !self->stopping : wait_for(self, pause_ms);
         pthread_mutex_unlock(&self->lock);
     }
     return NULL;
@@ -380,6 +426,7 @@ enum error_code relay_open(const struct relay_settings *settings, relay_changed_
     pthread_mutex_init(&self->lock, NULL);
     pthread_mutex_init(&self->ordering, NULL);
     pthread_cond_init(&self->wake, NULL);
+    self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     dispatch_init(&self->dispatch, settings);
     if (open_parts(self, error) != ERROR_OK) {
         relay_close(self);
@@ -402,6 +449,7 @@ void relay_close(struct relay *self)
     atomic_store(&self->pace.break_off, true);
     pthread_cond_broadcast(&self->wake);
     pthread_mutex_unlock(&self->lock);
+    (void)eventfd_write(self->wake_fd, 1);
     if (self->intake)
         intake_stop(self->intake);
     for (uint32_t i = 0; i < self->worker_count; i++)
@@ -422,6 +470,8 @@ void relay_close(struct relay *self)
         meter_done(&self->meters[i]);
     json_decref(self->told.figures);
     dispatch_done(&self->dispatch);
+    if (self->wake_fd >= 0)
+        close(self->wake_fd);
     pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
     pthread_mutex_destroy(&self->ordering);

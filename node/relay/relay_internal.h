@@ -39,11 +39,13 @@ struct relay {
     struct meter meters[RELAY_PEERS_MAX];
     struct dispatch dispatch;
     struct pace pace;
+    int wake_fd; /* ends a rest; -1: there was no descriptor, and it never rests */
 
     pthread_mutex_t ordering; /* two operators at once: each order builds on the one before */
     pthread_mutex_t lock;     /* of the rest */
     pthread_cond_t wake;
     bool stopping;
+    bool is_resting; /* there is nothing to do: workers wait for `wake` */
     struct relay_orders orders;
     bool behind; /* a peer has taken nothing for ten minutes of what waits for it */
     struct relay_told told;

@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -198,12 +199,56 @@ static void file_in_a_folder_of_another_user_stays_and_is_told(void **state)
     end(&site);
 }
 
+/** Looks until the intake rests, with nothing left to wake it. */
+static struct pollfd come_to_rest(const struct site *self)
+{
+    for (int looks = 0; looks < 3; looks++)
+        (void)intake_look(self->intake);
+    struct pollfd rest = {.fd = intake_rest_fd(self->intake), .events = POLLIN};
+    assert_true(rest.fd >= 0);
+    assert_int_equal(poll(&rest, 1, 0), 0);
+    return rest;
+}
+
+/* Goal: whatever a program puts into an empty outbox ends the rest, and there is none while a file waits.
+ * Method: a new stream, a folder in it, a renamed file and a hard link, which has to settle for an hour. */
+static void rest_ends_with_whatever_comes(void **state)
+{
+    struct site site;
+    char path[128];
+    (void)state;
+    begin(&site);
+    site.settings.settle_ms = 3600000;
+    assert_int_equal(rmdir(site.stream), 0);
+    start(&site);
+    struct pollfd rest = come_to_rest(&site);
+    snprintf(path, sizeof path, "%s/day", site.stream);
+    const char *const folders[] = {site.stream, path};
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(mkdir(folders[i], 0700), 0);
+        assert_int_equal(poll(&rest, 1, 0), 1);
+        rest = come_to_rest(&site);
+    }
+    drop(&site, "1");
+    assert_int_equal(poll(&rest, 1, 0), 1);
+    rest = come_to_rest(&site);
+    assert_false(disk_exists(site.door));
+    snprintf(path, sizeof path, "%s/elsewhere", site.folder);
+    assert_int_equal(mknod(path, S_IFREG | 0600, 0), 0);
+    assert_int_equal(link(path, site.door), 0);
+    assert_int_equal(poll(&rest, 1, 0), 1);
+    for (int looks = 0; looks < 3; looks++)
+        assert_true(intake_look(site.intake) == 0 && intake_rest_fd(site.intake) == -1);
+    end(&site);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(file_that_a_crash_has_left_aside_is_sent_once), /* forks: before any threads */
         cmocka_unit_test(replaced_file_is_sent_in_all_its_versions),
         cmocka_unit_test(file_in_a_folder_of_another_user_stays_and_is_told),
+        cmocka_unit_test(rest_ends_with_whatever_comes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -133,6 +133,27 @@ def test_compare_prints_ratios():
             assert row["ratios"][ratio] > 0, row
 
 
+def test_compare_with_zookeeper():
+    if not shutil.which("java") or not os.path.exists("/usr/share/java/zookeeper.jar"):
+        raise Skip("libzookeeper-java is not installed; tools/bench compare --with zookeeper installs it")
+    run = bench("compare", "--with", "zookeeper", "--leader", "--clients", "4", "--pairs", "txn,read", "--rounds", "1", "--jvm-warmup", "500ms",
+                "--warmup", "0", "--duration", "1s", "--output", "json")
+    compared = json.loads(run.stdout)
+    assert [row["zookeeper"]["workload"] for row in compared["rows"]] == ["zookeeper-read", "zookeeper-txn"], compared
+    for figures in compared["runs"]:
+        sane(figures, 4, 1)
+
+
+def test_rest_is_measured():
+    figures = json.loads(bench("idle", "--warmup", "0s", "--duration", "1s", "--output", "json").stdout)
+    for side, processes in ("nodes", 3), ("agent", 2):
+        assert figures[side]["processes"] == processes and figures[side]["threads"] > processes, figures
+    assert figures["nodes"]["core_percent"] > 0 and figures["nodes"]["wakes_per_s"] > 0, figures
+    for arguments in (["idle", "--clients", "3"], ["idle", "--duration", "soon"], ["idle", "--with", "etcd"], ["compare", "--with", "none"],
+                      ["compare", "--with", "zookeeper", "--secure"], ["compare", "--jvm-warmup", "1s"]):
+        assert bench(*arguments, check=False).returncode == 2, arguments
+
+
 def test_a_transfer_under_load_is_measured():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-bench-test-"))
     try:

@@ -34,6 +34,7 @@ struct connection {
     uint64_t since_us; /* SENDING, WAITING: when the request began; CLOSED: when to try again */
     size_t sent;
     uint64_t number;
+    bool is_greeting; /* its request is the workload's `greet` */
     struct bytes request;
     struct response response;
     struct bytes answer; /* kept for the workload */
@@ -122,8 +123,13 @@ static void next_request(struct load *self, struct connection *connection)
         return;
     }
     bytes_clear(&connection->request);
-    connection->number = self->number++;
-    self->setting->workload.request(&self->setting->workload, connection->number, &connection->request);
+    connection->is_greeting = connection->state == CONNECTING && self->setting->workload.greet != NULL;
+    if (connection->is_greeting) {
+        self->setting->workload.greet(&connection->request);
+    } else {
+        connection->number = self->number++;
+        self->setting->workload.request(&self->setting->workload, connection->number, &connection->request);
+    }
     response_init(&connection->response);
     bytes_clear(&connection->answer);
     if (self->setting->workload.answer != NULL)
@@ -166,7 +172,8 @@ static void answered(struct load *self, struct connection *connection)
 {
     uint64_t now = clock_monotonic_us();
     uint32_t status = connection->response.status;
-    if (connection->since_us >= self->from_us) {
+    const bool is_greeted = connection->is_greeting && status < 300;
+    if (connection->since_us >= self->from_us && !is_greeted) {
         self->result->statuses[status]++;
         self->last_us = now;
         if (status < 300)
@@ -203,7 +210,7 @@ static void pull(struct load *self, struct connection *connection)
                n == 0 ? "the server closed it before its answer" : strerror(errno));
         return;
     }
-    switch (response_feed(&connection->response, self->buffer, (size_t)n)) {
+    switch (self->setting->workload.feed(&connection->response, self->buffer, (size_t)n)) {
     case RESPONSE_DONE:
         if (connection->state == WAITING)
             answered(self, connection);

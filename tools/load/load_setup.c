@@ -48,7 +48,8 @@ static enum error_code send_all(struct channel *channel, const struct bytes *req
     return ERROR_OK;
 }
 
-static enum error_code exchange(struct channel *channel, const struct bytes *request, struct error *error)
+static enum error_code exchange(const struct workload *workload, struct channel *channel,
+                                const struct bytes *request, struct error *error)
 {
     char buffer[4096], first[160] = "";
     struct response response;
@@ -61,7 +62,7 @@ static enum error_code exchange(struct channel *channel, const struct bytes *req
             continue;
         if (n <= 0)
             return error_set(error, ERROR_UNAVAILABLE, "no answer: %s", n == 0 ? "closed" : strerror(errno));
-        verdict = response_feed(&response, buffer, (size_t)n);
+        verdict = workload->feed(&response, buffer, (size_t)n);
         snprintf(first, sizeof first, "%.*s", (int)(n > 150 ? 150 : n), buffer + (n > 150 ? n - 150 : 0));
     }
     if (code != ERROR_OK)
@@ -91,12 +92,16 @@ enum error_code load_prepare(const struct load_setting *setting, struct error *e
     channel_open(&channel, fd, setting->secure);
     struct bytes request;
     bytes_init(&request, WORKLOAD_VALUE_BYTES_MAX * 4);
+    if (code == ERROR_OK && workload->greet != NULL) {
+        workload->greet(&request);
+        code = exchange(workload, &channel, &request, error);
+    }
     for (uint64_t i = 0; code == ERROR_OK && i < 2u * WORKLOAD_KEYS; i++) {
         if (workload->prepare[i / WORKLOAD_KEYS] == NULL)
             break;
         bytes_clear(&request);
         workload->prepare[i / WORKLOAD_KEYS](workload, i % WORKLOAD_KEYS, &request);
-        code = exchange(&channel, &request, error);
+        code = exchange(workload, &channel, &request, error);
     }
     bytes_done(&request);
     channel_close(&channel);

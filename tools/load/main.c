@@ -39,7 +39,7 @@ static void help(void)
            LOAD_CONNECTIONS_MAX, WORKLOAD_VALUE_BYTES_MAX);
     const struct workload *row;
     for (uint32_t i = 0; (row = workload_at(i)) != NULL; i++)
-        printf("  %-16s %s\n", row->name, row->help);
+        printf("  %-20s %s\n", row->name, row->help);
     printf("\nLatencies are of answers 2xx. Exit 0: some were; 1: none was; 2: wrong usage; 3: no server, or "
            "not a fit one.\n");
 }

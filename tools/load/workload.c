@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "tools/load/fleet.h"
+#include "tools/load/zookeeper.h"
 
 #define BODY_BYTES_MAX (WORKLOAD_VALUE_BYTES_MAX * 2 + 1024)
 
@@ -208,6 +209,62 @@ static void etcd_read_stale(const struct workload *self, uint64_t number, struct
     etcd_range(self, number, ",\"serializable\":true", out);
 }
 
+/* A node can be created only once, so each run has its own. */
+struct flag_znode {
+    struct znode node;
+    char path[64], text[WORKLOAD_VALUE_BYTES_MAX + 1];
+};
+
+static void znode_path(const struct workload *self, uint64_t number, char out[64])
+{
+    snprintf(out, 64, "/flag-%s-%" PRIu64, self->run, number % WORKLOAD_KEYS);
+}
+
+static const struct znode *znode_fill(const struct workload *self, uint64_t number, struct flag_znode *out)
+{
+    znode_path(self, number, out->path);
+    value(out->text, self->value_bytes, number);
+    out->node = (struct znode){out->path, out->text};
+    return &out->node;
+}
+
+static void znode_create(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    struct flag_znode flag;
+    zookeeper_create(znode_fill(self, number, &flag), out);
+}
+
+static void znode_put(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    struct flag_znode flag;
+    zookeeper_set(znode_fill(self, number, &flag), out);
+}
+
+static void znode_txn(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    struct flag_znode flag;
+    char path[64], record[WORKLOAD_RECORD_BYTES + 1];
+    snprintf(path, sizeof path, "/audit-%s-%" PRIu64, self->run, number);
+    value(record, WORKLOAD_RECORD_BYTES, number);
+    zookeeper_set_and_create(znode_fill(self, number, &flag), &(struct znode){path, record}, out);
+}
+
+static void znode_read(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    char path[64];
+    znode_path(self, number, path);
+    zookeeper_sync_and_get(path, out);
+}
+
+static void znode_read_stale(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    char path[64];
+    znode_path(self, number, path);
+    zookeeper_get(path, out);
+}
+
+#define ZOOKEEPER .prepare = {znode_create}, .greet = zookeeper_open_session, .feed = zookeeper_feed
+
 static const struct workload workloads[] = {
     {.name = "flag-set",
      .help = "sets one of 64 flags",
@@ -243,6 +300,19 @@ static const struct workload workloads[] = {
      .help = "etcd: reads a key, serializable",
      .prepare = {etcd_put},
      .request = etcd_read_stale},
+    {.name = "zookeeper-txn",
+     .help = "ZooKeeper: one multi, which sets a node and creates one of 300 bytes",
+     .request = znode_txn,
+     ZOOKEEPER},
+    {.name = "zookeeper-put", .help = "ZooKeeper: sets a node", .request = znode_put, ZOOKEEPER},
+    {.name = "zookeeper-read",
+     .help = "ZooKeeper: sync, then reads a node; not linearizable, since sync asks no quorum",
+     .request = znode_read,
+     ZOOKEEPER},
+    {.name = "zookeeper-stale-read",
+     .help = "ZooKeeper: reads a node as the asked server has it",
+     .request = znode_read_stale,
+     ZOOKEEPER},
 };
 
 const struct workload *workload_at(uint32_t index)
@@ -256,6 +326,7 @@ bool workload_find(const char *name, struct workload *out)
     for (uint32_t i = 0; (row = workload_at(i)) != NULL; i++) {
         if (strcmp(row->name, name) == 0) {
             *out = *row;
+            out->feed = row->feed ? row->feed : response_feed;
             return true;
         }
     }

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "tools/load/response.h"
 
 #define WORKLOAD_KEYS 64u /* flags (or etcd's keys) that writes and reads are spread over */
 #define WORKLOAD_RECORD_BYTES                                                                                \
@@ -20,6 +21,10 @@ struct workload {
     void (*request)(const struct workload *self, uint64_t number, struct bytes *out);
     /** Looks at the body of an answer 2xx; NULL: nobody does. */
     void (*answer)(const struct workload *self, uint64_t number, struct span body);
+    /** The first request of each connection, which isn't counted; NULL: there is none. */
+    void (*greet)(struct bytes *out);
+    /** Reads answers; workload_find() makes it response_feed() where a workload names none. */
+    enum response_verdict (*feed)(struct response *self, const char *data, size_t bytes);
     uint32_t value_bytes;
     uint32_t hosts;          /* of the workload `fleet`, */
     uint64_t plan_every_ms;  /* and how often it gets a plan; 0: never */

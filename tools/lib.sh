@@ -31,6 +31,10 @@ packages() {
     if [ "${1:-}" = cross ]; then printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap; fi
     case "${1:-}" in image | containers) printf '%s\n' podman runc mmdebstrap ;; esac
     if [ "${1:-}" = etcd ]; then printf '%s\n' etcd-server; fi
+    if [ "${1:-}" = zookeeper ]; then # the package `zookeeper` adds only scripts and settings
+        printf 'libzookeeper-java\n'
+        command -v java >/dev/null || printf 'default-jre-headless\n'
+    fi
     if [ "${1:-}" = fuzz ]; then printf '%s\n' clang libclang-rt-dev; fi
 }
 

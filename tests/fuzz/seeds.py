@@ -424,6 +424,8 @@ def frame(size, offset):
 SEGMENT = b"\x96" + blob(bytes(range(32))) + text("evidence") + blob(b"a\xff") + b"\x05" + blob(bytes(32)) + b"\x07"
 
 BINARY = {
+    "load": {"zookeeper-multi": b"\1" + struct.pack(">iiqii", 20, 3, 7, 0, 5),
+             "zookeeper-read": b"\2" + struct.pack(">iiqii", 20, 2, 7, 0, 0) + struct.pack(">iiqii4s", 24, 1, 7, 0, 4, b"data")},
     "edge": {"journal": b"j" + JOURNAL, "journal-step": b"j" + JOURNAL.replace(b"\x9d\x01", b"\x9d\x09", 1), "seen": b"s\x93" + text("c") + b"\x01\x07"},
     "log": {
         "sound": b"", "meta": log_change(0, meta(3, 7)), "meta-early": log_change(0, meta(2, 7)), "meta-short": log_change(0, b"\x92\x03\x01"),

@@ -22,23 +22,19 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from harness import BIN, PATIENCE_S, wait_for
+from harness import BIN, PATIENCE_S, claim_port, wait_for
 
 Json = dict[str, Any]
 
 PORTS = range(31000, 32768)  # above those of clusters, and below those that the kernel hands out
 PORT_TURNS = itertools.count(os.getpid() * 211)
-PORT_CLAIMS: collections.deque[socket.socket] = collections.deque(maxlen=200)
 
 
 def free_port() -> int:
-    """No other test gets it, even while nothing listens there: this process holds an abstract socket that is named after it."""
     for _ in PORTS:
         port = PORTS[next(PORT_TURNS) % len(PORTS)]
-        with contextlib.suppress(OSError), socket.socket(socket.AF_UNIX) as claim, socket.socket() as probe:
-            claim.bind(f"\0autonomy-test-port-{port}")
-            probe.bind(("127.0.0.1", port))
-            PORT_CLAIMS.append(claim.dup())
+        with contextlib.suppress(OSError):
+            claim_port(port)
             return port
     raise AssertionError(f"no port is free in {PORTS}")
 

@@ -38,22 +38,28 @@ class Skip(Exception):
     """The environment can't do this; the reason is printed."""
 
 
+PORT_CLAIMS: dict[int, socket.socket] = {}
+
+
+def claim_port(port: int) -> None:
+    """No other test gets it, even while nothing listens there: this process holds an abstract socket that is named after it.
+    Raises OSError when another one has it, or somebody listens."""
+    with socket.socket(socket.AF_UNIX) as claim, socket.socket() as probe:
+        probe.bind(("127.0.0.1", port))
+        if port not in PORT_CLAIMS:
+            claim.bind(f"\0autonomy-test-port-{port}")
+            PORT_CLAIMS[port] = claim.dup()
+
+
 def free_base_port(nodes):
     """A base P whose ports P+1..P+n and P+101..P+100+n are free now, below those that outgoing connections are given."""
     start = (os.getpid() * 211) % 20000
     for base in (10300 + (start + i * 223) % 20000 for i in range(200)):
         try:
-            sockets = []
-            try:
-                for i in range(1, nodes + 1):
-                    for port in (base + i, base + 100 + i):
-                        s = socket.socket()
-                        sockets.append(s)
-                        s.bind(("127.0.0.1", port))
-                return base
-            finally:
-                for s in sockets:
-                    s.close()
+            for i in range(1, nodes + 1):
+                claim_port(base + i)
+                claim_port(base + 100 + i)
+            return base
         except OSError:
             continue
     raise Skip("no free ports")

@@ -114,11 +114,14 @@ void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum c
     pthread_mutex_unlock(&self->lock);
 }
 
-void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool denied, uint64_t retry_after_ms)
+void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, const char *denied,
+                   uint64_t retry_after_ms)
 {
     struct peer_state *state = &self->peers[peer];
     pthread_mutex_lock(&self->lock);
-    state->denied = denied;
+    state->denied = denied != NULL;
+    if (denied) /* whoever sees the refusal sees its reason */
+        snprintf(state->why, sizeof state->why, "%s", denied);
     if (retry_after_ms > 0 && state->not_before_ms < now_ms + retry_after_ms)
         state->not_before_ms = state->asked_until_ms = now_ms + retry_after_ms;
     pthread_mutex_unlock(&self->lock);

@@ -60,8 +60,10 @@ enum dispatch_job dispatch_next(struct dispatch *self, uint64_t now_ms, size_t *
 /** What came of the job. @param timed_out  it took too long: next time it gets longer */
 void dispatch_report(struct dispatch *self, uint64_t now_ms, size_t peer, enum contact_result result,
                      bool timed_out, const char *why);
-/** Before the report: what the peer said besides. @param retry_after_ms  the pause that it asks for; 0: none */
-void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, bool denied, uint64_t retry_after_ms);
+/** Before the report: what the peer said besides. @param retry_after_ms  the pause that it asks for; 0: none
+ * @param denied  why it refuses this host; NULL: it doesn't */
+void dispatch_heed(struct dispatch *self, uint64_t now_ms, size_t peer, const char *denied,
+                   uint64_t retry_after_ms);
 /** What it refused last no longer counts. */
 void dispatch_acquit(struct dispatch *self, size_t peer);
 /** There was nothing for it. The job ends. */

@@ -202,7 +202,8 @@ static void send_some(struct relay *self, struct courier *courier, struct parcel
     }
     courier_send(courier, peer, state.patience, parcels, &result);
     /* First: once they are settled, other workers can take them. */
-    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied, result.retry_after_ms);
+    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied ? result.why : NULL,
+                  result.retry_after_ms);
     settle(self, parcels);
     dispatch_report(&self->dispatch, ledger_now_ms(self->ledger), peer, result.contact, result.timed_out,
                     result.why);
@@ -214,7 +215,7 @@ static void probe(struct relay *self, struct courier *courier, size_t peer)
     struct peer_state state, after;
     dispatch_look(&self->dispatch, peer, &state);
     courier_probe(courier, peer, state.patience, &result);
-    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied, 0);
+    dispatch_heed(&self->dispatch, ledger_now_ms(self->ledger), peer, result.denied ? result.why : NULL, 0);
     dispatch_report(&self->dispatch, ledger_now_ms(self->ledger), peer, result.contact, result.timed_out,
                     result.why);
     dispatch_look(&self->dispatch, peer, &after);

@@ -551,6 +551,7 @@ static bool learn(struct unit *self, char why[KEEPER_REASON_BYTES])
         snprintf(now->version, sizeof now->version, "%s", self->artifact.version);
         self->journal.kept[0] = *now;
         (void)unit_record(self);
+        unit_publish(self, self->report.doing);
     }
     return true;
 }

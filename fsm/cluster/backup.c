@@ -69,6 +69,7 @@ struct newest {
     struct reader reader;
     struct arena *arena;
     struct backup *out;
+    bool scheduled; /* wanted: one of the schedule, even if it is damaged; else any that isn't */
     bool found;
 };
 
@@ -78,7 +79,7 @@ static bool newest_visit(void *context, struct span key, struct span value)
     const char *cluster_id = reader_meta(newest->reader)->cluster_id;
     (void)key;
     newest->found = reader_unpack(newest->reader, &backup_schema, value, newest->arena, newest->out) &&
-                    !newest->out->damaged &&
+                    (newest->scheduled ? newest->out->scheduled : !newest->out->damaged) &&
                     strcmp(newest->out->cluster_id ? newest->out->cluster_id : "", cluster_id) == 0;
     return !newest->found;
 }
@@ -87,6 +88,15 @@ bool backup_newest(struct reader reader, struct arena *arena, struct backup *out
 {
     const struct store_key prefix = store_key1('B', span_of(NULL, 0));
     struct newest newest = {.reader = reader, .arena = arena, .out = out};
+    reader_scan(reader, &prefix, true, newest_visit, &newest);
+    return newest.found;
+}
+
+bool backup_was_scheduled(struct reader reader, struct arena *arena)
+{
+    struct backup backup;
+    const struct store_key prefix = store_key1('B', span_of(NULL, 0));
+    struct newest newest = {.reader = reader, .arena = arena, .out = &backup, .scheduled = true};
     reader_scan(reader, &prefix, true, newest_visit, &newest);
     return newest.found;
 }

@@ -21,3 +21,5 @@ extern const struct schema backup_schema;
 struct reader;
 /** The newest on record that is whole and of this cluster; false: there is none. */
 bool backup_newest(struct reader reader, struct arena *arena, struct backup *out);
+/** Is a scheduled backup of this cluster on record, damaged or not? */
+bool backup_was_scheduled(struct reader reader, struct arena *arena);

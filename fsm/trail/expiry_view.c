@@ -107,7 +107,7 @@ static enum error_code hold_for_backup(struct search *self, const struct expiry_
     struct backup backup;
     uint64_t index = UINT64_MAX;
     const bool found = backup_newest(self->reader, &self->arena, &backup);
-    if (!rule->needs_backup && !(found && backup.scheduled))
+    if (!rule->needs_backup && !backup_was_scheduled(self->reader, &self->arena))
         return ERROR_OK;
     const int64_t made_ms = found ? (int64_t)backup.created_ms : 0;
     hold_from(self, first_within(self, self->first, self->limit, made_ms, rule->keep_ms), by);

@@ -189,7 +189,9 @@ static bool take_stamp(void *context, const struct audit_record *record)
 static enum error_code read_stamp(struct view *view, uint8_t out[DIGEST_BYTES], struct error *error)
 {
     const struct audit_filter flags = {.category = "flags"};
-    memset(out, 0, DIGEST_BYTES);
+    struct audit_anchor anchor;
+    (void)view_audit_anchor(view, &anchor);
+    memcpy(out, anchor.hash, DIGEST_BYTES); /* stands for those that were pruned */
     return view_audit(view, &flags, false, 0, take_stamp, out, error);
 }
 

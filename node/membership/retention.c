@@ -22,7 +22,8 @@
 struct retention {
     struct worker_job job; /* the first member */
     struct service *service;
-    uint64_t term, leads_since_ms;
+    uint64_t term, leads_since_ms; /* or since the level was raised, which may change the state's time */
+    uint32_t level;
     uint64_t look_at_ms;
     bool busy; /* a look or a prune is under way */
     struct retention_wait wait;
@@ -44,6 +45,14 @@ static bool still_leads(const struct retention *self)
     const struct service *service = self->service;
     return leads(service) && service->now.term == self->term && !service->stopping &&
            !service->consensus_closed;
+}
+
+/** A step of the clock that isn't on record yet would count as time that has passed. */
+static bool is_clock_in_doubt(const struct retention *self)
+{
+    int64_t ahead_ms;
+    return self->service->now.clock_jump_ms != 0 ||
+           consensus_clock_parted(self->service->consensus, &ahead_ms);
 }
 
 /** Each reason is logged once. @param why  "": nothing waits */
@@ -100,7 +109,7 @@ static void look_done(struct worker_job *job)
     struct retention *self = (struct retention *)job;
     const struct expiry *expiry = &self->look.expiry;
     self->busy = false;
-    if (!still_leads(self))
+    if (!still_leads(self) || is_clock_in_doubt(self))
         return;
     if (self->look.error.code != ERROR_OK)
         note_wait(self, 0, self->look.error.message);
@@ -118,12 +127,13 @@ void retention_turn(struct retention *self)
     if (service->config->audit_keep_ms == 0 || service->copy || self->busy) /* a copy shows the past */
         return;
     const uint64_t now = clock_now_ms(&service->clock);
-    if (self->term != service->now.term) {
+    if (self->term != service->now.term || self->level != service->level) {
+        self->level = service->level;
         self->term = service->now.term;
         self->leads_since_ms = self->look_at_ms = now;
         self->wait = (struct retention_wait){0};
     }
-    if (now < self->look_at_ms)
+    if (now < self->look_at_ms || is_clock_in_doubt(self))
         return;
     self->look_at_ms = now + LOOK_EVERY_MS;
     self->look.time_ms = consensus_time_ms(service->consensus);

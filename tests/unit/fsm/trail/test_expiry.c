@@ -187,12 +187,15 @@ static void backup_comes_first(void **state)
     assert_int_equal(look(fixture, 100, true).before_seq, young);
 }
 
-/* Goal: a leader whose own configuration lacks the schedule respects that of the others. */
+/* Goal: a leader whose own configuration lacks the schedule respects that of the others, also when their backups are damaged, or one made by hand is newer. */
 static void schedule_of_another_node_counts(void **state)
 {
     struct fixture *fixture = *state;
     (void)make_trail(fixture, 2, 200);
-    back_up(fixture, 10, fixture->log->count, own_cluster(fixture, ", \"scheduled\": true"));
+    back_up(fixture, 10, fixture->log->count,
+            own_cluster(fixture, ", \"scheduled\": true, \"damaged\": true"));
+    assert_waits(look(fixture, 35, false), "no backup");
+    back_up(fixture, 11, fixture->log->count, own_cluster(fixture, ""));
     assert_waits(look(fixture, 35, false), "no backup");
 }
 

@@ -254,7 +254,7 @@ bool utf8_valid(const void *data, size_t length)
                 continue;
             }
         }
-        size_t step = utf8_character(in + at, length - at);
+        size_t step = in[at] < 0x80 ? 1 : utf8_character(in + at, length - at);
         if (step == 0)
             return false;
         at += step;
@@ -357,6 +357,8 @@ size_t text_unseen(const char *text)
                   {0x115F, 0x1160}, {0x1680, 0x1680}, {0x17B4, 0x17B5}, {0x180B, 0x180F},  {0x2000, 0x200F},
                   {0x2028, 0x202F}, {0x205F, 0x206F}, {0x2800, 0x2800}, {0x3000, 0x3000},  {0x3164, 0x3164},
                   {0xFE00, 0xFE0F}, {0xFEFF, 0xFEFF}, {0xFFA0, 0xFFA0}, {0xE0000, 0xE0FFF}};
+    if (*text > ' ' && *text < 0x7F)
+        return 0;
     const size_t left = strnlen(text, 4);
     const size_t length = left == 0 ? 0 : utf8_character((const uint8_t *)text, left);
     if (length == 0)

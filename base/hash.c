@@ -4,6 +4,7 @@
 #include <gnutls/gnutls.h>
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -71,10 +72,33 @@ __attribute__((constructor)) static void fill_table(void)
             table[k][byte] = table[k - 1][byte] >> 8 ^ table[0][table[k - 1][byte] & 255];
 }
 
+#if defined(__x86_64__)
+#define CRC_INSTRUCTION_BYTES_MIN 32u /* shorter ones go by the table, so that tests reach both ways */
+
+/* Five times as fast, and no table takes room in the processor's cache. @param length  a multiple of 8 */
+__attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(uint32_t crc, const uint8_t *in,
+                                                                     size_t length)
+{
+    for (size_t at = 0; at < length; at += 8) {
+        uint64_t word;
+        memcpy(&word, in + at, sizeof word);
+        crc = (uint32_t)__builtin_ia32_crc32di(crc, word);
+    }
+    return crc;
+}
+#endif
+
 uint32_t crc32c(uint32_t seed, const void *data, size_t length)
 {
     const uint8_t *in = data;
     uint32_t crc = ~seed;
+#if defined(__x86_64__)
+    if (length >= CRC_INSTRUCTION_BYTES_MIN && __builtin_cpu_supports("sse4.2")) {
+        crc = crc_by_instruction(crc, in, length - length % 8);
+        in += length - length % 8;
+        length %= 8;
+    }
+#endif
     for (; length >= 8; in += 8, length -= 8) {
         uint32_t low =
             crc ^ ((uint32_t)in[0] | (uint32_t)in[1] << 8 | (uint32_t)in[2] << 16 | (uint32_t)in[3] << 24);

@@ -1,5 +1,5 @@
 /* jansson writes 17 digits of every fraction: enough for any number, and more than most were written with.
- * Here they are looked for in its text, which costs less than a writer of our own: few answers have one. */
+ * Here they are looked for in its text, so that it keeps all its ways to lay a text out. */
 #include "base/json_text.h"
 #include "base/clock.h"
 

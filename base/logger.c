@@ -38,6 +38,11 @@ const char *logger_prefix(enum logger_level level)
     return to_journal ? priorities[level] : "";
 }
 
+bool logger_wants(enum logger_level level)
+{
+    return (int)level <= atomic_load_explicit(&level_max, memory_order_relaxed);
+}
+
 void logger_level_set(enum logger_level level)
 {
     atomic_store_explicit(&level_max, (int)level, memory_order_relaxed);
@@ -54,7 +59,7 @@ static void flatten(char *line, size_t length)
 void logger_write(enum logger_level level, const char *module, const char *event, const char *format, ...)
 {
     static const char *const names[] = {"error", "warn", "info", "debug"};
-    if ((int)level > atomic_load_explicit(&level_max, memory_order_relaxed))
+    if (!logger_wants(level))
         return;
     int saved_errno = errno;
     char line[LINE_BYTES_MAX], when[TIME_TEXT_BYTES];

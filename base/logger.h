@@ -5,6 +5,7 @@
 #pragma once
 
 #include <stdarg.h>
+#include <stdbool.h>
 
 enum logger_level { LOGGER_ERROR, LOGGER_WARN, LOGGER_INFO, LOGGER_DEBUG };
 
@@ -14,6 +15,8 @@ void logger_open(void);
 /** "<3>" and the like where the journal listens, else "": for lines that are written without the logger. */
 const char *logger_prefix(enum logger_level level);
 void logger_level_set(enum logger_level level);
+/** Would such a line be written? For where making it costs. */
+bool logger_wants(enum logger_level level);
 /** @param module  "wire"; @param event  what happened, a few words; the rest is printf for `key=value
  * key=value`. */
 void logger_write(enum logger_level level, const char *module, const char *event, const char *format, ...)

@@ -166,6 +166,8 @@ bool wide_name_valid(const char *text)
     static const char allowed[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:/ -";
     if (text == NULL || strchr("._:/ -", text[0]) != NULL)
         return false;
+    if (name_valid(text)) /* most are, and that is quicker to see */
+        return true;
     const size_t length = strspn(text, allowed);
     return text[length] == '\0' && length <= NAME_BYTES_MAX &&
            text[length - 1] != ' '; /* files would trim it */

@@ -15,7 +15,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/json_line.h"
 #include "base/schema/schema_internal.h"
+#include "base/schema/value_line.h"
 
 #define LINE_PAIRS_MAX   64u
 #define REAL_DIGITS_SURE 15 /* so many of a decimal always survive a double */
@@ -83,18 +85,13 @@ static bool take_escape(struct line *line)
     return true;
 }
 
-static bool is_plain(char byte)
-{
-    return byte != '"' && byte != '\\' && (unsigned char)byte >= 0x20;
-}
-
 /* A text in quotes; borrowed from the line, or from `line->text` until the next one. */
 static bool take_text(struct line *line, struct span *out)
 {
     if (!skip_byte(line, '"'))
         return false;
     const char *begin = line->at;
-    while (line->at < line->end && is_plain(*line->at))
+    while (line->at < line->end && json_line_is_plain(*line->at))
         line->at++;
     if (line->at < line->end && *line->at == '"') {
         *out = span_of(begin, (size_t)(line->at++ - begin));
@@ -104,7 +101,7 @@ static bool take_text(struct line *line, struct span *out)
     bytes_append(&line->text, begin, (size_t)(line->at - begin));
     while (line->at < line->end && *line->at != '"') {
         const char byte = *line->at++;
-        if (byte == '\\' ? !take_escape(line) : !is_plain(byte))
+        if (byte == '\\' ? !take_escape(line) : !json_line_is_plain(byte))
             return false;
         if (byte != '\\')
             bytes_append(&line->text, &byte, 1);
@@ -251,38 +248,6 @@ bool schema_from_line(const struct schema *schema, struct span text, struct aren
 
 /* --- writing --- */
 
-static void put_byte(struct bytes *out, char byte)
-{
-    bytes_append(out, &byte, 1);
-}
-
-/* As Jansson escapes: what must be, and nothing else. */
-static void put_escaped(struct bytes *out, char byte)
-{
-    static const char from[] = "\"\\\b\f\n\r\t", to[] = "\"\\bfnrt";
-    static const char digits[] = "0123456789ABCDEF";
-    const char *known = strchr(from, byte);
-    char text[] = {'\\', 'u', '0', '0', digits[(byte >> 4) & 0xf], digits[byte & 0xf]};
-    if (known != NULL)
-        text[1] = to[known - from];
-    bytes_append(out, text, known != NULL ? 2 : sizeof text);
-}
-
-static void put_quoted(struct bytes *out, const char *text, size_t length)
-{
-    const char *end = text + length;
-    put_byte(out, '"');
-    while (text < end) {
-        const char *begin = text;
-        while (text < end && is_plain(*text))
-            text++;
-        bytes_append(out, begin, (size_t)(text - begin));
-        if (text < end)
-            put_escaped(out, *text++);
-    }
-    put_byte(out, '"');
-}
-
 /* A text that isn't UTF-8, or none, is null. */
 static void put_text(struct bytes *out, const char *text)
 {
@@ -290,23 +255,18 @@ static void put_text(struct bytes *out, const char *text)
     if (text == NULL || !utf8_valid(text, length))
         bytes_append_text(out, "null");
     else
-        put_quoted(out, text, length);
+        json_line_text(out, text, length);
 }
 
 /* What is past JSON's integers is text. */
 static void put_number(struct bytes *out, uint64_t value)
 {
     const bool text = value > INT64_MAX;
-    char digits[22];
-    size_t at = sizeof digits;
     if (text)
-        digits[--at] = '"';
-    do
-        digits[--at] = (char)('0' + value % 10);
-    while ((value /= 10) > 0);
+        json_line_byte(out, '"');
+    json_line_digits(out, value);
     if (text)
-        digits[--at] = '"';
-    bytes_append(out, digits + at, sizeof digits - at);
+        json_line_byte(out, '"');
 }
 
 static void put_time(struct bytes *out, uint64_t wall_ms)
@@ -319,7 +279,7 @@ static void put_time(struct bytes *out, uint64_t wall_ms)
 
 static void put_blob(struct bytes *out, struct span blob)
 {
-    put_byte(out, '"');
+    json_line_byte(out, '"');
     char *digits = (char *)bytes_extend(out, 2 * blob.bytes + 1); /* and the NUL, where the quote goes */
     if (digits != NULL) {
         hex_encode(blob.data, blob.bytes, digits);
@@ -331,15 +291,15 @@ static void put_map(struct bytes *out, const struct field *field, const void *re
 {
     const struct field_pair *pairs = FIELD_GET(const struct field_pair *, record, field->offset);
     const size_t count = FIELD_GET(size_t, record, field->count_offset);
-    put_byte(out, '{');
+    json_line_byte(out, '{');
     for (size_t i = 0; i < count; i++) {
         if (i > 0)
-            put_byte(out, ',');
+            json_line_byte(out, ',');
         put_text(out, pairs[i].key);
-        put_byte(out, ':');
+        json_line_byte(out, ':');
         put_text(out, pairs[i].value != NULL ? pairs[i].value : "");
     }
-    put_byte(out, '}');
+    json_line_byte(out, '}');
 }
 
 static void put_field(struct bytes *out, const struct field *field, const void *record)
@@ -382,13 +342,13 @@ void schema_to_line(const struct schema *schema, const void *record, struct byte
         const struct field *field = &schema->fields[i];
         if (field->hidden || (field->omit_empty && field_empty(field, record)))
             continue;
-        put_byte(out, separator);
+        json_line_byte(out, separator);
         separator = ',';
-        put_text(out, field->name);
-        put_byte(out, ':');
+        json_line_text(out, field->name, strlen(field->name));
+        json_line_byte(out, ':');
         put_field(out, field, record);
     }
-    put_byte(out, '}');
+    json_line_byte(out, '}');
 }
 
 /* --- any value --- */
@@ -431,24 +391,24 @@ static void put_value(struct bytes *out, struct reader *reader)
         put_real(out, token.real);
         return;
     case TOKEN_TEXT:
-        put_quoted(out, token.payload.data, token.payload.bytes);
+        json_line_text(out, token.payload.data, token.payload.bytes);
         return;
     case TOKEN_BLOB:
         put_blob(out, token.payload);
         return;
     case TOKEN_ARRAY:
     case TOKEN_MAP:
-        put_byte(out, token.kind == TOKEN_MAP ? '{' : '[');
+        json_line_byte(out, token.kind == TOKEN_MAP ? '{' : '[');
         for (uint32_t i = 0; i < token.count; i++) {
             if (i > 0)
-                put_byte(out, ',');
+                json_line_byte(out, ',');
             if (token.kind == TOKEN_MAP) {
                 put_value(out, reader);
-                put_byte(out, ':');
+                json_line_byte(out, ':');
             }
             put_value(out, reader);
         }
-        put_byte(out, token.kind == TOKEN_MAP ? '}' : ']');
+        json_line_byte(out, token.kind == TOKEN_MAP ? '}' : ']');
         return;
     }
     CHECK(false, "token %d", (int)token.kind);
@@ -462,5 +422,34 @@ bool value_to_line(struct span packed, struct bytes *out)
         return false;
     struct reader reader = reader_of(value);
     put_value(out, &reader);
+    return true;
+}
+
+static bool is_one_of(struct span key, const char *const *names)
+{
+    while (*names != NULL && !span_equal(key, span_text(*names)))
+        names++;
+    return *names != NULL;
+}
+
+bool value_open_line(struct span map, const char *const *without, struct bytes *out)
+{
+    struct reader whole = reader_of(map), reader = whole;
+    struct span value;
+    struct token head, key;
+    if (!reader_skip(&whole, &value) || whole.at != whole.end || !reader_next(&reader, &head) ||
+        head.kind != TOKEN_MAP)
+        return false;
+    json_line_byte(out, '{');
+    for (uint32_t i = 0; i < head.count && reader_next(&reader, &key); i++) {
+        if (is_one_of(key.payload, without)) {
+            CHECK(reader_skip(&reader, &value), "a checked value is cut short");
+            continue;
+        }
+        json_line_text(out, key.payload.data, key.payload.bytes);
+        json_line_byte(out, ':');
+        put_value(out, &reader);
+        json_line_byte(out, ',');
+    }
     return true;
 }

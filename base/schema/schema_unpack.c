@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "base/schema/schema_internal.h"
 
+#define PACKED_NIL 0xc0
+
 static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
                                      const struct schema *schema, struct reader *reader, uint32_t depth,
                                      void *record);
@@ -238,12 +240,9 @@ static enum error_code unpack_field(struct schema_context *context, const struct
                                     const struct field *field, struct reader *reader, uint32_t depth,
                                     void *record)
 {
-    const struct reader before = *reader;
-    struct token token;
-    if (nil_means_absent(field->type) && reader_next(reader, &token)) {
-        if (token.kind == TOKEN_NIL)
-            return field->required ? schema_fail(context, path, "missing, and required") : ERROR_OK;
-        *reader = before;
+    if (nil_means_absent(field->type) && reader->at != reader->end && *reader->at == PACKED_NIL) {
+        reader->at++;
+        return field->required ? schema_fail(context, path, "missing, and required") : ERROR_OK;
     }
     switch (field->type) {
     case FIELD_STRUCT:

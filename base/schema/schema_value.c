@@ -159,14 +159,11 @@ static bool take_token(struct reader *self, struct token *out)
 
 bool reader_next(struct reader *self, struct token *out)
 {
-    const struct reader before = *self;
-    struct token token;
-    if (!take_token(self, &token)) {
-        *self = before;
-        return false;
-    }
-    *out = token;
-    return true;
+    const uint8_t *const before = self->at;
+    if (take_token(self, out))
+        return true;
+    self->at = before;
+    return false;
 }
 
 bool text_clean(struct span text)

@@ -58,9 +58,9 @@ TREES = ["base", "fsm", "node", "node/edge", "node/http", "node/relay", "tools/a
 
 # header of a library, or one that brings it: the only files that may include it
 OWNERS = {
-    r"rocksdb/.*": ["base/kv/kv.c"],
+    r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_options.[ch]"],
     r"msgpack.*": ["base/schema/*.c"],
-    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/jwt*.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
+    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/json_line.c", "base/jwt*.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
                    "chaos/*/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
     r"uv\.h": ["base/worker.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
@@ -71,7 +71,7 @@ OWNERS = {
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
     r"gnutls/.*": ["base/hash.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "base/jwt.c", "tools/load/channel.c"],
-    r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "node/*.c", "node/*/*.c", "node/http/*",
+    r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "fsm/moment.c", "node/*.c", "node/*/*.c", "node/http/*",
                             "node/edge/unit_internal.h", "node/relay/*.h"],
 }
 

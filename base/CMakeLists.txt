@@ -16,7 +16,7 @@ target_link_libraries(autonomy_tarball PUBLIC autonomy_base PkgConfig::ARCHIVE)
 add_library(autonomy_http_call STATIC http_call.c)
 target_link_libraries(autonomy_http_call PUBLIC autonomy_base PkgConfig::CURL)
 
-add_library(autonomy_kv STATIC kv/kv.c kv/kv_overlay.c kv/kv_wal.c)
+add_library(autonomy_kv STATIC kv/kv.c kv/kv_options.c kv/kv_overlay.c kv/kv_recent.c kv/kv_wal.c)
 target_link_libraries(autonomy_kv PUBLIC autonomy_disk ${ROCKSDB_LIBRARY} Threads::Threads)
 
 add_library(autonomy_worker STATIC worker.c)

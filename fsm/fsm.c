@@ -24,13 +24,17 @@
 #include "fsm/apply.h"
 #include "fsm/commands.h"
 #include "fsm/fsm_internal.h"
+#include "fsm/moment.h"
 #include "fsm/request.h"
+#include "fsm/request_filter.h"
 
 #define ENTRY_ARENA_BYTES                                                                                    \
     (512u * 1024u * 1024u) /* one command at work; handlers bound what they gather far below */
 
 struct fsm {
     struct store *store;
+    struct moments *moments;
+    struct request_filter *requests;
     struct arena arena;    /* one entry's */
     struct bytes bodies;   /* of the last group's results */
     struct bytes body;     /* of one entry's result */
@@ -46,6 +50,8 @@ static struct fsm *fsm_new(struct store *store)
 {
     struct fsm *self = memory_zero(1, sizeof(*self));
     self->store = store;
+    self->moments = moments_new(store_kv(store));
+    self->requests = request_filter_new(store);
     self->applying = &self->nowhere;
     arena_init(&self->arena, ENTRY_ARENA_BYTES);
     bytes_init(&self->bodies, 0);
@@ -81,6 +87,8 @@ void fsm_close(struct fsm *self)
 {
     if (!self)
         return;
+    request_filter_free(self->requests);
+    moments_free(self->moments);
     store_close(self->store);
     arena_done(&self->arena);
     bytes_done(&self->bodies);
@@ -99,6 +107,11 @@ void fsm_note_applying(struct fsm *self, _Atomic uint64_t *place)
 struct store *fsm_store(struct fsm *self)
 {
     return self->store;
+}
+
+struct moments *fsm_moments(struct fsm *self)
+{
+    return self->moments;
 }
 
 enum error_code fsm_identify(struct fsm *self, const char *cluster_id, uint64_t generation,
@@ -273,7 +286,8 @@ static void result_of_request(struct apply *apply, const struct request *request
 }
 
 /* Runs the command unless its request id is known. The result's body stands in apply->body. */
-static void command_run(struct apply *apply, const struct command *command, struct result *out)
+static void command_run(struct apply *apply, struct request_filter *requests, const struct command *command,
+                        struct result *out)
 {
     const bool remembered = command->request_id[0] != '\0';
     struct store_key key = {.length = 0};
@@ -284,7 +298,8 @@ static void command_run(struct apply *apply, const struct command *command, stru
     if (remembered) {
         key = request_key(command->principal, command->request_id);
         request_hash(command->entry->type.type, command->version, command->packed_body, body_hash);
-        state = request_find(apply->store, apply->arena, &key, body_hash, &request);
+        if (!request_filter_lacks(requests, &key))
+            state = request_find(apply->store, apply->arena, &key, body_hash, &request);
     }
     if (state == REQUEST_KNOWN) {
         result_of_request(apply, &request, out);
@@ -315,11 +330,14 @@ static void command_run(struct apply *apply, const struct command *command, stru
             .body = bytes_span(&apply->body),
         };
         request_remember(apply->store, &key, &done);
+        request_filter_add(requests, &key);
     }
 }
 
-/* Opens the command's entry and runs it. @param apply  has store, arena, index, term and an empty body */
-static void command_enter(struct apply *apply, const struct command *command, struct result *out)
+/* Opens the command's entry and runs it. @param apply  has store, arena, index, term and an empty body
+ * @param requests  NULL in a trial */
+static void command_enter(struct apply *apply, struct request_filter *requests, const struct command *command,
+                          struct result *out)
 {
     struct store_meta *meta = store_meta(apply->store);
     if (command->wall_ms > meta->time_ms)
@@ -335,7 +353,7 @@ static void command_enter(struct apply *apply, const struct command *command, st
     store_entry_begin(apply->store);
     request_expire(apply->store, meta->time_ms, REQUEST_EXPIRE_MAX);
     store_entry_settle(apply->store); /* a refusal doesn't bring back what has expired */
-    command_run(apply, command, out);
+    command_run(apply, requests, command, out);
 }
 
 static enum error_code command_apply(struct fsm *self, const struct entry *entry, struct result *out,
@@ -353,7 +371,7 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
                           .term = entry->term,
                           .body = self->body};
     bytes_clear(&apply.body);
-    command_enter(&apply, &command, out);
+    command_enter(&apply, self->requests, &command, out);
     bytes_append(&self->bodies, apply.body.data, apply.body.length);
     out->body = span_of(NULL, apply.body.length); /* where it stands is known when all of them stand */
     self->body = apply.body;
@@ -367,7 +385,7 @@ void command_try(struct store *trial, struct arena *arena, const struct command 
     struct apply apply = {.store = trial, .arena = &own, .index = meta->index + 1, .term = meta->term};
     arena_init(&own, ENTRY_ARENA_BYTES);
     bytes_init(&apply.body, RESULT_BODY_BYTES_MAX);
-    command_enter(&apply, command, out);
+    command_enter(&apply, NULL, command, out);
     (void)store_entry_end(trial);
     out->body =
         span_of(arena_text(arena, (const char *)apply.body.data, apply.body.length), apply.body.length);
@@ -539,6 +557,7 @@ enum error_code fsm_apply(struct fsm *self, const struct entry *entries, uint32_
         return code;
     }
 
+    request_filter_follow(self->requests);
     size_t at = 0;
     for (uint32_t i = 0; i < count; i++) {
         results[i].body.data = results[i].body.bytes > 0 ? self->bodies.data + at : NULL;

@@ -5,3 +5,4 @@
 #include "fsm/store.h"
 
 struct store *fsm_store(struct fsm *self);
+struct moments *fsm_moments(struct fsm *self);

@@ -1,4 +1,4 @@
-/* Reading at a snapshot, from any thread: a view shares nothing with others but the store itself. */
+/* Reading at a snapshot, from any thread: a view shares nothing with others but the store itself, and the snapshot. */
 #include "fsm/view.h"
 
 #include <jansson.h>
@@ -11,24 +11,22 @@
 #include "base/hash.h"
 #include "base/json_text.h"
 #include "fsm/fsm_internal.h"
+#include "fsm/moment.h"
 
 #define ITEM_ARENA_BYTES (16u * 1024u * 1024u) /* what one row of a list may take to decode */
 
 struct view {
-    struct kv *kv;
-    struct kv_snapshot *snapshot;
-    struct store_meta meta;
-    struct error error; /* latched */
+    struct moment *moment;
+    struct store_meta meta; /* its own: see view_pass_time() */
+    struct error error;     /* latched */
 };
 
 struct view *view_open(struct fsm *fsm)
 {
-    struct view *self = memory_zero(1, sizeof(*self));
-    self->kv = store_kv(fsm_store(fsm));
-    self->snapshot = kv_snapshot_take(self->kv);
-    struct error error = {0};
-    if (store_meta_read(self->kv, self->snapshot, &self->meta, &error) != ERROR_OK)
-        self->error = error;
+    struct view *self = memory_new(sizeof(*self));
+    self->moment = moment_hold(fsm_moments(fsm));
+    self->meta = self->moment->meta;
+    self->error = self->moment->error;
     return self;
 }
 
@@ -36,7 +34,7 @@ void view_close(struct view *self)
 {
     if (!self)
         return;
-    kv_snapshot_release(self->kv, self->snapshot);
+    moment_drop(self->moment);
     free(self);
 }
 
@@ -68,7 +66,7 @@ uint64_t view_audit_last(const struct view *self)
 
 struct store *view_open_trial(struct view *self)
 {
-    return store_open_trial(self->kv, self->snapshot, &self->meta);
+    return store_open_trial(self->moment->kv, self->moment->snapshot, &self->meta);
 }
 
 /* --- reading --- */
@@ -100,7 +98,8 @@ enum error_code view_result(const struct view *self, struct error *error)
 bool view_get(struct view *self, const struct store_key *key, struct bytes *value)
 {
     struct error error = {0};
-    const enum error_code code = kv_get(self->kv, self->snapshot, store_key_span(key), value, &error);
+    const enum error_code code =
+        kv_get(self->moment->kv, self->moment->snapshot, store_key_span(key), value, &error);
     if (code != ERROR_OK && code != ERROR_NOT_FOUND)
         view_fail(self, code, "%s", error.message);
     return code == ERROR_OK;
@@ -130,8 +129,8 @@ bool view_get_record(struct view *self, const struct store_key *key, const struc
 void view_scan_range(struct view *self, const struct store_key *first, const struct store_key *limit,
                      bool backwards, store_visit_fn *visit, void *context)
 {
-    struct kv_iterator *iterator =
-        kv_iterate(self->kv, self->snapshot, store_key_span(first), store_key_span(limit), backwards);
+    struct kv_iterator *iterator = kv_iterate(self->moment->kv, self->moment->snapshot, store_key_span(first),
+                                              store_key_span(limit), backwards);
     struct span key, value;
     while (kv_iterator_next(iterator, &key, &value) && visit(context, key, value)) {
     }

@@ -15,7 +15,6 @@
 #include "base/clock.h"
 #include "base/kv/kv_internal.h"
 
-#include <limits.h>
 #include <pthread.h>
 #include <rocksdb/c.h>
 #include <stdatomic.h>
@@ -28,47 +27,30 @@
 
 #include "base/check.h"
 #include "base/disk.h"
-#include "base/kv/kv_memory.h"
+#include "base/kv/kv_options.h"
 #include "base/kv/kv_wal.h"
+#include "base/kv/kv_writes.h"
 
-#define MEMORY_BYTES_DEFAULT  (64u * 1024u * 1024u)
-#define MEMORY_BYTES_MIN      (1024u * 1024u)
-/* A quarter of the memory each; the last quarter is block cache. The larger a buffer and the more of them lie
- * on the first level before they are merged with the next one, the less often that is written anew: it was a
- * quarter of a write's processor time with buffers of an eighth and four files. For each of those files, a
- * read also looks at its filter. */
-#define WRITE_BUFFERS         3
-#define FIRST_LEVEL_FILES     8
-#define INFO_LOG_HEADERS_ONLY 5
-#define PERF_LEVEL_NONE       1
-#define FILTER_BITS           10 /* a key: one miss in a hundred reads a block in vain */
-#define OPEN_FILES_MAX        512
-#define MANIFEST_BYTES_MAX    (16u * 1024u * 1024u)
-#define FLUSH_LOOK_MS         2
-#define LOG_FOLDER            "autonomy-kv."
-#define LOG_FOLDER_OLD_S      3600
-#define LOOKS_A_FLUSH         500 /* a second */
-#define SLOW_FILES            20  /* on the first level: from here on writers are slowed down */
-/* Of tables. Folders move between nodes, as checkpoints and backups, and RocksDB writes the newest format that
- * it knows: by itself, that of Debian 13 writes one that Debian 12's can't read. */
-#define TABLE_FORMAT          5
+#define PERF_LEVEL_NONE  1
+#define FLUSH_LOOK_MS    2
+#define LOG_FOLDER       "autonomy-kv."
+#define LOG_FOLDER_OLD_S 3600
+#define LOOKS_A_FLUSH    500 /* a second */
 
 static _Atomic int stores_open;
-static _Atomic unsigned memory_percent = 100;
 
 struct kv {
     rocksdb_t *db;               /* NULL while a recovery has failed, */
     enum error_code closed_code; /* then: why */
     rocksdb_options_t *options;
-    rocksdb_cache_t *cache;
-    rocksdb_block_based_table_options_t *table;
     rocksdb_readoptions_t *read;
     char *folder;
     bool wal;
     bool read_only;
     pthread_rwlock_t
         use; /* held for reading while `db` is used, for writing while kv_recover() exchanges it */
-    _Atomic unsigned open;      /* snapshots and iterators: none may outlive the store */
+    _Atomic unsigned open; /* snapshots and iterators: none may outlive the store */
+    _Atomic uint64_t writes;
     pthread_mutex_t flush_lock; /* one at a time: see flush_begin() */
     pthread_mutex_t damage_lock;
     struct error damage; /* the first one met */
@@ -160,18 +142,6 @@ static enum error_code not_open(const struct kv *self, struct error *error)
 /* --- opening
  * ---------------------------------------------------------------------------------------------------- */
 
-/* For each first two bytes of a key the memtable remembers where it last inserted, and looks there first.
- * Most keys of the state follow the last one of their kind; without this, applying took half as long again,
- * or batches had to be sorted. The C interface has no function for it; a RocksDB that doesn't know it is
- * slower. */
-static void insert_by_prefix(rocksdb_options_t *options)
-{
-    char *text = NULL;
-    rocksdb_get_options_from_string(options, "memtable_insert_with_hint_prefix_extractor=fixed:2", options,
-                                    &text);
-    rocksdb_free(text);
-}
-
 /* Minding deleted ranges costs time and hides damage: only the log does. */
 static rocksdb_readoptions_t *read_options(const struct kv *self)
 {
@@ -179,62 +149,6 @@ static rocksdb_readoptions_t *read_options(const struct kv *self)
     rocksdb_readoptions_set_verify_checksums(read, 1);
     rocksdb_readoptions_set_ignore_range_deletions(read, !self->wal);
     return read;
-}
-
-void kv_memory_share(unsigned percent)
-{
-    CHECK(percent >= 1 && percent <= 100, "%u%% of the memory", percent);
-    memory_percent = percent;
-}
-
-static void options_make(struct kv *self, const struct kv_options *wanted)
-{
-    size_t memory = wanted->memory_bytes ? wanted->memory_bytes : MEMORY_BYTES_DEFAULT;
-    memory = (size_t)((uint64_t)memory * memory_percent / 100);
-    if (memory < MEMORY_BYTES_MIN)
-        memory = MEMORY_BYTES_MIN;
-    self->cache = rocksdb_cache_create_lru(memory / (WRITE_BUFFERS + 1));
-    self->table = rocksdb_block_based_options_create();
-    rocksdb_block_based_options_set_format_version(self->table, TABLE_FORMAT);
-    rocksdb_block_based_options_set_block_cache(self->table, self->cache);
-    /* Held by each open file, not by the cache: a filter larger than one of the cache's shards would be read
-     * anew for every key that isn't there. */
-    rocksdb_block_based_options_set_cache_index_and_filter_blocks(self->table, 0);
-    if (!wanted->wal) /* the state asks for keys that aren't there (request ids), the log never does */
-        rocksdb_block_based_options_set_filter_policy(self->table,
-                                                      rocksdb_filterpolicy_create_bloom_full(FILTER_BITS));
-
-    rocksdb_options_t *options = self->options = rocksdb_options_create();
-    rocksdb_options_set_create_if_missing(options, wanted->create);
-    rocksdb_options_set_paranoid_checks(options, 1);
-    rocksdb_options_set_info_log_level(options, INFO_LOG_HEADERS_ONLY);
-    rocksdb_options_set_stats_dump_period_sec(options, 0);
-    rocksdb_options_set_compression(options, rocksdb_no_compression);
-    rocksdb_options_set_block_based_table_factory(options, self->table);
-    rocksdb_options_set_write_buffer_size(options, memory / (WRITE_BUFFERS + 1));
-    rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFERS);
-    rocksdb_options_set_level0_file_num_compaction_trigger(options, FIRST_LEVEL_FILES);
-    /* When merges lag behind, writers are slowed down, more with each table, but never stopped: only the
-     * first kind of wait can be ended, see kv_close_soon(). */
-    rocksdb_options_set_level0_slowdown_writes_trigger(options, SLOW_FILES);
-    rocksdb_options_set_level0_stop_writes_trigger(options, INT_MAX);
-    rocksdb_options_set_hard_pending_compaction_bytes_limit(options, 0);
-    rocksdb_options_set_max_total_wal_size(options, memory);
-    if (!wanted->wal) {
-        /* Ten bits a key. It is cleared in new memory while writers wait for the next memtable. */
-        rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.005);
-        rocksdb_options_set_memtable_whole_key_filtering(options, 1);
-        insert_by_prefix(options);
-    }
-    rocksdb_options_set_max_background_jobs(options, 2);
-    rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1); /* a reader doesn't remove old files */
-    rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
-    rocksdb_options_set_max_manifest_file_size(options, MANIFEST_BYTES_MAX);
-    rocksdb_options_set_manifest_preallocation_size(options, 64 * 1024);
-    rocksdb_options_set_wal_recovery_mode(options, wanted->recover_point_in_time
-                                                       ? rocksdb_point_in_time_recovery
-                                                       : rocksdb_tolerate_corrupted_tail_records_recovery);
-    self->read = read_options(self);
 }
 
 /* Left by a process that was killed while it opened a store: nobody else still needs one an hour later. Only
@@ -306,8 +220,6 @@ static void release(struct kv *self)
     stores_open--;
     rocksdb_readoptions_destroy(self->read);
     rocksdb_options_destroy(self->options);
-    rocksdb_block_based_options_destroy(self->table);
-    rocksdb_cache_destroy(self->cache);
     pthread_rwlock_destroy(&self->use);
     pthread_mutex_destroy(&self->flush_lock);
     pthread_mutex_destroy(&self->damage_lock);
@@ -335,7 +247,8 @@ enum error_code kv_open(const char *folder, const struct kv_options *options, st
     CHECK(pthread_rwlock_init(&self->use, NULL) == 0 && pthread_mutex_init(&self->flush_lock, NULL) == 0 &&
               pthread_mutex_init(&self->damage_lock, NULL) == 0,
           "no lock");
-    options_make(self, options);
+    self->options = kv_options_make(options);
+    self->read = read_options(self);
     threads_add();
     code = open_inside(self, error);
     if (code) {
@@ -501,8 +414,14 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
     rocksdb_writeoptions_t *options = write_options(self, wanted);
     rocksdb_write(self->db, options, batch->batch, &text);
     rocksdb_writeoptions_destroy(options);
+    self->writes++;
     pthread_rwlock_unlock(&self->use);
     return done(self, "can't write store", text, error);
+}
+
+uint64_t kv_writes(struct kv *self)
+{
+    return self->writes;
 }
 
 /* --- walking

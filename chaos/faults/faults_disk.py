@@ -346,7 +346,8 @@ def level_with_records(run, node):
     with."""
     wait_for("a trail of some tables", lambda: (a := node.ask("GET", "/v1/audit?limit=1")) and a[0] == 200 and a[1]["items"][0]["seq"] > 3000, 120)
     folder = stop_with_one_store(node)
-    command("ldb", f"--db={folder}", f"--file_size={max(64 << 10, folder_bytes(folder) // TABLES)}", "compact")
+    command("ldb", f"--db={folder}", "--try_load_options=false", "--compression_type=no",
+            f"--file_size={max(64 << 10, folder_bytes(folder) // TABLES)}", "compact")
     tables = [(path, first_record(path)) for path in sorted(folder.glob("*.sst"))]  # numbered in the order of their keys
     pairs = [(before, after, seq) for (before, begin), (after, seq) in itertools.pairwise(tables) if begin and seq]
     if len(pairs) < 2:

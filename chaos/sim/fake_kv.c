@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/disk.h"
 #include "base/kv/kv.h"
+#include "base/kv/kv_writes.h"
 #include "chaos/sim/fake_disk_internal.h"
 
 #define REFUSALS 50u /* writes that a store without a write-ahead log refuses after it met a full disk */
@@ -14,6 +15,7 @@ struct kv {
     struct fake_store *store;
     unsigned crashes; /* the store's when this was opened */
     bool read_only;
+    uint64_t writes;
 };
 
 struct kv_batch {
@@ -216,6 +218,7 @@ static enum error_code write_changes(struct kv *self, const struct fake_changes 
                                      struct kv_write_options options, struct error *error)
 {
     struct fake_store *store = self->store;
+    self->writes++;
     if (is_dead(self))
         return dead(self, error);
     CHECK(!options.sync || store->wal, "a synced write to %s, which keeps no write-ahead log", store->path);
@@ -245,6 +248,11 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
         CHECK(batch->changes.items[i].kind != FAKE_DELETE_RANGE,
               "a range is deleted in %s, whose readers ignore deleted ranges", self->store->path);
     return write_changes(self, &batch->changes, options, error);
+}
+
+uint64_t kv_writes(struct kv *self)
+{
+    return self->writes;
 }
 
 /* --- overlays

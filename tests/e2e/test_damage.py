@@ -9,12 +9,12 @@ import re
 from harness import Cluster, Node, in_parallel, main, wait_for
 
 FLAGS = 320
-LARGE = 40_000  # bytes of a table, which has a dozen blocks then
+LARGE = 160_000  # bytes of a table, which has a dozen blocks then
 SHORT_LOG = "snapshot_entries: 256\ntrailing_entries: 16\n"  # it doesn't reach back to the beginning
 
 
 def define(node: Node, key: str, value: str = "") -> int:
-    body = {"type": "string", "default": value or f"default of {key}", "reason": "test"}
+    body = {"type": "string", "default": value or f"default of {key}", "description": "x" * 400, "reason": "test"}
     return int(node.ask("PUT", f"/v1/flags/{key}/definition", body).status)
 
 

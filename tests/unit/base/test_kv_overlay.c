@@ -208,11 +208,55 @@ static void large_group_is_written_whole(void **state)
     assert_int_equal(kv_iterator_close(walk, &error), ERROR_OK);
 }
 
+static void write_one(struct scene *scene, struct span key, struct span value)
+{
+    struct error error = {0};
+    kv_overlay_put(scene->overlay, key, value);
+    assert_int_equal(kv_overlay_write(scene->overlay, plain, &error), ERROR_OK);
+    kv_overlay_clear(scene->overlay);
+}
+
+static void assert_reads(struct scene *scene, struct span key, struct span expected)
+{
+    struct error error = {0};
+    struct bytes value;
+    bytes_init(&value, 0);
+    for (int round = 0; round < 2; round++) { /* the second may be what the first has kept */
+        bytes_clear(&value);
+        assert_int_equal(kv_overlay_get(scene->overlay, key, &value, &error), ERROR_OK);
+        assert_true(span_equal(bytes_span(&value), expected));
+    }
+    bytes_done(&value);
+}
+
+/* Goal: a row that was read lately is never given out of date. Method: it grows past what is kept, and shrinks; somebody
+ * else writes it, and it is read before and after the overlay's next write. */
+static void row_that_was_read_follows_the_store(void **state)
+{
+    static const char zeros[5000];
+    struct scene *scene = *state;
+    struct error error = {0};
+    const struct span key = span_text("key");
+    const struct span values[] = {span_text("short"), span_of(zeros, sizeof zeros), span_of(zeros, 0)};
+    for (size_t i = 0; i < 3; i++) {
+        write_one(scene, key, values[i]);
+        assert_reads(scene, key, values[i]);
+    }
+    struct kv_batch *batch = kv_batch_new();
+    kv_batch_put(batch, key, span_text("theirs"));
+    assert_int_equal(kv_write(scene->kv, batch, plain, &error), ERROR_OK);
+    kv_batch_free(batch);
+    assert_reads(scene, key, span_text("theirs"));
+    write_one(scene, span_text("other"), values[0]);
+    assert_reads(scene, key, span_text("theirs"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(overlay_agrees_with_a_plain_table, set_up, tear_down),
         cmocka_unit_test_setup_teardown(large_group_is_written_whole, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(row_that_was_read_follows_the_store, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

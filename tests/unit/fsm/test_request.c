@@ -3,6 +3,7 @@
 
 #include "fsm/fsm_internal.h"
 #include "fsm/request.h"
+#include "fsm/request_filter.h"
 
 static const char *const speed_flag =
     "{\"key\": \"speed\", \"type\": \"integer\", \"default\": 1, \"safe\": 0}";
@@ -308,6 +309,86 @@ static void record_of_a_request_is_found(void **state)
     assert_int_equal(record_of(fixture, "a", "s1", &seq), ERROR_NOT_FOUND);
 }
 
+#define MANY 1100u /* more than the filter reads after two groups */
+
+static const char *id_of(uint32_t number)
+{
+    static char id[16];
+    snprintf(id, sizeof id, "id-%u", number);
+    return id;
+}
+
+/* Refused ones: they are remembered, too, and cost less. */
+static void remember_many(struct fixture *fixture)
+{
+    for (uint32_t i = 0; i < MANY; i++) {
+        fixture_append_command(fixture->log, "flag.set", "a", id_of(i),
+                               "{\"key\": \"speed\", \"value\": 1, \"reason\": \"r\"}");
+        if (i % 50 == 49)
+            fixture_apply(fixture, 50);
+    }
+}
+
+/* Goal: a repeat is known before, while and after the filter is filled; also that of a request which came meanwhile and
+ * expires before those that were read by then. Method: after a restart, the last that is read, and a node's own. */
+static void repeat_is_known_while_the_filter_fills(void **state)
+{
+    struct fixture *fixture = *state;
+    const char own[] = {REQUEST_ID_NODE, '1', '\0'};
+    remember_many(fixture);
+    fixture_restart(fixture, true);
+    for (int group = 0; group < 4; group++) {
+        assert_true(set(fixture, "a", id_of(MANY - 1), 1).repeated);
+        assert_int_equal(set(fixture, "a", own, 1).repeated, group > 0);
+    }
+}
+
+static uint32_t count_lacking(const struct request_filter *filter, uint32_t first, uint32_t count)
+{
+    uint32_t lacking = 0;
+    for (uint32_t i = first; i < first + count; i++) {
+        const struct store_key key = request_key("a", id_of(i));
+        lacking += request_filter_lacks(filter, &key);
+    }
+    return lacking;
+}
+
+static void follow_groups(struct fixture *fixture, struct request_filter *filter, int count)
+{
+    for (int group = 0; group < count; group++) {
+        define(fixture, "a", "");
+        request_filter_follow(filter);
+        assert_int_equal(count_lacking(filter, 0, MANY), 0);
+    }
+}
+
+/* Goal: the filter spares nearly every look for a new request and never lacks a known one; when it is full another takes
+ * over; after a write that it hasn't followed it says nothing. Method: one of its own beside the state machine's. */
+static void filter_lacks_only_what_is_new(void **state)
+{
+    struct fixture *fixture = *state;
+    struct request_filter *filter = request_filter_new(fsm_store(fixture->fsm));
+    remember_many(fixture);
+    follow_groups(fixture, filter, 2);
+    assert_int_equal(count_lacking(filter, MANY, 1000), 0);
+    follow_groups(fixture, filter, 1);
+    assert_in_range(count_lacking(filter, MANY, 1000), 990, 1000);
+
+    for (uint32_t i = MANY; i < 70000; i++) { /* as if they had come and expired */
+        const struct store_key key = request_key("a", id_of(i));
+        request_filter_add(filter, &key);
+    }
+    assert_int_equal(count_lacking(filter, MANY, 1000), 0);
+    follow_groups(fixture, filter, 3);
+    assert_in_range(count_lacking(filter, MANY, 1000), 990, 1000);
+
+    set(fixture, "a", id_of(MANY), 1);
+    assert_int_equal(count_lacking(filter, MANY, 1000), 0);
+    follow_groups(fixture, filter, 3);
+    assert_int_equal(count_lacking(filter, MANY, 1), 0);
+    request_filter_free(filter);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
@@ -325,6 +406,8 @@ int main(void)
         TEST(last_rows_are_for_urgent_commands),
         TEST(full_table_refuses_and_forgets_nothing),
         TEST(record_of_a_request_is_found),
+        TEST(repeat_is_known_while_the_filter_fills),
+        TEST(filter_lacks_only_what_is_new),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,23 @@
+/* The store at one moment: a snapshot, and its meta record. All views between two writes share one.
+ *
+ * Threads: any. */
+#pragma once
+
+#include "fsm/store.h"
+
+struct moments;
+
+struct moment {
+    struct kv *kv;
+    struct kv_snapshot *snapshot;
+    struct store_meta meta;
+    struct error error; /* of reading that */
+    _Atomic uint32_t holds;
+};
+
+struct moments *moments_new(struct kv *kv);
+/** Before the store is closed. */
+void moments_free(struct moments *self);
+/** Has every write that has ended, and all that an earlier moment had. */
+struct moment *moment_hold(struct moments *self);
+void moment_drop(struct moment *moment);

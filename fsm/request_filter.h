@@ -1,0 +1,22 @@
+/* Says without a look into the store that a request is new, as nearly all are. RocksDB would ask each of its tables.
+ *
+ * A Bloom filter of the remembered requests. It is filled from the store, some rows after each group, and says nothing until
+ * that is done. It can't forget, so another one is filled when it gets full. It may hold too much, never too little: what
+ * the state machine does is the same with and without it.
+ *
+ * Threads: the one that applies. */
+#pragma once
+
+#include <stdbool.h>
+
+#include "fsm/store.h"
+
+struct request_filter;
+
+struct request_filter *request_filter_new(struct store *store);
+void request_filter_free(struct request_filter *self);
+/** @param self  may be NULL, here and in request_filter_add() @param key  of request_key() @return false: it may be there */
+bool request_filter_lacks(const struct request_filter *self, const struct store_key *key);
+void request_filter_add(struct request_filter *self, const struct store_key *key);
+/** A group was written. */
+void request_filter_follow(struct request_filter *self);

@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 
+#define APPLY_LOAD_ENTRIES 4u /* a group of so many is a sign of load */
+
 /* R2: the commit index may pass our own durable log; after a power cut we would hold state beyond it. */
 uint64_t apply_limit(const struct consensus *self)
 {
@@ -165,13 +167,26 @@ static void apply_done(struct worker_job *job)
     consensus_drive(self);
 }
 
+/* A group of 64 takes far less than four of 16: one wake-up, one batch, and code that is still in the processor's cache. So
+ * under load a follower lets committed entries gather, unless somebody waits for them. */
+static uint64_t gathers_until_ms(const struct consensus *self)
+{
+    const struct applying *last = &self->applying;
+    const uint64_t limit = apply_limit(self), until_ms = last->began_ms + self->options.gather_ms;
+    const bool gathers = self->seen.role == CONSENSUS_FOLLOWER && last->count >= APPLY_LOAD_ENTRIES &&
+                         limit > self->applied_index && limit - self->applied_index < CONSENSUS_APPLY_MAX &&
+                         confirm_count(&self->confirm) == 0 && consensus_now(self) < until_ms;
+    return gathers ? until_ms : 0;
+}
+
 void apply_committed(struct consensus *self)
 {
     struct applying *applying = &self->applying;
     const struct entry *entries = NULL;
 
+    self->apply_gathers_ms = gathers_until_ms(self);
     if (applying->busy || self->snapshots.install_waits || !snapshot_may_apply(self) ||
-        consensus_now(self) < self->apply_retry_ms)
+        consensus_now(self) < self->apply_retry_ms || self->apply_gathers_ms != 0)
         return;
     uint32_t count = gather(self, apply_limit(self), &entries);
     if (count == 0)

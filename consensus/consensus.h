@@ -102,6 +102,7 @@ struct consensus_options {
     const char *advertise_address; /* NULL: listen_address */
     uint32_t election_timeout_ms;  /* 300 */
     uint32_t heartbeat_ms;         /* 30 */
+    uint32_t gather_ms;            /* under load a follower applies at least this often; 0: at once */
     uint32_t snapshot_entries;     /* take a snapshot after so many applied entries: 65,536 */
     uint32_t trailing_entries;     /* kept behind a snapshot: 8,192 */
     uint64_t reserve_bytes;        /* disk kept free for terms, votes and recovery: 64 MiB */

@@ -147,6 +147,7 @@ struct consensus {
     struct entry *read_entries;
     uint32_t read_count;
     struct applying applying;
+    uint64_t apply_gathers_ms;  /* until when what is committed waits for more; 0: it doesn't */
     uint64_t uncommitted_bytes; /* submitted since the last commit, roughly */
     struct span group[GROUP_COMMANDS_MAX];
     struct entry entries[GROUP_COMMANDS_MAX];

@@ -385,6 +385,8 @@ static uint64_t next_deadline(const struct consensus *self)
         at_ms = earlier(at_ms, self->change.deadline_ms);
     if (self->apply_retry_ms > consensus_now(self))
         at_ms = earlier(at_ms, self->apply_retry_ms);
+    if (self->apply_gathers_ms != 0)
+        at_ms = earlier(at_ms, self->apply_gathers_ms);
     if (self->disk_full)
         at_ms = earlier(at_ms, self->space_ms);
     return at_ms;

@@ -268,6 +268,7 @@ static enum error_code open_node(struct cluster_node *node, struct error *error)
         .listen_address = node->address,
         .election_timeout_ms = self->options.election_timeout_ms,
         .heartbeat_ms = self->options.heartbeat_ms,
+        .gather_ms = self->options.gather_ms,
         .snapshot_entries = snapshot_entries == 0 ? UINT32_MAX : snapshot_entries,
         .reserve_bytes = self->options.reserve_bytes,
         .trailing_entries = snapshot_entries == 0 ? UINT32_MAX : self->options.trailing_entries,

@@ -49,7 +49,8 @@ struct cluster_options {
     bool expect_fatal; /* a node that can't go on because of its disk is no violation */
     uint64_t reserve_bytes;
     uint32_t election_timeout_ms, heartbeat_ms; /* 0: 300, 30 */
-    const struct cluster_machine *machine;      /* NULL: the tiny one, which remembers every entry */
+    uint32_t gather_ms;
+    const struct cluster_machine *machine; /* NULL: the tiny one, which remembers every entry */
     struct cluster_watch watch;
 };
 

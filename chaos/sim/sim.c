@@ -128,6 +128,7 @@ static void open_cluster(struct sim *self)
                                       .reserve_bytes = 1u << 20,
                                       .election_timeout_ms = config->election_timeout_ms,
                                       .heartbeat_ms = config->heartbeat_ms,
+                                      .gather_ms = 20, /* as a node has it */
                                       .machine = &cluster_fsm,
                                       .watch = {.context = self,
                                                 .applied = model_applied,

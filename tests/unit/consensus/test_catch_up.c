@@ -120,6 +120,53 @@ static void refused_state_is_asked_for_in_moderation(void **state)
     assert_true(cluster_end(cluster));
 }
 
+#define GATHER_MS 200u
+
+static void commit_some(struct cluster *cluster, uint32_t leader, uint32_t count)
+{
+    uint64_t last = 0;
+    for (uint32_t i = 0; i < count; i++)
+        last = cluster_propose(cluster, leader);
+    cluster_run(cluster, GATHER_MS / 4);
+    assert_int_equal(cluster_fate(cluster, last), CLUSTER_DONE);
+}
+
+static void on_applied(void *context, uint64_t index, const struct error *error)
+{
+    assert_null(error);
+    *(uint64_t *)context = index;
+}
+
+/* Goal: a follower lets entries gather under load only, not for longer than it may, and not while somebody waits for them.
+ * Method: single commands, then groups of eight; how far it is behind its leader. */
+static void follower_gathers_under_load(void **state)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){.seed = 1, .gather_ms = GATHER_MS});
+    struct error error = {0};
+    uint64_t seen = 0;
+    (void)state;
+    cluster_form(cluster, 3);
+    const uint32_t leader = cluster_await_leader(cluster, 10000), other = follower(cluster, leader);
+    cluster_run(cluster, 1000);
+    static const uint32_t counts[] = {1, 1, 8, 8}, behind[] = {0, 0, 0, 8};
+    for (size_t i = 0; i < 4; i++) {
+        commit_some(cluster, leader, counts[i]);
+        assert_int_equal(cluster_applied(cluster, leader) - cluster_applied(cluster, other), behind[i]);
+    }
+    const uint64_t index = cluster_applied(cluster, leader);
+    assert_int_equal(
+        consensus_wait(cluster_node(cluster, other), index, CONSENSUS_NEVER, on_applied, &seen, &error),
+        ERROR_OK);
+    cluster_run(cluster, GATHER_MS / 4);
+    assert_int_equal(seen, index);
+
+    commit_some(cluster, leader, 8);
+    assert_int_equal(cluster_applied(cluster, other), index);
+    cluster_run(cluster, GATHER_MS);
+    assert_int_equal(cluster_applied(cluster, other), index + 8);
+    assert_true(cluster_end(cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -127,6 +174,7 @@ int main(void)
         cmocka_unit_test(backlog_is_applied_in_small_pieces),
         cmocka_unit_test(log_waits_for_who_fetches_the_state),
         cmocka_unit_test(refused_state_is_asked_for_in_moderation),
+        cmocka_unit_test(follower_gathers_under_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,9 +12,13 @@
  * exits at once with EXIT_FATAL, since nothing that a broken node would still write can be trusted. */
 #include "node/node.h"
 
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -42,6 +46,7 @@
 #include "node/offline/skip_report.h"
 #include "node/renewal.h"
 #include "node/requests/change.h"
+#include "node/requests/forward.h"
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/read.h"
@@ -113,11 +118,56 @@ static void count_turn(struct node *self)
                  (double)own_us / 1e3);
 }
 
+static void on_gathered(uv_timer_t *handle)
+{
+    struct node *self = handle->data;
+    service_drain(&self->service);
+}
+
+static void gather(struct node *self)
+{
+    if (!service_gather(&self->service))
+        (void)uv_timer_stop(&self->gather_timer);
+    else if (!uv_is_active((uv_handle_t *)&self->gather_timer))
+        (void)uv_timer_start(&self->gather_timer, on_gathered, GATHER_MS, 0);
+}
+
+static void stop_progress(struct node *self);
+
+static bool has_deadlines(const struct node *self)
+{
+    if (self->phase != PHASE_RUNNING)
+        return self->phase != PHASE_OVER;
+    return !service_is_idle(&self->service) || reads_waiting(self->service.reads) > 0;
+}
+
+static void on_sweep(uv_timer_t *handle)
+{
+    struct node *self = handle->data;
+    struct service *service = &self->service;
+    changes_sweep(service, false);
+    reads_sweep(service, false);
+    operations_sweep(service, false);
+    stop_progress(self);
+    if (!has_deadlines(self))
+        (void)uv_timer_stop(handle);
+}
+
+/* An idle node isn't woken for it. */
+static void sweep_while_needed(struct node *self)
+{
+    if (has_deadlines(self) && !uv_is_active((uv_handle_t *)&self->sweep_timer))
+        (void)uv_timer_start(&self->sweep_timer, on_sweep, SWEEP_MS, SWEEP_MS);
+}
+
 static void on_prepare(uv_prepare_t *handle)
 {
     struct node *self = handle->data;
     self->ticked = false;
+    gather(self);
     consensus_run_turn(&self->service);
+    forwards_turn(self->service.forwards);
+    sweep_while_needed(self);
     count_turn(self);
     atomic_store(&self->turn_began_ms, 0);
 }
@@ -177,24 +227,6 @@ void node_set_timer(void *context, uint64_t at_ms)
         (void)uv_timer_start(&self->consensus_timer, on_consensus_timer, at_ms > now ? at_ms - now : 0, 0);
 }
 
-static void stop_progress(struct node *self);
-static void heed_signal(struct node *self);
-
-void node_on_sweep(uv_timer_t *handle)
-{
-    struct node *self = handle->data;
-    struct service *service = &self->service;
-    changes_sweep(service, false);
-    reads_sweep(service, false);
-    operations_sweep(service, false);
-    detector_turn(self->detector);
-    mirror_feed_pump(service->mirror);
-    checkpoints_sweep(service->checkpoints);
-    transfer_sweep(service->transfer);
-    heed_signal(self);
-    stop_progress(self);
-}
-
 static void note_space(struct node *self)
 {
     bool full = self->service.now.disk_full;
@@ -241,6 +273,10 @@ void node_on_publish(uv_timer_t *handle)
         flush_turn(self->flush);
     compressor_turn(self->compressor);
     damage_turn(&self->damage);
+    detector_turn(self->detector);
+    mirror_feed_pump(self->service.mirror);
+    checkpoints_sweep(self->service.checkpoints);
+    transfer_sweep(self->service.transfer);
     backup_jobs_turn(self->backups);
     monitors_turn(self->monitors);
     shares_turn(self->shares);
@@ -259,9 +295,11 @@ static void watch_stalls(void *context)
 {
     struct node *self = context;
     uint64_t limit = STALL_TIMEOUTS * self->service.config->election_timeout_ms, told = 0;
-    while (!atomic_load(&self->watchdog_ends)) {
-        clock_sleep(50);
-        uint64_t began = atomic_load(&self->turn_began_ms), now = clock_now_ms(&self->service.clock);
+    struct pollfd end = {.fd = self->watchdog_ends, .events = POLLIN};
+    uint64_t look_in_ms = limit;
+    while (poll(&end, 1, (int)look_in_ms) <= 0) {
+        const uint64_t began = atomic_load(&self->turn_began_ms), now = clock_now_ms(&self->service.clock);
+        look_in_ms = began != 0 && now <= began + limit ? began + limit + 1 - now : limit;
         if (began != 0 && now > began + limit && began != told) {
             told = began;
             log_warn("node", "the loop stalls", "turn_ms=%llu limit_ms=%llu",
@@ -399,6 +437,12 @@ static void stop_progress(struct node *self)
 
 /* Signals belong to the process, not to a loop: one that comes while a node starts again counts for the next one. */
 static _Atomic int signal_ways, last_signal;
+static int signal_event = -1; /* readable from the first one on; never closed */
+
+static void signal_event_open(void)
+{
+    signal_event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+}
 
 /** One signal to a whole group arrives twice: directly, and through the reaper. So a second one is one that comes the same way. */
 static void on_signal(int number, siginfo_t *about, void *context)
@@ -408,6 +452,10 @@ static void on_signal(int number, siginfo_t *about, void *context)
     last_signal = number;
     if (atomic_fetch_or(&signal_ways, way) & way)
         _exit(EXIT_IMPATIENT);
+    const int before = errno;
+    const uint64_t one = 1;
+    (void)!write(signal_event, &one, sizeof one);
+    errno = before;
 }
 
 static void on_signals_do(struct sigaction action)
@@ -416,9 +464,12 @@ static void on_signals_do(struct sigaction action)
     (void)sigaction(SIGINT, &action, NULL);
 }
 
-static void heed_signal(struct node *self)
+static void heed_signal(uv_poll_t *handle, int status, int events)
 {
-    if (signal_ways == 0 || self->phase != PHASE_RUNNING)
+    struct node *self = handle->data;
+    (void)status, (void)events;
+    (void)uv_poll_stop(handle);
+    if (self->phase != PHASE_RUNNING)
         return;
     log_info("node", "signal", "signal=%d", last_signal);
     stop_begin(self);
@@ -433,7 +484,8 @@ static void each_handle(struct node *self, void (*visit)(struct node *self, uv_h
         (uv_handle_t *)&self->wake,           (uv_handle_t *)&self->consensus_timer,
         (uv_handle_t *)&self->consensus_soon, (uv_handle_t *)&self->sweep_timer,
         (uv_handle_t *)&self->publish_timer,  (uv_handle_t *)&self->prepare,
-        (uv_handle_t *)&self->check};
+        (uv_handle_t *)&self->check,          (uv_handle_t *)&self->gather_timer,
+        (uv_handle_t *)&self->signals};
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++)
         visit(self, handles[i]);
 }
@@ -451,6 +503,7 @@ static void handle_close(struct node *self, uv_handle_t *handle)
 
 static void handles_open(struct node *self)
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
     CHECK(uv_loop_init(&self->loop) == 0, "a loop needs a few descriptors");
     CHECK(uv_loop_configure(&self->loop, UV_METRICS_IDLE_TIME) == 0, "a loop that says how long it slept");
     CHECK(uv_async_init(&self->loop, &self->wake, on_wake) == 0, "wake");
@@ -458,6 +511,9 @@ static void handles_open(struct node *self)
     CHECK(uv_idle_init(&self->loop, &self->consensus_soon) == 0, "idle");
     CHECK(uv_timer_init(&self->loop, &self->sweep_timer) == 0, "timer");
     CHECK(uv_timer_init(&self->loop, &self->publish_timer) == 0, "timer");
+    CHECK(uv_timer_init(&self->loop, &self->gather_timer) == 0, "timer");
+    (void)pthread_once(&once, signal_event_open);
+    CHECK(uv_poll_init(&self->loop, &self->signals, signal_event) == 0, "signals");
     CHECK(uv_prepare_init(&self->loop, &self->prepare) == 0, "prepare");
     CHECK(uv_check_init(&self->loop, &self->check) == 0, "check");
     each_handle(self, handle_own);
@@ -503,11 +559,18 @@ static void serve(struct node *self)
             "INSECURE: this node listens beyond loopback, and everybody who reaches it may do everything",
             "api=%s wire=%s", service->config->api_listen, service->config->wire_listen);
     on_signals_do((struct sigaction){.sa_sigaction = on_signal, .sa_flags = SA_SIGINFO | SA_RESTART});
+    self->watchdog_ends = eventfd(0, EFD_CLOEXEC);
+    CHECK(self->watchdog_ends >= 0, "a loop needs a few descriptors");
     CHECK(uv_thread_create(&self->watchdog, watch_stalls, self) == 0, "a thread needs only memory");
+    (void)uv_poll_start(&self->signals, UV_READABLE, heed_signal);
     supervisor_ready(&self->supervisor);
     uv_run(&self->loop, UV_RUN_DEFAULT);
-    atomic_store(&self->watchdog_ends, true);
+    (void)uv_poll_stop(&self->signals);
+    (void)uv_timer_stop(&self->sweep_timer);
+    (void)uv_timer_stop(&self->gather_timer);
+    (void)eventfd_write(self->watchdog_ends, 1);
     uv_thread_join(&self->watchdog);
+    close(self->watchdog_ends);
 }
 
 int node_run(struct node *self, struct error *error)

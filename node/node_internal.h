@@ -85,8 +85,9 @@ struct node {
     /* The loop. */
     uv_loop_t loop;
     uv_async_t wake; /* the mailbox has something */
-    uv_timer_t consensus_timer, sweep_timer, publish_timer;
+    uv_timer_t consensus_timer, sweep_timer, publish_timer, gather_timer;
     uv_idle_t consensus_soon; /* what a tick left over */
+    uv_poll_t signals;
     uv_prepare_t prepare;
     uv_check_t check;
     struct turn {
@@ -97,8 +98,8 @@ struct node {
     int turn_usage; /* the file of its usage */
     uv_thread_t watchdog;
     _Atomic uint64_t turn_began_ms; /* 0: the loop waits for events; the watchdog reads it */
-    _Atomic bool watchdog_ends;
-    bool ticked; /* consensus' timer fired in this turn */
+    int watchdog_ends;              /* an eventfd */
+    bool ticked;                    /* consensus' timer fired in this turn */
 
     /* Start and stop. */
     uint32_t started; /* steps */
@@ -116,7 +117,6 @@ void node_finish(struct node *self, int code, const struct error *error);
 /* What is asked for while consensus is opened, and while the node runs. */
 void node_set_timer(void *context, uint64_t at_ms);
 void node_on_fatal(void *context, const struct error *error);
-void node_on_sweep(uv_timer_t *handle);
 void node_on_publish(uv_timer_t *handle);
 
 /* startup.c */

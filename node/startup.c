@@ -221,6 +221,7 @@ static enum error_code log_start(struct node *self, struct error *error)
                                         .advertise_address = config->wire_advertise,
                                         .election_timeout_ms = config->election_timeout_ms,
                                         .heartbeat_ms = config->heartbeat_ms,
+                                        .gather_ms = FOLLOWER_GATHER_MS,
                                         .snapshot_entries = config->snapshot_entries,
                                         .trailing_entries = config->trailing_entries,
                                         .reserve_bytes = config->reserve_bytes,
@@ -255,7 +256,6 @@ static void consensus_finish(struct node *self)
     if (service->mirror)
         mirror_feed_follow(service->mirror, false);
     service->consensus = NULL; /* what it calls back may not call it again */
-    uv_timer_stop(&self->sweep_timer);
     uv_timer_stop(&self->publish_timer);
     consensus_close(consensus, consensus_is_closed, self);
     while (!service->consensus_closed)
@@ -554,7 +554,6 @@ static enum error_code work_start(struct node *self, struct error *error)
     self->service.touched = hosts_touched;
     self->service.hear_context = self->hosts;
     operations_start(self);
-    (void)uv_timer_start(&self->sweep_timer, node_on_sweep, SWEEP_MS, SWEEP_MS);
     (void)uv_timer_start(&self->publish_timer, node_on_publish, PUBLISH_MS, PUBLISH_MS);
     return ERROR_OK;
 }

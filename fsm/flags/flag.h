@@ -125,6 +125,8 @@ bool flag_built_in(const char *key);
 const char *flag_built_in_at(size_t position);
 /** What holds now. @return false as flag_read() */
 bool flag_evaluate(struct reader reader, const char *key, struct arena *arena, struct flag_evaluation *out);
+/** What view_flag() gives, appended as a packed map. @return false: view_flag() says why not */
+bool view_flag_packed(struct view *view, const char *key, struct bytes *out);
 /** The same where it is known which active kill switch covers it. @param switch_name  NULL: none */
 bool flag_evaluate_under(struct reader reader, const char *key, const char *switch_name, struct arena *arena,
                          struct flag_evaluation *out);

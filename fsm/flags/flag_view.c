@@ -269,6 +269,19 @@ enum error_code view_flag(struct view *self, const char *key, struct json_t **ou
     return code;
 }
 
+bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
+{
+    struct arena arena;
+    struct flag_evaluation evaluation;
+    arena_init(&arena, VIEW_ARENA_BYTES);
+    const bool found = wide_name_valid(key) && flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
+                       view_result(view, NULL) == ERROR_OK;
+    if (found)
+        flag_pack(&evaluation, view_index(view), out);
+    arena_done(&arena);
+    return found;
+}
+
 enum error_code view_flags(struct view *self, const struct page *page, struct json_t **out,
                            struct error *error)
 {

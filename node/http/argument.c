@@ -196,7 +196,7 @@ const struct argument *argument_find(const struct route *route, const char *name
 {
     const struct argument *found = NULL;
     for (size_t i = 0; i < ARGUMENT_COUNT; i++) {
-        if (strcmp(arguments[i].name, name) != 0)
+        if (arguments[i].name[0] != name[0] || strcmp(arguments[i].name, name) != 0)
             continue;
         if (arguments[i].path != NULL && strcmp(arguments[i].path, route->path) == 0)
             return &arguments[i];

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/json_line.h"
 #include "base/schema/schema.h"
+#include "base/schema/value_line.h"
 #include "fsm/result.h"
 #include "fsm/view.h"
 #include "node/http/access.h"
@@ -116,6 +118,24 @@ static void answer_done(struct request *request, uint32_t status, json_t *json)
     answer_json(request, status, json);
 }
 
+bool flow_answer_packed(struct request *request, struct span fields, uint64_t index, uint64_t audit_seq)
+{
+    const char *const own[] = {"index", audit_seq != 0 ? "audit_seq" : NULL, NULL};
+    struct bytes text;
+    bytes_init(&text, 0);
+    if (!value_open_line(fields, own, &text))
+        return false;
+    bytes_append_text(&text, "\"index\":");
+    json_line_digits(&text, index);
+    if (audit_seq != 0) {
+        bytes_append_text(&text, ",\"audit_seq\":");
+        json_line_digits(&text, audit_seq);
+    }
+    bytes_append_text(&text, "}\n");
+    answer_raw(request, 200, JSON_CONTENT_TYPE, &text);
+    return true;
+}
+
 void flow_change_answer(struct request *request)
 {
     const struct outcome *outcome = &request->outcome;
@@ -127,6 +147,9 @@ void flow_change_answer(struct request *request)
     request->answer.term = outcome->term;
     if (outcome->repeated)
         answer_header(request, "X-Autonomy-Repeated", "true");
+    if (outcome->code == RESULT_OK &&
+        flow_answer_packed(request, outcome->body, outcome->index, outcome->audit_seq))
+        return;
     json_t *fields = outcome_fields(request);
     if (fields == NULL) {
         problem_answer(request, 500, "corrupt", "the change is committed, but its answer can't be read");

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/json_line.h"
 #include "base/schema/schema.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
@@ -81,7 +81,7 @@ const char *request_header(struct request *self, const char *name)
 
 /* --- waiting --- */
 
-static void begin_wait(struct request *self, request_then_fn *then)
+void request_suspend(struct request *self, request_then_fn *then)
 {
     CHECK(self->then == NULL && !self->answer.ready, "a request waits once at a time, and before its answer");
     CHECK(!self->trial, "a change that is only tried asks the service for nothing");
@@ -91,8 +91,7 @@ static void begin_wait(struct request *self, request_then_fn *then)
     MHD_suspend_connection(self->connection);
 }
 
-/* The request may be gone as soon as its connection is awake: nothing of it is touched afterwards. */
-static void end_wait(struct request *self)
+void request_resume(struct request *self)
 {
     struct http_server *server = self->server;
     MHD_resume_connection(self->connection);
@@ -107,7 +106,7 @@ static void on_outcome(void *context, const struct outcome *outcome)
     if (outcome->body.bytes > 0)
         bytes_append(&self->outcome_body, outcome->body.data, outcome->body.bytes);
     self->outcome.body = bytes_span(&self->outcome_body);
-    end_wait(self);
+    request_resume(self);
 }
 
 static void on_act(void *context, const struct act_answer *answer)
@@ -115,7 +114,7 @@ static void on_act(void *context, const struct act_answer *answer)
     struct request *self = context;
     self->act_status = answer->status;
     self->act_json = json_deep_copy(answer->json);
-    end_wait(self);
+    request_resume(self);
 }
 
 /* The service took nothing: its error is the outcome. */
@@ -123,7 +122,7 @@ static void refused(struct request *self, const struct error *error)
 {
     self->outcome = (struct outcome){.error = error->code};
     snprintf(self->outcome.message, sizeof(self->outcome.message), "%s", error->message);
-    end_wait(self);
+    request_resume(self);
 }
 
 typedef enum error_code service_call_fn(struct service *self, struct service_call *call, struct error *error);
@@ -132,7 +131,7 @@ static void begin_call(struct request *self, service_call_fn *begin, struct serv
                        request_then_fn *then)
 {
     struct error error = {0};
-    begin_wait(self, then);
+    request_suspend(self, then);
     call.forwarded = self->forwarded;
     call.done = on_outcome;
     call.context = self;
@@ -174,7 +173,7 @@ struct command_origin request_origin(const struct request *self)
 void request_act(struct request *self, enum service_act act, const json_t *body, request_then_fn *then)
 {
     struct error error = {0};
-    begin_wait(self, then);
+    request_suspend(self, then);
     const struct command_origin origin = request_origin(self);
     if (service_act(self->service, act, body, &origin, self->deadline_ms, self->forwarded, on_act, self,
                     &error) != ERROR_OK)
@@ -184,7 +183,7 @@ void request_act(struct request *self, enum service_act act, const json_t *body,
 void request_checkpoint(struct request *self, request_then_fn *then)
 {
     struct error error = {0};
-    begin_wait(self, then);
+    request_suspend(self, then);
     if (service_checkpoint(self->service, request_query(self, "again"), on_act, self, &error) != ERROR_OK)
         refused(self, &error);
 }
@@ -195,17 +194,17 @@ static void on_lane(void *context)
     request_then_fn *work = self->then;
     self->then = NULL; /* it answers here: nothing is left for the HTTP thread but to send */
     work(self);
-    end_wait(self);
+    request_resume(self);
 }
 
 void request_lane(struct request *self, enum lane_kind kind, request_then_fn *work)
 {
-    begin_wait(self, work);
+    request_suspend(self, work);
     if (lane_push(server_lane(self->server, kind), on_lane, self))
         return;
     self->then = NULL;
     problem_answer(self, 503, "busy", "%u long reads are already waiting", LANE_JOBS_MAX);
-    end_wait(self);
+    request_resume(self);
 }
 
 /* --- answering --- */
@@ -225,7 +224,7 @@ void answer_json(struct request *self, uint32_t status, json_t *json)
         problem_answer(self, 500, "corrupt", "the answer has a text that isn't UTF-8");
         return;
     }
-    begin_answer(self, status, "application/json; charset=utf-8");
+    begin_answer(self, status, JSON_CONTENT_TYPE);
     self->answer.json = json;
 }
 
@@ -299,10 +298,11 @@ static void render(struct request *self, struct bytes *text)
 {
     struct answer *answer = &self->answer;
     if (answer->json == NULL) {
-        bytes_append(text, answer->raw.data, answer->raw.length);
+        *text = answer->raw;
+        bytes_init(&answer->raw, 0);
         return;
     }
-    if (json_text(answer->json, JSON_COMPACT | JSON_ENCODE_ANY, text)) {
+    if (json_line(answer->json, text)) {
         bytes_append_text(text, "\n");
         return;
     }
@@ -313,7 +313,7 @@ static void render(struct request *self, struct bytes *text)
                    ANSWER_BYTES_MAX);
     bytes_done(text);
     bytes_init(text, 0);
-    CHECK(json_text(answer->json, JSON_COMPACT, text), "a problem can't be written");
+    CHECK(json_line(answer->json, text), "a problem can't be written");
 }
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): libmicrohttpd says what it takes */

@@ -33,6 +33,7 @@
 #define REQUEST_ARENA_MAX  (4u * 1024u * 1024u)  /* path, query, headers, one refusal's sentence */
 #define DECODED_ARENA_MAX  (16u * 1024u * 1024u) /* a body of 1 MiB as structs */
 #define ANSWER_HEADERS_MAX 10u
+#define JSON_CONTENT_TYPE  "application/json; charset=utf-8"
 
 struct http_server;
 struct stream_hub;
@@ -148,6 +149,10 @@ void request_act(struct request *self, enum service_act act, const json_t *body,
 void request_checkpoint(struct request *self, request_then_fn *then);
 /** Lets `work`, which answers, run on a thread for long reads; its queue full: 503. */
 void request_lane(struct request *self, enum lane_kind kind, request_then_fn *work);
+/** What all of these begin with. */
+void request_suspend(struct request *self, request_then_fn *then);
+/** Any thread. The request may be gone as soon as its connection is awake: nothing of it is touched afterwards. */
+void request_resume(struct request *self);
 
 /* Answering. */
 /** @param json  stolen; NULL: it had a text without a JSON form, which is answered with 500 */

@@ -53,20 +53,24 @@ static bool walk_next(struct walk *walk)
     return true;
 }
 
-static bool part_fits(const struct walk *walk, const char *part)
-{
-    if (walk->text[0] == '{')
-        return part[0] != '\0';
-    return strlen(part) == walk->length && memcmp(part, walk->text, walk->length) == 0;
-}
-
+/* Every request asks most rows of the table, and most differ within a few bytes. */
 static bool path_fits(const struct route *route, const char *const *parts, uint32_t part_count)
 {
-    struct walk walk = {.at = route->path};
-    for (uint32_t i = 0; i < part_count; i++)
-        if (!walk_next(&walk) || !part_fits(&walk, parts[i]))
+    const char *at = route->path;
+    for (uint32_t i = 0; i < part_count; i++) {
+        const char *part = parts[i];
+        if (*at++ != '/')
             return false;
-    return *walk.at == '\0';
+        if (*at == '{' && *part != '\0') {
+            at += strcspn(at, "/");
+            continue;
+        }
+        for (; *part != '\0' && *part != '/' && *part == *at; part++)
+            at++;
+        if (*part != '\0')
+            return false;
+    }
+    return *at == '\0';
 }
 
 const char *route_parameter(const struct route *route, const char *name, const char *const *parts,

@@ -137,8 +137,9 @@ enum error_code audit_verify(struct request *request, struct view *view, json_t 
 /* routes_events.c */
 void events_stream(struct request *request);
 
-/* routes_internal.c: between nodes */
+/* routes_forwarded.c, routes_internal.c: between nodes */
 void internal_change(struct request *request);
+void internal_changes(struct request *request);
 void internal_confirm(struct request *request);
 void internal_authority(struct request *request);
 void internal_addresses(struct request *request);

@@ -1,8 +1,11 @@
 /* Flags and kill switches: their reads. Their changes are rows of the table. */
 #include <string.h>
 
+#include "fsm/flags/flag.h"
+#include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
 #include "node/http/body.h"
+#include "node/http/flow.h"
 #include "node/http/routes.h"
 
 /* What a flag's answer stems from: a client that polls compares it. */
@@ -21,8 +24,25 @@ enum error_code flag_list(struct request *request, struct view *view, json_t **o
     return code;
 }
 
+/* What programs ask most: a flag that is there, while no switch holds on this node alone. */
+static bool answer_plain_flag(struct request *request, struct view *view)
+{
+    struct local_switches *local = server_local_switches(request->server);
+    struct switch_local acts[LOCAL_ACTS_MAX];
+    struct bytes packed;
+    if (local_switches_version(local) != 0 && local_switches_copy(local, &request->decoded, acts) > 0)
+        return false;
+    bytes_init(&packed, 0);
+    const bool answered = view_flag_packed(view, request_parameter(request, "key"), &packed) &&
+                          flow_answer_packed(request, bytes_span(&packed), view_index(view), 0);
+    bytes_done(&packed);
+    return answered;
+}
+
 enum error_code flag_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
+    if (answer_plain_flag(request, view))
+        return ERROR_OK;
     enum error_code code = view_flag(view, request_parameter(request, "key"), out, error);
     if (code == ERROR_OK)
         local_view_flags(server_local_switches(request->server), view, *out);

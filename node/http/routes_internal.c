@@ -1,5 +1,4 @@
-/* Between nodes: forwarded commands, read confirmations, and checkpoints of the state for a node that has
- * fallen behind. */
+/* Between nodes: the authority, addresses, and checkpoints of the state for a node that has fallen behind. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -17,45 +16,6 @@
 #include "node/http/router.h"
 #include "node/http/routes.h"
 #include "node/http/status.h"
-#include "node/requests/outcome.h"
-
-/* Whatever the outcome is, this answer is 200: the node that asked reads it out of the body. */
-static void answer_outcome(struct request *request)
-{
-    struct bytes packed;
-    bytes_init(&packed, OUTCOME_BYTES_MAX);
-    outcome_encode(&request->outcome, &packed);
-    request->answer.index = request->outcome.index;
-    request->answer.term = request->outcome.term;
-    if (packed.overflow)
-        problem_answer(request, 500, "too_big", "the outcome is longer than %u bytes", OUTCOME_BYTES_MAX);
-    else
-        answer_raw(request, 200, OUTCOME_CONTENT_TYPE, &packed);
-    bytes_done(&packed);
-}
-
-void internal_change(struct request *request)
-{
-    struct error error = {0};
-    struct command_header header;
-    if (request->body.length > COMMAND_BYTES_MAX) {
-        problem_answer(request, 413, "too_big", "the command has %zu bytes; %u are allowed",
-                       request->body.length, COMMAND_BYTES_MAX);
-        return;
-    }
-    if (command_inspect(bytes_span(&request->body), &request->decoded, &header, &error) != ERROR_OK) {
-        problem_answer(request, 400, "malformed", "the command can't be read: %s", error.message);
-        return;
-    }
-    request->forwarded = true;
-    request_change(request, bytes_span(&request->body), answer_outcome);
-}
-
-void internal_confirm(struct request *request)
-{
-    request->forwarded = true;
-    request_confirm(request, answer_outcome);
-}
 
 struct rejoin_body {
     const char *cluster_id;

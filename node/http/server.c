@@ -323,7 +323,8 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
     struct request *request = *slot;
     if (request == NULL)
         return;
-    log_request(request, why);
+    if (logger_wants(LOGGER_DEBUG))
+        log_request(request, why);
     http_count_request(self->count, request, why == MHD_REQUEST_TERMINATED_COMPLETED_OK);
     if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK && request->delivered != NULL)
         request->delivered(request);

@@ -25,8 +25,7 @@
 #include "base/link.h"
 #include "fsm/result.h"
 #include "node/audit/mirror_feed.h"
-#include "node/client/client.h"
-#include "node/requests/outcome.h"
+#include "node/requests/forward.h"
 #include "node/requests/status.h"
 #include "node/requests/waiter.h"
 
@@ -47,10 +46,10 @@ struct change {
     uint8_t *command;
     size_t command_bytes;
     bool forwarded;
-    bool maybe;        /* it may be in a log */
-    bool maybe_before; /* it, before the attempt under way */
-    uint64_t asked;    /* the node it was forwarded to */
-    struct client_call *call;
+    bool maybe;             /* it may be in a log */
+    bool maybe_before;      /* it, before the attempt under way */
+    uint64_t asked;         /* the node it was forwarded to */
+    struct forward forward; /* while STEP_FORWARDED */
     service_done_fn *done;
     void *context;
     struct outcome outcome; /* once it is known */
@@ -85,16 +84,24 @@ static enum service_change_end end_of(const struct outcome *outcome)
     }
 }
 
+/** Takes it back from the way to the leader. What hadn't left yet is in no log. */
+static void change_recall(struct change *change)
+{
+    if (change->step != STEP_FORWARDED)
+        return;
+    if (!forward_cancel(&change->forward))
+        change->maybe = change->maybe_before;
+    change->step = STEP_IDLE;
+}
+
 static void change_answer(struct change *change, const struct outcome *outcome)
 {
     struct service *self = change->service;
+    CHECK(change->step != STEP_FORWARDED, "a change is answered while the leader is asked");
     waiter_end(&change->waiter);
     if (change->step == STEP_MIRRORING)
         link_remove(&change->mirror_link);
     self->counts.changes[end_of(outcome)]++;
-    if (change->call)
-        client_cancel(change->call);
-    change->call = NULL;
     change->done(change->context, outcome);
     waiter_drop(&change->waiter);
 }
@@ -115,6 +122,7 @@ static void change_give_up(struct waiter *waiter)
         change_answer(change, &change->outcome); /* committed: the end is known, only this node is slow */
         return;
     }
+    change_recall(change);
     const char *last = waiter->last[0] ? waiter->last : leader_missing(change->service);
     if (change->maybe) {
         const char *advice = strstr(last, "; retry with"); /* said once, below */
@@ -295,8 +303,10 @@ static void keep_outcome(struct change *change, const struct outcome *outcome)
     change->outcome.body = span_of(change->body, outcome->body.bytes);
 }
 
-static void forward_ended(struct change *change, const struct outcome *outcome)
+static void on_forwarded(void *context, const struct outcome *outcome)
 {
+    struct change *change = context;
+    change->step = STEP_IDLE;
     if (outcome->error == ERROR_OK) {
         keep_outcome(change, outcome);
         change_apply_wait(change);
@@ -311,58 +321,18 @@ static void forward_ended(struct change *change, const struct outcome *outcome)
     change_retry(change, outcome->message);
 }
 
-static void on_forwarded(void *context, const struct client_answer *answer)
-{
-    struct change *change = context;
-    struct arena arena;
-    struct outcome outcome;
-    struct error error = {0};
-    change->call = NULL;
-    if (answer->error != ERROR_OK) {
-        change->maybe = change->maybe_before || answer->sent;
-        change_retry(change, answer->message);
-        return;
-    }
-    arena_init(&arena, 4u * INTERNAL_BODY_MAX);
-    if (outcome_decode(answer->body, &arena, &outcome, &error) == ERROR_OK) {
-        forward_ended(change, &outcome);
-    } else if (answer->status == 503) { /* refused before anything was read: full, or stopping */
-        change->maybe = change->maybe_before;
-        change_retry(change, "the leader is busy or stopping");
-    } else {
-        char why[ERROR_MESSAGE_BYTES];
-        snprintf(why, sizeof why, "the leader's answer (status %u) can't be read: %.300s", answer->status,
-                 error.message);
-        change_retry(change, why);
-    }
-    arena_done(&arena);
-}
-
-static void change_forward(struct change *change, const char *url)
+static void change_forward(struct change *change)
 {
     struct service *self = change->service;
-    struct error error = {0};
-    const uint64_t now = clock_now_ms(&self->clock), deadline = change->waiter.deadline_ms;
-    const struct client_request request = {.base = url,
-                                           .path = "/v1/internal/change",
-                                           .body = span_of(change->command, change->command_bytes),
-                                           .forwarded = true,
-                                           .headers = {"Content-Type: application/octet-stream"},
-                                           .timeout_ms = deadline > now ? deadline - now : 1,
-                                           .answer_bytes_max = INTERNAL_BODY_MAX,
-                                           .done = on_forwarded,
-                                           .context = change};
-    enum error_code code = client_send(self->client, &request, &change->call, &error);
-    if (code == ERROR_OK) {
-        change->step = STEP_FORWARDED;
-        change->maybe_before = change->maybe;
-        change->maybe = true;
-        change->asked = self->now.taker_id;
-    } else if (code == ERROR_BUSY && !change->maybe) {
-        change_fail(change, code, error.message);
-    } else {
-        change_retry(change, error.message);
-    }
+    change->step = STEP_FORWARDED;
+    change->maybe_before = change->maybe;
+    change->maybe = true;
+    change->asked = self->now.taker_id;
+    change->forward = (struct forward){.command = span_of(change->command, change->command_bytes),
+                                       .deadline_ms = change->waiter.deadline_ms,
+                                       .done = on_forwarded,
+                                       .context = change};
+    forward_start(self->forwards, &change->forward);
 }
 
 /* --- the way --- */
@@ -373,7 +343,6 @@ static void change_advance(struct waiter *waiter)
     struct service *self = change->service;
     if (change->step != STEP_IDLE || !self->joined || self->consensus_closed)
         return;
-    CHECK(!change->call, "an idle change asks nobody");
     if (self->quorum.out && !change->maybe) {
         char message[ERROR_MESSAGE_BYTES];
         snprintf(message, sizeof message, "no quorum, so nothing was changed: %s", self->quorum.missing);
@@ -392,9 +361,8 @@ static void change_advance(struct waiter *waiter)
         change_fail(change, change->maybe ? ERROR_UNKNOWN : ERROR_NOT_LEADER, "another node leads");
         return;
     }
-    const char *url = member_url(self, self->now.taker_id);
-    if (url[0])
-        change_forward(change, url);
+    if (member_url(self, self->now.taker_id)[0])
+        change_forward(change);
 }
 
 void change_start(struct service *self, const struct service_call *call)
@@ -429,8 +397,7 @@ static void change_look_again(struct link *link)
     struct change *change = (struct change *)link;
     struct service *self = change->service;
     if (change->step == STEP_FORWARDED && self->now.taker_id != 0 && change->asked != self->now.taker_id) {
-        client_cancel(change->call);
-        change->call = NULL;
+        change_recall(change);
         change_retry(change, "leadership moved while the leader was asked");
     }
     change_advance(&change->waiter);

@@ -26,6 +26,7 @@
 struct changes;
 struct checkpoints;
 struct client;
+struct forwards;
 struct mailbox;
 struct mirror_feed;
 struct operations;
@@ -38,6 +39,8 @@ struct worker;
 #define SWEEP_MS           25u  /* between two looks at deadlines, and for a lost leader */
 #define PUBLISH_MS         100u /* between two turns of everything that isn't urgent */
 #define RETRY_MS           40u  /* between two attempts at the same leader */
+#define GATHER_MS          5u /* under load a change or a read waits at most so long for others to go with it */
+#define FOLLOWER_GATHER_MS 20u /* and a follower so long before it applies what nobody waits for */
 #define INTERNAL_BODY_MAX  (2u * 1024u * 1024u + 65536u)
 #define SYSTEM_DEADLINE_MS 5000u
 
@@ -82,6 +85,7 @@ struct service {
     /* What is under way. */
     struct mailbox *mailbox; /* any thread */
     struct changes *changes;
+    struct forwards *forwards;
     struct reads *reads;
     struct operations *operations;
     struct status *status;
@@ -116,6 +120,10 @@ struct service {
 void service_open(struct service *self, void (*wake)(void *context), void *context);
 /** Runs a batch of what the mailbox holds; the rest wakes the loop again. */
 void service_drain(struct service *self);
+/** Before the loop sleeps. A group of changes costs every node a sync, messages and wake-ups, however small it is, and a round
+ * of reads much the same. So while several are under way, the next ones gather in the mailbox, without waking the loop; this
+ * runs them when those have ended. @return true: they gather; call service_drain() within GATHER_MS */
+bool service_gather(struct service *self);
 /** Runs all of it, after the mailbox was closed and the loop has ended. */
 void service_drain_last(struct service *self);
 /** For consensus: role, leader, term or readiness changed. */

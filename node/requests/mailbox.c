@@ -9,6 +9,8 @@
 struct mailbox {
     pthread_mutex_t lock;
     uint32_t capacity, count, head; /* a ring: the oldest item is items[head] */
+    unsigned patient;               /* kinds that wake nobody */
+    bool woken;                     /* since items were last taken */
     bool closed;
     void (*wake)(void *context);
     void *context;
@@ -43,6 +45,11 @@ void mailbox_free(struct mailbox *self)
 
 enum error_code mailbox_push(struct mailbox *self, void *item, struct error *error)
 {
+    return mailbox_push_kind(self, item, 0, error);
+}
+
+enum error_code mailbox_push_kind(struct mailbox *self, void *item, unsigned kind, struct error *error)
+{
     enum error_code code = ERROR_OK;
     bool first = false;
     CHECK(item != NULL, "an item is something");
@@ -54,7 +61,9 @@ enum error_code mailbox_push(struct mailbox *self, void *item, struct error *err
         code = error_set(error, ERROR_BUSY, "mailbox is full: %u of %u", self->count, self->capacity);
     } else {
         self->items[(self->head + self->count) % self->capacity] = item;
-        first = ++self->count == 1;
+        self->count++;
+        first = !self->woken && (kind & self->patient) == 0;
+        self->woken = self->woken || first;
     }
     pthread_mutex_unlock(&self->lock);
     /* After the lock: a loop that wakes up on this processor would take it away and then wait for the lock,
@@ -62,6 +71,15 @@ enum error_code mailbox_push(struct mailbox *self, void *item, struct error *err
     if (first)
         self->wake(self->context);
     return code;
+}
+
+bool mailbox_let_gather(struct mailbox *self, unsigned kinds)
+{
+    pthread_mutex_lock(&self->lock);
+    const bool due = self->count > 0 && (self->patient & ~kinds) != 0;
+    self->patient = kinds;
+    pthread_mutex_unlock(&self->lock);
+    return due;
 }
 
 uint32_t mailbox_count(struct mailbox *self)
@@ -82,9 +100,9 @@ uint32_t mailbox_take(struct mailbox *self, void **items, uint32_t items_max)
         self->head = (self->head + 1) % self->capacity;
         self->count--;
     }
-    bool rest = self->count > 0;
+    const bool rest = self->woken = self->count > 0;
     pthread_mutex_unlock(&self->lock);
-    /* What is left would wait for a push into an empty mailbox, which can't come. */
+    /* What is left would wait for a push, which may never come. */
     if (rest)
         self->wake(self->context);
     return taken;

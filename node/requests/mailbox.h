@@ -13,13 +13,14 @@
  * Ownership: an item is the pusher's until push returns ERROR_OK, then the popper's. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"
 
 struct mailbox;
 
-/** @param wake  called after a push into an empty mailbox, on the pusher's thread: a uv_async_send. A push
+/** @param wake  called after the first push since items were taken, on the pusher's thread: a uv_async_send. A push
  * may still call it after mailbox_close() returned: pushers end before what it wakes. */
 struct mailbox *mailbox_new(uint32_t capacity, void (*wake)(void *context), void *context);
 void mailbox_free(struct mailbox *self); /* must be empty */
@@ -30,3 +31,10 @@ uint32_t mailbox_count(struct mailbox *self); /* how many wait now */
 /** Refuses every later push with ERROR_CLOSED. */
 void mailbox_close(struct mailbox *self);
 void mailbox_check(struct mailbox *self);
+
+/** As mailbox_push(). @param kind  one bit */
+enum error_code mailbox_push_kind(struct mailbox *self, void *item, unsigned kind,
+                                  struct error *error) MUST_USE;
+/** From now on items of these kinds wake nobody: the loop has to come for them by itself.
+ * @return whether one may be there that has waited so, and may not any longer */
+bool mailbox_let_gather(struct mailbox *self, unsigned kinds);

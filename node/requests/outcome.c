@@ -66,3 +66,21 @@ enum error_code outcome_decode(struct span packed, struct arena *arena, struct o
     snprintf(out->leader_url, sizeof(out->leader_url), "%s", wire.leader_url ? wire.leader_url : "");
     return ERROR_OK;
 }
+
+void several_append(struct bytes *out, struct span one)
+{
+    uint8_t head[SEVERAL_HEAD_BYTES];
+    put_u32(head, (uint32_t)one.bytes);
+    bytes_append(out, head, sizeof head);
+    bytes_append(out, one.data, one.bytes);
+}
+
+bool several_next(struct span *rest, struct span *one)
+{
+    const uint8_t *at = rest->data;
+    if (rest->bytes < SEVERAL_HEAD_BYTES || get_u32(at) > rest->bytes - SEVERAL_HEAD_BYTES)
+        return false;
+    *one = span_of(at + SEVERAL_HEAD_BYTES, get_u32(at));
+    *rest = span_of(at + SEVERAL_HEAD_BYTES + one->bytes, rest->bytes - SEVERAL_HEAD_BYTES - one->bytes);
+    return true;
+}

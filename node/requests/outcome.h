@@ -1,6 +1,6 @@
 /* The form in which an outcome crosses from one node to another: the answer to POST /v1/internal/change and
- * /v1/internal/confirm. The side that answers (http/routes_internal.c) and the side that asks (change.c,
- * read.c) use it. */
+ * /v1/internal/confirm. POST /v1/internal/changes takes several commands and answers with as many outcomes, each behind
+ * its length. The side that answers (http/) and the side that asks (forward.c, read.c) use it. */
 #pragma once
 
 #include "base/arena.h"
@@ -18,3 +18,11 @@ void outcome_encode(const struct outcome *outcome, struct bytes *out);
  * @return ERROR_CORRUPT naming the field */
 enum error_code outcome_decode(struct span packed, struct arena *arena, struct outcome *out,
                                struct error *error) MUST_USE;
+
+#define SEVERAL_MAX        256u
+#define SEVERAL_HEAD_BYTES 4u
+#define SEVERAL_BYTES_MAX  65536u /* of commands: no node's api.body_bytes is less */
+
+void several_append(struct bytes *out, struct span one);
+/** Takes the first of `rest`. @return false: there is no whole one */
+bool several_next(struct span *rest, struct span *one);

@@ -12,6 +12,7 @@
 #include "base/version.h"
 #include "node/audit/mirror_feed.h"
 #include "node/requests/change.h"
+#include "node/requests/forward.h"
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/read.h"
@@ -23,6 +24,9 @@
 /* A status this much older than now comes from a loop that hangs. */
 #define STALE_MS_MIN   2000u
 #define STALE_TIMEOUTS 4u /* of an election */
+#define LOAD_WAITERS   4u /* with fewer changes or reads under way, the next one goes on at once */
+
+enum kind { KIND_OTHER = 0, KIND_CHANGE = 1, KIND_READ = 2 };
 
 /* --- through the mailbox --- */
 
@@ -33,6 +37,17 @@ void service_drain(struct service *self)
     for (uint32_t i = 0; i < count; i++) {
         struct work *work = items[i]; /* the first member of everything that goes through the mailbox */
         work->run(work);
+    }
+}
+
+bool service_gather(struct service *self)
+{
+    for (;;) {
+        const unsigned kinds = (changes_count(self->changes) >= LOAD_WAITERS ? KIND_CHANGE : 0u) |
+                               (reads_count(self->reads) >= LOAD_WAITERS ? KIND_READ : 0u);
+        if (!mailbox_let_gather(self->mailbox, kinds))
+            return kinds != 0;
+        service_drain(self);
     }
 }
 
@@ -61,11 +76,11 @@ static void wait_run(struct work *work)
 }
 
 static enum error_code push(struct service *self, struct service_call *call, void (*run)(struct work *work),
-                            struct error *error)
+                            enum kind kind, struct error *error)
 {
     call->work.run = run;
     call->service = self;
-    return mailbox_push(self->mailbox, call, error);
+    return mailbox_push_kind(self->mailbox, call, kind, error);
 }
 
 enum error_code service_change(struct service *self, struct service_call *call, struct error *error)
@@ -73,17 +88,17 @@ enum error_code service_change(struct service *self, struct service_call *call, 
     if (call->command.bytes == 0 || call->command.bytes > COMMAND_BYTES_MAX)
         return error_set(error, ERROR_TOO_BIG, "the command has %zu bytes, at most %u are allowed",
                          call->command.bytes, COMMAND_BYTES_MAX);
-    return push(self, call, change_run, error);
+    return push(self, call, change_run, KIND_CHANGE, error);
 }
 
 enum error_code service_confirm(struct service *self, struct service_call *call, struct error *error)
 {
-    return push(self, call, confirm_run, error);
+    return push(self, call, confirm_run, KIND_READ, error);
 }
 
 enum error_code service_wait(struct service *self, struct service_call *call, struct error *error)
 {
-    return push(self, call, wait_run, error);
+    return push(self, call, wait_run, KIND_OTHER, error);
 }
 
 static void hear_run(struct work *work)
@@ -94,7 +109,7 @@ static void hear_run(struct work *work)
 
 enum error_code service_hear(struct service *self, struct service_call *call, struct error *error)
 {
-    return push(self, call, hear_run, error);
+    return push(self, call, hear_run, KIND_OTHER, error);
 }
 
 struct operation_work {
@@ -346,6 +361,7 @@ void service_open(struct service *self, void (*wake)(void *context), void *conte
     self->configuration = config_to_json(self->config);
     self->mailbox = mailbox_new(MAILBOX_ITEMS, wake, context);
     self->changes = changes_open(&self->clock);
+    self->forwards = forwards_open(self);
     self->reads = reads_open(&self->clock);
     self->operations = operations_open(&self->clock);
     self->status = status_open(self->clock);
@@ -369,6 +385,7 @@ bool service_is_idle(const struct service *self)
 void service_close(struct service *self)
 {
     mailbox_free(self->mailbox);
+    forwards_close(self->forwards);
     changes_close(self->changes);
     reads_close(self->reads);
     operations_close(self->operations);

@@ -402,6 +402,7 @@ def use_what_is_between_nodes(judge):
     ask("POST", "/v1/internal/local-switches", {"acts": [act]}, 200)
     ask("POST", "/v1/internal/trust", {"invitation": "none"}, 409)  # nodes without security have no authority
     ask("POST", "/v1/internal/change", b"x", 400, {"Content-Type": "application/msgpack"})
+    ask("POST", "/v1/internal/changes", b"x", 400, {"Content-Type": "application/msgpack"})
     made = ask("POST", "/v1/internal/checkpoints", status=201).json()
     file = next(f for f in made["files"] if f["bytes"] > 1)
     path = f"/v1/internal/checkpoints/{made['checkpoint_id']}/files/{file['name']}"
@@ -623,7 +624,7 @@ def test_answers_and_refusals_are_as_the_document_says():
         seen |= judge.seen
     done = {name for name, status in seen if status < 300}
     missing = {o["operationId"] for _, _, o in document.operations} - done - {  # for nodes only
-        "forward_change", "rejoin_node", "get_authority", "offer_authority"}
+        "forward_change", "forward_changes", "rejoin_node", "get_authority", "offer_authority"}
     assert not missing, f"never seen to succeed: {missing}"
     print(f"{len(seen)} kinds of answers of {len(done)} operations, {bodies} spoiled bodies, {arguments} spoiled arguments")
 

@@ -6,9 +6,10 @@ Method: the nodes are the release's own at first. Each artifact has four hosts a
 version 2. The hosts ask all the time, also while nodes are replaced.
 """
 import contextlib
+import re
 from typing import Any
 
-from harness import Cluster, Node, cli, cli_env, main, wait_for
+from harness import Cluster, Node, cli, cli_env, in_parallel, main, wait_for
 from hosts import Host
 from released import last_released
 
@@ -124,6 +125,16 @@ def upgrade(node: Node) -> None:
     node.cluster.wait_equal()
 
 
+def change_side_by_side(follower: Node, leader: Node) -> None:
+    """The released leader takes forwarded changes one at a time, and is asked for nothing else."""
+    def work(_: int) -> None:
+        for _ in range(4):
+            answer = follower.cluster.client().change("PUT", "/v1/flags/PROMPT_MODE", {"value": "full", "reason": "r"}, start=follower.number - 1)
+            assert answer.status == 200, answer
+    in_parallel(16, work)
+    assert not re.search(r'route="none",code="404"} [1-9]', leader.ask("GET", "/metrics").body.decode())
+
+
 def raise_level(cluster: Cluster) -> None:
     def builds() -> set[tuple[str, int]]:
         return {(member["version"], member["level"]) for member in cluster.wait_leader().ask("GET", "/v1/ha/level").json()["members"]}
@@ -141,6 +152,7 @@ def test_rollouts_and_rollbacks_go_on() -> None:
         leader = cluster.wait_leader()
         first, second = (node for node in cluster.nodes if node is not leader)
         upgrade(first)
+        change_side_by_side(first, leader)
         stories.twice.take_back("3")
         stories.twice.wait("1123")
         upgrade(second)

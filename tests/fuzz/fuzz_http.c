@@ -48,6 +48,8 @@ static void check_outcome(struct span packed, struct arena *arena)
     struct outcome outcome, back;
     struct error error = {0};
     struct bytes again;
+    for (struct span rest = packed, one; several_next(&rest, &one);)
+        (void)!outcome_decode(one, arena, &outcome, &error);
     const enum error_code code = outcome_decode(packed, arena, &outcome, &error);
     if (code != ERROR_OK) {
         check_error(&error, code);

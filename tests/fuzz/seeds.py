@@ -191,6 +191,8 @@ NAMED_ROUTES = {
     "ticket": ("POST /v1/events/ticket", OPERATOR, ""),
     "authority": ("GET /v1/internal/authority", "", ""), "authority-renew": ("POST /v1/authority", OPERATOR, '{"reason":"r"}'),
     "authority-renewed": ("POST /v1/internal/change", "Content-Type: application/msgpack\n", AUTHORITY_RENEWED),
+    "several-changes": ("POST /v1/internal/changes", "Content-Type: application/msgpack\n",
+                        2 * (struct.pack(">I", len(BACKUP_CREATED)) + BACKUP_CREATED)),
     "authority-offer": ("POST /v1/internal/authority", OPERATOR, '{"authority":"-----BEGIN"}'),
     "watch-1": ("POST /v1/rollouts", OPERATOR, WATCH), "watch-2": logged(85, "p8", "s1", WATCH_SETTINGS),
     "watch-3": ("POST /v1/monitors/p8/stop", OPERATOR, '{"reason":"r"}'),

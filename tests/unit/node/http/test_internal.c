@@ -387,6 +387,93 @@ static void brackets_are_ipv6(void **state)
     http_server_close(server);
 }
 
+static void append_flag_set(struct http_fixture *self, const char *request_id, struct bytes *several)
+{
+    struct bytes command;
+    bytes_init(&command, 0);
+    encode_flag_set(self, request_id, &command);
+    several_append(several, bytes_span(&command));
+    bytes_done(&command);
+}
+
+/* Posts three commands. @param out  their outcomes, without bodies */
+static void post_three(struct http_fixture *self, const struct bytes *several, struct outcome out[3])
+{
+    struct error error = {0};
+    struct arena arena;
+    struct http_answer answer = post_bytes(self, "/v1/internal/changes", several);
+    struct span rest = span_of(answer.body, answer.body_bytes), packed;
+    assert_status(&answer, 200);
+    arena_init(&arena, 1u << 20);
+    for (int i = 0; i < 3; i++) {
+        assert_true(several_next(&rest, &packed));
+        assert_int_equal(outcome_decode(packed, &arena, &out[i], &error), ERROR_OK);
+    }
+    assert_int_equal(rest.bytes, 0);
+    arena_done(&arena);
+    http_answer_done(&answer);
+}
+
+/* Goal: of several commands each has its own outcome, in their order, also when they are refused.
+ * Method: three, of which the last repeats the first; then with one that is no command, also to a node that doesn't lead. */
+static void several_commands_have_an_outcome_each(void **state)
+{
+    struct http_fixture *self = *state;
+    struct outcome outcomes[3];
+    struct bytes several;
+    bytes_init(&several, 0);
+    append_flag_set(self, "k-1", &several);
+    append_flag_set(self, "k-2", &several);
+    append_flag_set(self, "k-1", &several);
+    post_three(self, &several, outcomes);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(outcomes[i].error, ERROR_OK);
+        assert_int_equal(outcomes[i].audit_seq, i == 1 ? 3 : 2);
+        assert_int_equal(outcomes[i].repeated, i == 2);
+    }
+    bytes_clear(&several);
+    append_flag_set(self, "k-3", &several);
+    several_append(&several, span_text("junk"));
+    append_flag_set(self, "k-4", &several);
+    post_three(self, &several, outcomes);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(outcomes[i].error, i == 1 ? ERROR_INVALID : ERROR_OK);
+    service_fake_fail(self->service, ERROR_NOT_LEADER, "n2 leads");
+    post_three(self, &several, outcomes);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(outcomes[i].error, i == 1 ? ERROR_INVALID : ERROR_NOT_LEADER);
+    bytes_done(&several);
+}
+
+static void assert_malformed(struct http_fixture *self, const struct bytes *several)
+{
+    struct http_answer answer = post_bytes(self, "/v1/internal/changes", several);
+    assert_problem(&answer, 400, "malformed");
+}
+
+/* Goal: when several commands are refused, none of them has happened. Method: none; a good one before a cut one;
+ * one too many. */
+static void several_commands_are_refused_together(void **state)
+{
+    struct http_fixture *self = *state;
+    struct service_fake_seen seen;
+    struct bytes several;
+    bytes_init(&several, 0);
+    assert_malformed(self, &several);
+    append_flag_set(self, "k-1", &several);
+    const size_t one = several.length;
+    append_flag_set(self, "k-2", &several);
+    several.length--;
+    assert_malformed(self, &several);
+    several.length = one;
+    for (uint32_t i = 0; i < SEVERAL_MAX; i++)
+        append_flag_set(self, "k-1", &several);
+    assert_malformed(self, &several);
+    service_fake_seen(self->service, &seen);
+    assert_int_equal(seen.changes, 0);
+    bytes_done(&several);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +488,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(large_file_arrives_whole, http_set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(port_in_use_and_bad_addresses, http_set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(brackets_are_ipv6, http_set_up, http_tear_down),
+        cmocka_unit_test_setup_teardown(several_commands_have_an_outcome_each, http_set_up, http_tear_down),
+        cmocka_unit_test_setup_teardown(several_commands_are_refused_together, http_set_up, http_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

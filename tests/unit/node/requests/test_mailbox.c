@@ -147,6 +147,33 @@ static void many_pushers_lose_nothing(void **state)
     free(pushers);
 }
 
+/* Goal: what gathers wakes nobody, and is never forgotten: anything else wakes the loop at once, and the loop is told when
+ * something may not wait any longer. Method: kinds 1 and 2, of which one or both gather. */
+static void what_gathers_wakes_nobody(void **state)
+{
+    struct mailbox *mailbox = *state;
+    int first = 1, second = 2;
+    void *taken[2];
+    struct error error = {0};
+
+    assert_false(mailbox_let_gather(mailbox, 1));
+    assert_int_equal(mailbox_push_kind(mailbox, &first, 1, &error), ERROR_OK);
+    assert_int_equal(wakes, 0);
+    assert_int_equal(mailbox_push_kind(mailbox, &second, 2, &error), ERROR_OK);
+    assert_int_equal(wakes, 1);
+    assert_int_equal(mailbox_take(mailbox, taken, 2), 2);
+    assert_ptr_equal(taken[0], &first);
+
+    assert_int_equal(mailbox_push_kind(mailbox, &first, 1, &error), ERROR_OK);
+    assert_false(mailbox_let_gather(mailbox, 1 | 2));
+    assert_true(mailbox_let_gather(mailbox, 2));
+    assert_int_equal(mailbox_take(mailbox, taken, 2), 1);
+    assert_false(mailbox_let_gather(mailbox, 0));
+    assert_int_equal(wakes, 1);
+    assert_int_equal(mailbox_push_kind(mailbox, &first, 1, &error), ERROR_OK);
+    assert_int_equal(wakes, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +181,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(wakes_once_a_batch_and_again_for_what_is_left, set_up, tear_down),
         cmocka_unit_test_setup_teardown(closed_mailbox_refuses_and_drains, set_up, tear_down),
         cmocka_unit_test(many_pushers_lose_nothing),
+        cmocka_unit_test_setup_teardown(what_gathers_wakes_nobody, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,50 @@
+#!/usr/bin/env python3
+"""Many clients at a follower: their changes go to the leader together, and each is still a change of its own."""
+import re
+
+from harness import Cluster, Node, in_parallel, main, wait_for
+
+CLIENTS, ROUNDS = 16, 8
+
+
+def count_together(node: Node) -> int:
+    """Requests with several changes that this node has answered."""
+    text = node.ask("GET", "/metrics").body.decode()
+    return sum(int(count) for count in re.findall(r'^autonomy_http_requests_total\S+route="/v1/internal/changes"\S+ (\d+)', text, re.M))
+
+
+def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
+    """Odd clients ask for what the state refuses. The leader is killed in the middle, and every change happens once."""
+    with Cluster() as cluster:
+        leader = cluster.wait_leader()
+        follower = next(i for i, node in enumerate(cluster.nodes) if node is not leader)
+        client, done = cluster.client(), [0] * CLIENTS
+        for number in range(0, CLIENTS, 2):
+            assert client.change("PUT", f"/v1/flags/f{number}/definition", {"type": "integer", "default": 0}).status == 201
+
+        def change(number: int) -> None:
+            done[number] += 1
+            answer = client.change("PUT", f"/v1/flags/f{number}", {"value": done[number], "reason": "r"}, start=follower)
+            if number % 2:
+                assert answer.status == 404 and f'"f{number}"' in answer.json()["detail"], answer
+            else:
+                said = answer.json()
+                assert (said["key"], said["value"], said["version"]) == (f"f{number}", done[number], done[number] + 1), answer
+
+        def went_together() -> bool:
+            in_parallel(CLIENTS, change)
+            return sum(count_together(node) for node in cluster.nodes) > 0
+
+        def work(number: int) -> None:
+            for turn in range(ROUNDS):
+                change(number)
+                if number == 0 and turn == ROUNDS // 2:
+                    leader.kill()
+
+        wait_for("changes that went together", went_together)
+        in_parallel(CLIENTS, work)
+        cluster.wait_equal()
+
+
+if __name__ == "__main__":
+    main(globals())

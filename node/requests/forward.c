@@ -161,6 +161,7 @@ static void trip_begin(struct forwards *self)
     link_append(&self->trips, &trip->link);
     bytes_init(&body, 0);
     const uint64_t deadline_ms = trip_board(trip, &body), now_ms = clock_now_ms(&service->clock);
+    CHECK(trip->count > 0, "a request to the leader without a change");
     const struct client_request request = {
         .base = member_url(service, service->now.taker_id),
         .path = trip->count > 1 ? "/v1/internal/changes" : "/v1/internal/change",

@@ -1,5 +1,4 @@
 """A host with a real edged, archives for it, and a control plane that says what the test wants."""
-import collections
 import contextlib
 import functools
 import hashlib

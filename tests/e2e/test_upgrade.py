@@ -129,7 +129,8 @@ def change_side_by_side(follower: Node, leader: Node) -> None:
     """The released leader takes forwarded changes one at a time, and is asked for nothing else."""
     def work(_: int) -> None:
         for _ in range(4):
-            answer = follower.cluster.client().change("PUT", "/v1/flags/PROMPT_MODE", {"value": "full", "reason": "r"}, start=follower.number - 1)
+            answer = follower.cluster.client().change("PUT", "/v1/flags/PROMPT_MODE", {"value": "full", "reason": "r"},
+                                                      start=follower.number - 1)
             assert answer.status == 200, answer
     in_parallel(16, work)
     assert not re.search(r'route="none",code="404"} [1-9]', leader.ask("GET", "/metrics").body.decode())

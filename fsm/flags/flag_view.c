@@ -65,6 +65,30 @@ void flag_pack(const struct flag_evaluation *evaluation, uint64_t index, struct 
     value_u64(out, "version", flag->version);
 }
 
+/* In the order of flag_json(), in which the command line shows the members. */
+static void pack_to_show(const struct flag_evaluation *evaluation, uint64_t index, struct bytes *out)
+{
+    const struct flag *flag = &evaluation->flag;
+    value_map(out, flag->definition.bytes > 0 ? 16 : 15);
+    value_text(out, "key", flag->key);
+    value_text(out, "type", flag_type_names[flag->type]);
+    value_packed(out, "value", evaluation->value);
+    value_packed(out, "stored", flag->value);
+    value_packed(out, "default", flag->fallback);
+    value_packed(out, "safe", flag->safe);
+    value_u64(out, "version", flag->version);
+    value_text(out, "reason", flag_reason_names[evaluation->reason]);
+    pack_text(out, "switch", evaluation->switch_name);
+    value_u64(out, "index", index);
+    pack_text(out, "description", flag->description);
+    value_bool(out, "built_in", flag->built_in);
+    pack_text(out, "changed_by", flag->actor);
+    value_time(out, "changed_at", flag->updated_ms);
+    pack_text(out, "change_reason", flag->reason);
+    if (flag->definition.bytes > 0)
+        value_packed(out, "definition", flag->definition);
+}
+
 json_t *kill_switch_json(const struct kill_switch *self)
 {
     json_t *last_reset =
@@ -277,7 +301,7 @@ bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
     const bool found = wide_name_valid(key) && flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
                        view_result(view, NULL) == ERROR_OK;
     if (found)
-        flag_pack(&evaluation, view_index(view), out);
+        pack_to_show(&evaluation, view_index(view), out);
     arena_done(&arena);
     return found;
 }

@@ -118,7 +118,9 @@ static void answer_done(struct request *request, uint32_t status, json_t *json)
     answer_json(request, status, json);
 }
 
-bool flow_answer_packed(struct request *request, struct span fields, uint64_t index, uint64_t audit_seq)
+/** Answers 200 with the members of a packed map, `index`, and `audit_seq` unless that is 0, without a tree of JSON values.
+ * @return false: that is no map, and nothing was answered */
+static bool answer_packed(struct request *request, struct span fields, uint64_t index, uint64_t audit_seq)
 {
     const char *const own[] = {"index", audit_seq != 0 ? "audit_seq" : NULL, NULL};
     struct bytes text;
@@ -148,7 +150,7 @@ void flow_change_answer(struct request *request)
     if (outcome->repeated)
         answer_header(request, "X-Autonomy-Repeated", "true");
     if (outcome->code == RESULT_OK &&
-        flow_answer_packed(request, outcome->body, outcome->index, outcome->audit_seq))
+        answer_packed(request, outcome->body, outcome->index, outcome->audit_seq))
         return;
     json_t *fields = outcome_fields(request);
     if (fields == NULL) {

@@ -30,6 +30,3 @@ uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms);
 /** Does a read as the query says: at once, or after leadership was confirmed, or when something newer is
  * there. */
 void flow_read(struct request *request);
-/** Answers 200 with the members of a packed map, `index`, and `audit_seq` unless that is 0. A tree of JSON values in between
- * would cost a tenth of the whole request. @return false: that is no map, and nothing was answered */
-bool flow_answer_packed(struct request *request, struct span fields, uint64_t index, uint64_t audit_seq);

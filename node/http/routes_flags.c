@@ -5,7 +5,6 @@
 #include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
 #include "node/http/body.h"
-#include "node/http/flow.h"
 #include "node/http/routes.h"
 
 /* What a flag's answer stems from: a client that polls compares it. */
@@ -24,17 +23,22 @@ enum error_code flag_list(struct request *request, struct view *view, json_t **o
     return code;
 }
 
-/* What programs ask most: a flag that is there, while no switch holds on this node alone. */
+/* What programs ask most: a flag that is there, while no switch holds on this node alone. It needs no tree of JSON values. */
 static bool answer_plain_flag(struct request *request, struct view *view)
 {
     struct local_switches *local = server_local_switches(request->server);
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct bytes packed;
+    struct bytes packed, text;
     if (local_switches_version(local) != 0 && local_switches_copy(local, &request->decoded, acts) > 0)
         return false;
     bytes_init(&packed, 0);
+    bytes_init(&text, 0);
     const bool answered = view_flag_packed(view, request_parameter(request, "key"), &packed) &&
-                          flow_answer_packed(request, bytes_span(&packed), view_index(view), 0);
+                          value_to_line(bytes_span(&packed), &text);
+    if (answered) {
+        bytes_append_text(&text, "\n");
+        answer_raw(request, 200, JSON_CONTENT_TYPE, &text);
+    }
     bytes_done(&packed);
     return answered;
 }

@@ -3,6 +3,22 @@
 
 #include "fsm/flags/flag.h"
 
+/* GET has two ways to its answer: both give the same members, in the same order. */
+static void assert_packed_alike(struct view *view, const char *key, const json_t *json)
+{
+    struct bytes packed;
+    json_t *unpacked = NULL;
+    bytes_init(&packed, 0);
+    assert_true(view_flag_packed(view, key, &packed));
+    assert_int_equal(value_to_json(bytes_span(&packed), &unpacked, NULL), ERROR_OK);
+    char *one = json_dumps(json, 0), *other = json_dumps(unpacked, 0);
+    assert_string_equal(one, other);
+    free(one);
+    free(other);
+    json_decref(unpacked);
+    bytes_done(&packed);
+}
+
 /* A flag as GET answers it; the caller lets go. */
 static json_t *flag_get(struct fixture *fixture, const char *key)
 {
@@ -11,6 +27,7 @@ static json_t *flag_get(struct fixture *fixture, const char *key)
     struct view *view = view_open(fixture->fsm);
     if (view_flag(view, key, &json, &error) != ERROR_OK)
         fail_msg("%s", error.message);
+    assert_packed_alike(view, key, json);
     view_close(view);
     return json;
 }

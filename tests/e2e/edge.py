@@ -383,7 +383,7 @@ def get(port: int, path: str = "/") -> str:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=5) as answer:
             return str(answer.read().decode())
-    except OSError:
+    except (OSError, http.client.HTTPException):  # it may be stopped in the middle of its answer
         return ""
 
 

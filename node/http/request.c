@@ -293,16 +293,16 @@ void answer_header(struct request *self, const char *name, const char *value)
         (struct answer_header){name, arena_text(&self->arena, value, strlen(value))};
 }
 
-/* The body as text. A JSON answer past the bound becomes a refusal: whoever asked learns why. */
+/* The body as text. An answer past the bound becomes a refusal: whoever asked learns why. */
 static void render(struct request *self, struct bytes *text)
 {
     struct answer *answer = &self->answer;
-    if (answer->json == NULL) {
+    if (answer->json == NULL && answer->raw.length <= ANSWER_BYTES_MAX) {
         *text = answer->raw;
         bytes_init(&answer->raw, 0);
         return;
     }
-    if (json_line(answer->json, text)) {
+    if (answer->json != NULL && json_line(answer->json, text)) {
         bytes_append_text(text, "\n");
         return;
     }

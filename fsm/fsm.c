@@ -290,16 +290,15 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
                         struct result *out)
 {
     const bool remembered = command->request_id[0] != '\0';
-    struct store_key key = {.length = 0};
+    struct request_name name;
     struct request request;
     uint8_t body_hash[DIGEST_BYTES];
     enum request_state state = REQUEST_NEW;
 
     if (remembered) {
-        key = request_key(command->principal, command->request_id);
+        name = request_name(command->principal, command->request_id);
         request_hash(command->entry->type.type, command->version, command->packed_body, body_hash);
-        if (!request_filter_lacks(requests, &key))
-            state = request_find(apply->store, apply->arena, &key, body_hash, &request);
+        state = request_find(apply->store, apply->arena, requests, &name, body_hash, &request);
     }
     if (state == REQUEST_KNOWN) {
         result_of_request(apply, &request, out);
@@ -310,7 +309,7 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
     if (state == REQUEST_REUSED)
         apply_refuse(apply, RESULT_REQUEST_REUSED,
                      "request id \"%s\" was used for another request; use a new one", command->request_id);
-    else if (remembered && !system && request_table_full(apply->store, type->urgent))
+    else if (remembered && !system && !request_has_room(apply->store, &name, type->urgent))
         apply_refuse(apply, RESULT_REQUESTS_FULL,
                      "%llu requests of the last 24 h are remembered, which is all there is room for",
                      (unsigned long long)store_meta(apply->store)->request_count);
@@ -329,8 +328,7 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
             .body_hash = span_of(body_hash, DIGEST_BYTES),
             .body = bytes_span(&apply->body),
         };
-        request_remember(apply->store, &key, &done);
-        request_filter_add(requests, &key);
+        request_remember(apply->store, requests, &name, &done);
     }
 }
 

@@ -33,7 +33,12 @@ extern const struct fsm_build fsm_build;
 #define FSM_SCHEMA (fsm_build.schema) /* of the store's keys and records: the highest */
 
 /** How an id begins that a node made for a client without one: remembered for minutes, not for a day. */
-#define REQUEST_ID_NODE '.'
+#define REQUEST_ID_NODE         '.'
+#define REQUEST_ID_NODE_BYTES   34u /* that, 32 hex digits, and a NUL */
+#define REQUEST_ID_RANDOM_BYTES 10u
+/** Such an id: six bytes of the state's time, its date, and then the random ones. */
+void request_id_make(uint64_t time_ms, const uint8_t random[REQUEST_ID_RANDOM_BYTES],
+                     char out[REQUEST_ID_NODE_BYTES]);
 
 struct fsm_state {
     char cluster_id[CLUSTER_ID_BYTES];

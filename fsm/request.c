@@ -5,10 +5,14 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "fsm/apply.h"
+#include "fsm/request_filter.h"
 #include "fsm/view.h"
 
 #define REQUEST_KEY_BYTES (1u + DIGEST_BYTES)
 #define EXPIRY_KEY_BYTES  (1u + 8u + 8u)
+#define DATED_KEY_BYTES   (1u + 8u + DIGEST_BYTES)
+#define DATED_KEEP_MS     (REQUEST_DATE_LATE_MS + REQUEST_KEEP_NODE_MS) /* from its date on */
+#define DATE_BYTES        6u
 
 static const struct field request_fields[] = {
     ROW(request, index, FIELD_U64),
@@ -21,9 +25,29 @@ static const struct field request_fields[] = {
 };
 static const struct schema request_schema = SCHEMA("request", struct request, request_fields);
 
-struct store_key request_key(const char *principal, const char *request_id)
+/* --- names and keys --- */
+
+void request_id_make(uint64_t time_ms, const uint8_t random[REQUEST_ID_RANDOM_BYTES],
+                     char out[REQUEST_ID_NODE_BYTES])
 {
-    uint8_t digest[DIGEST_BYTES];
+    uint8_t raw[DATE_BYTES + REQUEST_ID_RANDOM_BYTES];
+    put_u64(raw, time_ms << 8 * (8 - DATE_BYTES));
+    memcpy(raw + DATE_BYTES, random, REQUEST_ID_RANDOM_BYTES);
+    out[0] = REQUEST_ID_NODE;
+    hex_encode(raw, sizeof raw, out + 1);
+}
+
+static uint64_t date_of(const char *request_id)
+{
+    uint8_t raw[DATE_BYTES + REQUEST_ID_RANDOM_BYTES];
+    if (request_id[0] != REQUEST_ID_NODE || !hex_decode(request_id + 1, raw, sizeof raw))
+        return 0;
+    return get_u64(raw) >> 8 * (8 - DATE_BYTES);
+}
+
+struct request_name request_name(const char *principal, const char *request_id)
+{
+    struct request_name name = {.date_ms = date_of(request_id)};
     char text[PRINCIPAL_BYTES_MAX + 1 + REQUEST_ID_BYTES_MAX];
     const size_t principal_bytes = strlen(principal);
     const size_t id_bytes = strlen(request_id);
@@ -32,9 +56,30 @@ struct store_key request_key(const char *principal, const char *request_id)
     memcpy(text, principal, principal_bytes);
     text[principal_bytes] = '\0';
     memcpy(text + principal_bytes + 1, request_id, id_bytes);
-    hash_once(text, principal_bytes + 1 + id_bytes, digest);
-    return store_key1('r', span_of(digest, DIGEST_BYTES));
+    hash_once(text, principal_bytes + 1 + id_bytes, name.hash);
+    return name;
 }
+
+static struct store_key table_key(const uint8_t hash[DIGEST_BYTES])
+{
+    return store_key1('r', span_of(hash, DIGEST_BYTES));
+}
+
+static struct store_key expiry_key(uint64_t expires_ms, uint64_t index)
+{
+    struct store_key key = store_key_u64('R', expires_ms);
+    store_key_append_u64(&key, index);
+    return key;
+}
+
+static struct store_key dated_key(uint64_t date_ms, const uint8_t hash[DIGEST_BYTES])
+{
+    struct store_key key = store_key_u64(REQUEST_ID_NODE, date_ms);
+    store_key_append(&key, span_of(hash, DIGEST_BYTES));
+    return key;
+}
+
+/* --- finding and remembering --- */
 
 void request_hash(uint32_t type, uint32_t version, struct span body, uint8_t out[DIGEST_BYTES])
 {
@@ -49,11 +94,26 @@ void request_hash(uint32_t type, uint32_t version, struct span body, uint8_t out
     bytes_done(&text);
 }
 
-enum request_state request_find(struct store *store, struct arena *arena, const struct store_key *key,
-                                const uint8_t body_hash[DIGEST_BYTES], struct request *out)
+static bool read_request(struct reader reader, struct arena *arena, const struct request_filter *filter,
+                         const struct request_name *name, struct request *out)
+{
+    if (name->date_ms != 0 && !request_filter_lacks_dated(filter, name)) {
+        const struct store_key key = dated_key(name->date_ms, name->hash);
+        if (reader_get_record(reader, &key, &request_schema, arena, out))
+            return true;
+    }
+    if (request_filter_lacks(filter, name))
+        return false;
+    const struct store_key key = table_key(name->hash);
+    return reader_get_record(reader, &key, &request_schema, arena, out);
+}
+
+enum request_state request_find(struct store *store, struct arena *arena, const struct request_filter *filter,
+                                const struct request_name *name, const uint8_t body_hash[DIGEST_BYTES],
+                                struct request *out)
 {
     struct request found;
-    if (!store_get_record(store, key, &request_schema, arena, &found))
+    if (!read_request((struct reader){.store = store}, arena, filter, name, &found))
         return REQUEST_NEW;
     if (memcmp(found.body_hash.data, body_hash, DIGEST_BYTES) != 0)
         return REQUEST_REUSED;
@@ -64,8 +124,8 @@ enum request_state request_find(struct store *store, struct arena *arena, const 
 bool request_recall(struct reader reader, struct arena *arena, const char *principal, const char *request_id,
                     struct request *out)
 {
-    const struct store_key key = request_key(principal, request_id);
-    return reader_get_record(reader, &key, &request_schema, arena, out);
+    const struct request_name name = request_name(principal, request_id);
+    return read_request(reader, arena, NULL, &name, out);
 }
 
 uint64_t request_expires_ms(const char *request_id, uint64_t time_ms)
@@ -73,36 +133,63 @@ uint64_t request_expires_ms(const char *request_id, uint64_t time_ms)
     return time_ms + (request_id[0] == REQUEST_ID_NODE ? REQUEST_KEEP_NODE_MS : REQUEST_KEEP_MS);
 }
 
-bool request_table_full(struct store *store, bool urgent)
+/* A client may send any date. One long past would be forgotten early, one far ahead never. */
+static bool is_dated(const struct store_meta *meta, const struct request_name *name)
 {
-    return store_meta(store)->request_count >= REQUESTS_MAX - (urgent ? 0 : REQUESTS_RESERVED);
+    return meta->level >= REQUEST_DATED_LEVEL && name->date_ms != 0 &&
+           name->date_ms <= meta->time_ms + REQUEST_DATE_EARLY_MS &&
+           meta->time_ms <= name->date_ms + REQUEST_DATE_LATE_MS;
 }
 
-static struct store_key expiry_key(uint64_t expires_ms, uint64_t index)
+bool request_has_room(struct store *store, const struct request_name *name, bool urgent)
 {
-    struct store_key key = store_key_u64('R', expires_ms);
-    store_key_append_u64(&key, index);
-    return key;
+    const struct store_meta *meta = store_meta(store);
+    return is_dated(meta, name) || meta->request_count < REQUESTS_MAX - (urgent ? 0 : REQUESTS_RESERVED);
 }
 
-void request_remember(struct store *store, const struct store_key *key, const struct request *request)
+static void remember_dated(struct store *store, const struct request_name *name,
+                           const struct request *request)
 {
-    const struct store_key expiry = expiry_key(request->expires_ms, request->index);
-    CHECK(key->length == REQUEST_KEY_BYTES, "a request's key of %zu bytes", key->length);
-    store_put_record(store, key, &request_schema, request);
-    store_put(store, &expiry, store_key_span(key));
     struct store_meta *meta = store_meta(store);
+    const struct store_key key = dated_key(name->date_ms, name->hash);
+    store_put_record(store, &key, &request_schema, request);
+    if (meta->first_date_ms == 0 || meta->first_date_ms > name->date_ms)
+        meta->first_date_ms = name->date_ms;
+}
+
+static void remember_in_table(struct store *store, const struct request_name *name,
+                              const struct request *request)
+{
+    struct store_meta *meta = store_meta(store);
+    const struct store_key key = table_key(name->hash),
+                           expiry = expiry_key(request->expires_ms, request->index);
+    store_put_record(store, &key, &request_schema, request);
+    store_put(store, &expiry, store_key_span(&key));
     meta->request_count++;
     if (meta->next_expiry_ms > request->expires_ms)
         meta->next_expiry_ms = request->expires_ms;
 }
 
+void request_remember(struct store *store, struct request_filter *filter, const struct request_name *name,
+                      const struct request *request)
+{
+    if (is_dated(store_meta(store), name)) {
+        remember_dated(store, name, request);
+        request_filter_add_dated(filter, name);
+    } else {
+        remember_in_table(store, name, request);
+        request_filter_add(filter, name);
+    }
+}
+
+/* --- forgetting --- */
+
 struct expired_row {
-    uint64_t expires_ms, index;
-    uint8_t id[DIGEST_BYTES];
+    uint64_t time_ms, index; /* of the key; a dated one has no index */
+    uint8_t hash[DIGEST_BYTES];
 };
 struct expired {
-    uint64_t until_ms; /* what expires then or before may leave */
+    uint64_t until_ms; /* rows of that time or before may leave */
     uint64_t next_ms;  /* of those that stay; UINT64_MAX: none does */
     struct expired_row rows[REQUEST_EXPIRE_TICK_MAX];
     uint32_t count, count_max;
@@ -112,55 +199,87 @@ struct expired {
 static bool expired_visit(void *context, struct span key, struct span value)
 {
     struct expired *expired = context;
-    if (value.bytes != REQUEST_KEY_BYTES || key.bytes != EXPIRY_KEY_BYTES) {
+    const uint8_t *by_time = key.data;
+    const bool dated = by_time[0] == REQUEST_ID_NODE;
+    if (dated ? key.bytes != DATED_KEY_BYTES
+              : key.bytes != EXPIRY_KEY_BYTES || value.bytes != REQUEST_KEY_BYTES) {
         (void)error_set(&expired->error, ERROR_CORRUPT,
                         "a remembered request expires by a row of %zu and %zu bytes", key.bytes, value.bytes);
         return false;
     }
-    const uint8_t *by_time = key.data;
-    const uint8_t *by_id = value.data;
-    const uint64_t expires_ms = get_u64(by_time + 1);
-    if (expires_ms > expired->until_ms || expired->count == expired->count_max) {
-        expired->next_ms = expires_ms;
+    const uint64_t time_ms = get_u64(by_time + 1);
+    if (time_ms > expired->until_ms || expired->count == expired->count_max) {
+        expired->next_ms = time_ms;
         return false;
     }
     struct expired_row *row = &expired->rows[expired->count++];
-    row->expires_ms = expires_ms;
-    row->index = get_u64(by_time + 9);
-    memcpy(row->id, by_id + 1, DIGEST_BYTES);
+    row->time_ms = time_ms;
+    row->index = dated ? 0 : get_u64(by_time + 9);
+    memcpy(row->hash, dated ? by_time + 9 : (const uint8_t *)value.data + 1, DIGEST_BYTES);
     return true;
+}
+
+/** Gathers the rows that begin with `prefix` and a time from `first_ms` to `until_ms`. @return false: the store has failed */
+static bool expired_find(struct store *store, char prefix, uint64_t first_ms, uint64_t until_ms,
+                         uint32_t count_max, struct expired *out)
+{
+    const struct store_key first = store_key_u64(prefix, first_ms),
+                           all = store_key1(prefix, span_of(NULL, 0)), limit = store_key_after(&all);
+    out->until_ms = until_ms;
+    out->next_ms = UINT64_MAX;
+    out->count = 0;
+    out->count_max = count_max;
+    out->error = (struct error){0};
+    store_scan_range(store, &first, &limit, false, expired_visit, out);
+    if (out->error.code != ERROR_OK)
+        store_fail(store, &out->error);
+    return !store_failed(store);
+}
+
+static void expire_table(struct store *store, uint64_t time_ms, uint32_t count_max)
+{
+    struct store_meta *meta = store_meta(store);
+    struct expired expired;
+    if (meta->request_count == 0 || meta->next_expiry_ms > time_ms ||
+        !expired_find(store, 'R', meta->next_expiry_ms, time_ms, count_max, &expired))
+        return;
+    if (expired.count > meta->request_count) {
+        (void)error_set(&expired.error, ERROR_CORRUPT, "%u requests expire of %llu", expired.count,
+                        (unsigned long long)meta->request_count);
+        store_fail(store, &expired.error);
+        return;
+    }
+    for (uint32_t i = 0; i < expired.count; i++) {
+        const struct store_key by_time = expiry_key(expired.rows[i].time_ms, expired.rows[i].index);
+        const struct store_key by_hash = table_key(expired.rows[i].hash);
+        store_delete(store, &by_time);
+        store_delete(store, &by_hash);
+    }
+    meta->request_count -= expired.count;
+    meta->next_expiry_ms = expired.next_ms;
+}
+
+static void expire_dated(struct store *store, uint64_t time_ms, uint32_t count_max)
+{
+    struct store_meta *meta = store_meta(store);
+    struct expired expired;
+    const uint64_t step_ms = time_ms - time_ms % REQUEST_DATE_STEP_MS;
+    if (meta->first_date_ms == 0 || meta->first_date_ms + DATED_KEEP_MS > step_ms ||
+        !expired_find(store, REQUEST_ID_NODE, meta->first_date_ms, step_ms - DATED_KEEP_MS, count_max,
+                      &expired))
+        return;
+    for (uint32_t i = 0; i < expired.count; i++) {
+        const struct store_key key = dated_key(expired.rows[i].time_ms, expired.rows[i].hash);
+        store_delete(store, &key);
+    }
+    meta->first_date_ms = expired.next_ms == UINT64_MAX ? 0 : expired.next_ms;
 }
 
 void request_expire(struct store *store, uint64_t time_ms, uint32_t count_max)
 {
-    struct store_meta *meta = store_meta(store);
     CHECK(count_max <= REQUEST_EXPIRE_TICK_MAX, "%u at once", count_max);
-    if (meta->request_count == 0 || meta->next_expiry_ms > time_ms)
-        return;
-    struct expired expired;
-    expired.until_ms = time_ms;
-    expired.next_ms = UINT64_MAX;
-    expired.count = 0;
-    expired.count_max = count_max;
-    expired.error = (struct error){0};
-    const struct store_key prefix = store_key1('R', span_of(NULL, 0)), limit = store_key_after(&prefix);
-    const struct store_key first = expiry_key(meta->next_expiry_ms, 0);
-    store_scan_range(store, &first, &limit, false, expired_visit, &expired);
-    if (expired.error.code == ERROR_OK && expired.count > meta->request_count)
-        (void)error_set(&expired.error, ERROR_CORRUPT, "%u requests expire of %llu", expired.count,
-                        (unsigned long long)meta->request_count);
-    if (expired.error.code != ERROR_OK)
-        store_fail(store, &expired.error);
-    if (store_failed(store))
-        return;
-    for (uint32_t i = 0; i < expired.count; i++) {
-        const struct store_key by_time = expiry_key(expired.rows[i].expires_ms, expired.rows[i].index);
-        const struct store_key by_id = store_key1('r', span_of(expired.rows[i].id, DIGEST_BYTES));
-        store_delete(store, &by_time);
-        store_delete(store, &by_id);
-    }
-    meta->request_count -= expired.count;
-    meta->next_expiry_ms = expired.next_ms;
+    expire_table(store, time_ms, count_max);
+    expire_dated(store, time_ms, count_max);
 }
 
 static bool next_visit(void *context, struct span key, struct span value)
@@ -173,13 +292,15 @@ static bool next_visit(void *context, struct span key, struct span value)
 
 uint64_t request_next_deadline_ms(struct view *view)
 {
+    _Static_assert(REQUEST_DEADLINE_MS % REQUEST_DATE_STEP_MS == 0, "the tick finds what it was asked for");
     const struct store_meta *meta = reader_meta(view_reader(view));
     const struct store_key prefix = store_key1('R', span_of(NULL, 0)), limit = store_key_after(&prefix);
     const struct store_key first = expiry_key(meta->next_expiry_ms, 0);
     uint64_t due_ms = UINT64_MAX;
-    if (meta->request_count == 0)
-        return 0;
-    view_scan_range(view, &first, &limit, false, next_visit, &due_ms);
+    if (meta->request_count > 0)
+        view_scan_range(view, &first, &limit, false, next_visit, &due_ms);
+    if (meta->first_date_ms != 0 && meta->first_date_ms + DATED_KEEP_MS < due_ms)
+        due_ms = meta->first_date_ms + DATED_KEEP_MS;
     if (due_ms == UINT64_MAX)
         return 0;
     return (due_ms + REQUEST_DEADLINE_MS - 1) / REQUEST_DEADLINE_MS * REQUEST_DEADLINE_MS;

@@ -4,7 +4,11 @@
  * They leave by the state's time, a bounded number an entry; a full table refuses what is new (503) and never
  * forgets early: forgetting would turn a retry into a second effect. Two things keep it from filling up when
  * it is needed most (docs/decisions/0009): an id that a node made for a client without one is kept for two
- * minutes only, and the last rows are for the commands that end an incident. */
+ * minutes only, and the last rows are for the commands that end an incident.
+ *
+ * Such an id has a date. From level 3 on, a request that comes near its date is a *dated* one: it is kept in one row, under
+ * that date, and takes no room in the table. Any other request is in the table: a row under its hash, and one in the order
+ * of expiry. When the first attempt came isn't known to a repeat, so an id with a date is looked for in both places. */
 #pragma once
 
 #include <stdbool.h>
@@ -22,8 +26,19 @@
 #define REQUEST_EXPIRE_TICK_MAX 1024u      /* that a tick removes beyond: it has little else to do */
 #define REQUEST_DEADLINE_MS     60000ull   /* expiry deadlines are rounded up to this: one tick serves many */
 
+#define REQUEST_DATED_LEVEL   3u
+#define REQUEST_DATE_EARLY_MS 1000ull  /* how long before its date a dated request may come */
+#define REQUEST_DATE_LATE_MS  10000ull /* and how long after it */
+#define REQUEST_DATE_STEP_MS  100ull   /* dated requests leave in steps: one scan serves many */
+
 struct reader;
+struct request_filter;
 struct view;
+
+struct request_name {
+    uint8_t hash[DIGEST_BYTES]; /* of principal and id */
+    uint64_t date_ms;           /* in state time; 0: the id has none */
+};
 
 struct request { /* as it is kept */
     uint64_t index, term;
@@ -39,21 +54,24 @@ enum request_state {
     REQUEST_REUSED, /* known, with another body */
 };
 
-struct store_key request_key(const char *principal, const char *request_id);
+struct request_name request_name(const char *principal, const char *request_id);
 /** The hash of what is asked: type, version and body; who asked, and when, are no part of it. */
 void request_hash(uint32_t type, uint32_t version, struct span body, uint8_t out[DIGEST_BYTES]);
-enum request_state request_find(struct store *store, struct arena *arena, const struct store_key *key,
-                                const uint8_t body_hash[DIGEST_BYTES], struct request *out);
+/** @param filter  may be NULL, here and in request_remember() */
+enum request_state request_find(struct store *store, struct arena *arena, const struct request_filter *filter,
+                                const struct request_name *name, const uint8_t body_hash[DIGEST_BYTES],
+                                struct request *out);
 /** What is remembered of it, whatever its body was. */
 bool request_recall(struct reader reader, struct arena *arena, const char *principal, const char *request_id,
                     struct request *out);
 /** When a request of this id may be forgotten. */
 uint64_t request_expires_ms(const char *request_id, uint64_t time_ms);
-/** @param urgent  may it take one of the last rows? */
-bool request_table_full(struct store *store, bool urgent);
-void request_remember(struct store *store, const struct store_key *key, const struct request *request);
-/** Removes what has expired at `time_ms`, the earliest first, at most `count_max` of them (which is at most
- * REQUEST_EXPIRE_TICK_MAX). */
+/** Can it be remembered? @param urgent  may it take one of the table's last rows? */
+bool request_has_room(struct store *store, const struct request_name *name, bool urgent);
+void request_remember(struct store *store, struct request_filter *filter, const struct request_name *name,
+                      const struct request *request);
+/** Removes what has expired at `time_ms`, the earliest first: at most `count_max` (which is at most
+ * REQUEST_EXPIRE_TICK_MAX) from the table, and as many dated ones. */
 void request_expire(struct store *store, uint64_t time_ms, uint32_t count_max);
 /** When the next may leave, rounded up; 0: none is remembered. */
 uint64_t request_next_deadline_ms(struct view *view);

@@ -34,7 +34,7 @@ struct store {
         uint64_t audit_seq;
         uint8_t audit_hash[DIGEST_BYTES];
         uint64_t request_count, member_count, active_switch_count, flags_plus_1, next_expiry_ms,
-            role_holder_count, break_glass_count;
+            first_date_ms, role_holder_count, break_glass_count;
         uint64_t tally[TALLY_COUNT];
     } entry_before; /* what an entry may change of it, at store_entry_begin() */
     struct bytes ops;
@@ -62,7 +62,7 @@ struct meta_record {
     int64_t ahead_ms;
     uint64_t role_holder_count, break_glass_count;
     struct span authority;
-    uint64_t moment_ms;
+    uint64_t moment_ms, first_date_ms;
 };
 
 static const struct field meta_fields[] = {
@@ -88,6 +88,7 @@ static const struct field meta_fields[] = {
     ROW(meta_record, break_glass_count, FIELD_U64, .level = 2),
     ROW(meta_record, authority, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES, .level = 2),
     ROW(meta_record, moment_ms, FIELD_U64, .level = 3),
+    ROW(meta_record, first_date_ms, FIELD_U64, .level = 3),
 };
 static const struct schema meta_schema = SCHEMA("meta", struct meta_record, meta_fields);
 
@@ -127,6 +128,7 @@ static void meta_pack(const struct store_meta *meta, struct bytes *out)
         .break_glass_count = meta->break_glass_count,
         .authority = span_of(meta->authority, is_set(meta->authority) ? DIGEST_BYTES : 0),
         .moment_ms = meta->moment_ms,
+        .first_date_ms = meta->first_date_ms,
     };
     schema_pack(&meta_schema, &record, out);
 }
@@ -157,6 +159,7 @@ static enum error_code meta_unpack(struct span packed, struct store_meta *out, s
             .role_holder_count = record.role_holder_count,
             .break_glass_count = record.break_glass_count,
             .moment_ms = record.moment_ms,
+            .first_date_ms = record.first_date_ms,
         };
         if (record.cluster_id)
             snprintf(out->cluster_id, sizeof(out->cluster_id), "%s", record.cluster_id);
@@ -373,6 +376,7 @@ static void entry_mark(struct store *self)
     self->entry_before.active_switch_count = self->meta.active_switch_count;
     self->entry_before.flags_plus_1 = self->meta.flags_plus_1;
     self->entry_before.next_expiry_ms = self->meta.next_expiry_ms;
+    self->entry_before.first_date_ms = self->meta.first_date_ms;
     self->entry_before.role_holder_count = self->meta.role_holder_count;
     self->entry_before.break_glass_count = self->meta.break_glass_count;
     memcpy(self->entry_before.tally, self->meta.tally, sizeof self->meta.tally);
@@ -411,6 +415,7 @@ void store_entry_undo(struct store *self)
     self->meta.active_switch_count = self->entry_before.active_switch_count;
     self->meta.flags_plus_1 = self->entry_before.flags_plus_1;
     self->meta.next_expiry_ms = self->entry_before.next_expiry_ms;
+    self->meta.first_date_ms = self->entry_before.first_date_ms;
     self->meta.role_holder_count = self->entry_before.role_holder_count;
     self->meta.break_glass_count = self->entry_before.break_glass_count;
     memcpy(self->meta.tally, self->entry_before.tally, sizeof self->meta.tally);
@@ -579,10 +584,10 @@ void store_put_changed(struct store *self, const struct store_key *key, const st
                        const void *record)
 {
     struct bytes now;
+    struct span before;
     bytes_init(&now, 0);
     schema_pack(schema, record, &now);
-    bytes_clear(&self->value);
-    if (!store_get(self, key, &self->value) || !span_equal(bytes_span(&self->value), bytes_span(&now)))
+    if (!store_peek(self, key, &before) || !span_equal(before, bytes_span(&now)))
         store_put_packed(self, key, schema, bytes_span(&now));
     bytes_done(&now);
 }
@@ -624,12 +629,20 @@ bool store_unpack(struct store *self, const struct schema *schema, struct span v
     return false;
 }
 
+bool store_peek(struct store *self, const struct store_key *key, struct span *value)
+{
+    bytes_clear(&self->value);
+    if (!store_get(self, key, &self->value))
+        return false;
+    *value = bytes_span(&self->value);
+    return true;
+}
+
 bool store_get_record(struct store *self, const struct store_key *key, const struct schema *schema,
                       struct arena *arena, void *record)
 {
-    bytes_clear(&self->value);
-    return store_get(self, key, &self->value) &&
-           store_unpack(self, schema, bytes_span(&self->value), arena, record);
+    struct span value;
+    return store_peek(self, key, &value) && store_unpack(self, schema, value, arena, record);
 }
 
 void store_scan_range(struct store *self, const struct store_key *first, const struct store_key *limit,

@@ -48,8 +48,9 @@
  *   'c' index(8)                         a change of the membership that was asked for; the newest 64 stay
  *   'r' sha256(principal \0 request_id)  remembered request
  *   'R' time(8) index(8)                 -> key of that request (expiry order)
+ *   '.' date(8) sha256                   dated request: see request.h
  *   'a' seq(8)                           audit record
- *   'A' kind(1) value \0 seq(8)          - (audit indexes: category, event name, actor, resource)
+ *   'A' kind(1) value \0 seq(8)          audit indexes by category, event name, actor, resource: trail/audit_index.h
  *   'o' index(8)                         open action (requested, no outcome yet)
  *   'd' index(8)                         digest at every 1,024th index
  *   'S' time(8) plan_id                  - (published plans by their start)
@@ -113,7 +114,7 @@ struct store_meta {
     uint64_t configuration_index;
     uint8_t configuration[STORE_CONFIGURATION_BYTES_MAX];
     size_t configuration_bytes;
-    uint64_t request_count;       /* remembered requests */
+    uint64_t request_count;       /* remembered requests, but for the dated ones */
     uint64_t member_count;        /* members that are not removed */
     uint64_t active_switch_count; /* kill switches that are active: none is the rule, and spares a scan */
     /* Stored flags and one more; 0: not known, count them. Kept by flag.c: thousands of large flags are read
@@ -123,6 +124,7 @@ struct store_meta {
      * expired before it has left deleted keys behind, and a scan from the first key would walk over all of
      * them at every entry. */
     uint64_t next_expiry_ms;
+    uint64_t first_date_ms;          /* of the dated requests; 0: there is none */
     uint64_t role_holder_count;      /* people and programs with a role; 0: everybody may do everything */
     uint64_t break_glass_count;      /* that nobody else has looked at yet */
     uint8_t authority[DIGEST_BYTES]; /* the pin of the one that took over last; all 0: none has */
@@ -210,6 +212,8 @@ void store_delete_oldest(struct store *self, const struct store_key *prefix, uin
 void store_put_aside(struct store *self, const struct store_key *key, struct span value);
 /** @return false: not there (or a latched error). The value is appended. */
 bool store_get(struct store *self, const struct store_key *key, struct bytes *value);
+/** The same without a copy of the caller's: the value is borrowed until the next call of the store. */
+bool store_peek(struct store *self, const struct store_key *key, struct span *value);
 bool store_get_record(struct store *self, const struct store_key *key, const struct schema *schema,
                       struct arena *arena, void *record);
 /** Unpacks a value met in a scan; one that doesn't fit its schema latches ERROR_CORRUPT. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/json_line.h"
 #include "base/schema/schema.h"
 #include "node/http/problem.h"
@@ -53,6 +54,13 @@ void request_free(struct request *self)
     arena_done(&self->decoded);
     arena_done(&self->arena);
     free(self);
+}
+
+void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES])
+{
+    uint8_t random[REQUEST_ID_RANDOM_BYTES];
+    random_bytes(random, sizeof random);
+    request_id_make(service_state_time_ms(self->service), random, out);
 }
 
 const char *request_parameter(const struct request *self, const char *name)

@@ -129,6 +129,8 @@ struct request *request_new(struct http_server *server, struct service *service,
                             struct MHD_Connection *connection, const char *method);
 void request_free(struct request *self);
 
+/** An id of the node's own, which is remembered for as long as a retry makes sense. */
+void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES]);
 /** A path parameter by the name that its template gives it: "plan_id". Never NULL. */
 const char *request_parameter(const struct request *self, const char *name);
 /** A query argument, NULL when absent; marks it as known. */

@@ -459,12 +459,12 @@ static void answer_session(struct request *request)
 static void propose_session(struct request *request, struct login *self, struct session_begin *session)
 {
     uint8_t *digest = arena_new(&request->arena, DIGEST_BYTES);
-    char id[REQUEST_ID_BYTES_MAX + 1] = {REQUEST_ID_NODE};
+    char id[REQUEST_ID_NODE_BYTES];
     struct error error = {0};
     access_token_make(self->token);
     hash_once(self->token, strlen(self->token), digest);
     session->digest = span_of(digest, DIGEST_BYTES);
-    random_id(id + 1);
+    request_make_id(request, id);
     const struct command_origin origin = {.source = request->source, .request_id = id, .principal = "system"};
     bytes_clear(&request->command);
     if (command_encode_from(command_by_name("session.begin"), &origin, service_wall_ms(request->service),

@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "base/hash.h"
 #include "base/schema/shape.h"
 #include "fsm/preview/preview.h"
 #include "node/http/access.h"
@@ -85,8 +84,7 @@ static void serve_trial(struct request *trial, struct request *request, struct v
     const char *query = strchr(question->path, '?');
     json_t *body = json_object_get(request->json, "body");
     trial->source = request->source;
-    trial->request_id[0] = REQUEST_ID_NODE;
-    random_id(trial->request_id + 1);
+    request_make_id(trial, trial->request_id);
     trial->json = json_is_object(body) ? json_incref(body) : json_object();
     access_try(trial, request, view);
     if (!trial->answer.ready && query != NULL)

@@ -22,7 +22,6 @@
 #include "base/authority.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/hash.h"
 #include "base/logger.h"
 #include "base/tls.h"
 #include "node/flags/evaluator.h"
@@ -383,9 +382,8 @@ static enum MHD_Result begin_request(struct http_server *self, struct MHD_Connec
     server_connection_deadline(connection, (uint64_t)self->options.header_timeout_s * 3);
 
     const bool is_secure = server_is_secure(self);
-    request->stranger = is_secure;            /* until access_check() knows better */
-    request->request_id[0] = REQUEST_ID_NODE; /* remembered for as long as a retry makes sense */
-    random_id(request->request_id + 1);
+    request->stranger = is_secure; /* until access_check() knows better */
+    request_make_id(request, request->request_id);
     if (!headers_read(request, http_target_path(url), version))
         return answer_send(request);
     if (!request->answer.ready && connection_of(connection)->ticket.verdict != ADMISSION_SERVE)

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Many clients at a follower: their changes go to the leader together, and each is still a change of its own."""
 import re
+import time
 
 from harness import Cluster, Node, in_parallel, main, wait_for
 
@@ -43,6 +44,38 @@ def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
 
         wait_for("changes that went together", went_together)
         in_parallel(CLIENTS, work)
+        cluster.wait_equal()
+
+
+def test_a_generated_id_is_known_after_every_node_was_killed() -> None:
+    """Changes without a key go on while the leader dies. Each that was acknowledged is then repeated under the id that it got."""
+    begun_ms = time.time() * 1000
+    with Cluster() as cluster:
+        leader = cluster.wait_leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+        client = cluster.client()
+        acknowledged: list[tuple[str, int, int]] = []
+        assert client.change("PUT", "/v1/flags/f/definition", {"type": "integer", "default": 0}).status == 201
+
+        def work(number: int) -> None:
+            for value in range(number * ROUNDS, (number + 1) * ROUNDS):
+                answer = follower.ask("PUT", "/v1/flags/f", {"value": value, "reason": "r"})
+                if answer.status == 200:
+                    acknowledged.append((answer.headers["X-Request-Id"], value, answer.json()["version"]))
+                if value == ROUNDS // 2:
+                    leader.kill()
+
+        in_parallel(CLIENTS, work)
+        assert len(acknowledged) > CLIENTS, acknowledged
+        assert begun_ms <= int(acknowledged[-1][0][1:13], 16) <= time.time() * 1000 + 1000, "it begins with the cluster's time"
+        for node in cluster.nodes:
+            node.kill()
+        for node in cluster.nodes:
+            node.start()
+        cluster.wait_ready()
+        for key, value, version in acknowledged:
+            again = client.change("PUT", "/v1/flags/f", {"value": value, "reason": "r"}, key=key, start=value)
+            assert (again.headers.get("X-Autonomy-Repeated"), again.json()["version"]) == ("true", version), again
         cluster.wait_equal()
 
 

@@ -209,6 +209,34 @@ FIXTURE_FN void fixture_found(struct fixture *self, uint32_t level)
     assert_int_equal(fixture_describe(self).level, level);
 }
 
+/** Of a cluster whose only member understands it. */
+FIXTURE_FN void fixture_raise(struct fixture *self, uint32_t level)
+{
+    char json[100];
+    snprintf(json, sizeof(json), "{\"node_id\": 1, \"name\": \"n1\", \"address\": \"h:1\", \"level\": %u}",
+             level);
+    (void)fixture_run(self, "member.add", json);
+    snprintf(json, sizeof(json), "{\"level\": %u, \"reason\": \"r\"}", level);
+    (void)fixture_run(self, "level.raise", json);
+    assert_int_equal(fixture_describe(self).level, level);
+}
+
+FIXTURE_FN bool fixture_count_row(void *context, struct span key, struct span value)
+{
+    (void)key, (void)value;
+    ++*(uint64_t *)context;
+    return true;
+}
+
+/** How many keys of the store begin with that byte. */
+FIXTURE_FN uint64_t fixture_rows(struct fixture *self, char prefix)
+{
+    uint64_t count = 0;
+    const struct store_key key = store_key1(prefix, span_of(NULL, 0));
+    store_scan(fsm_store(self->fsm), &key, false, fixture_count_row, &count);
+    return count;
+}
+
 FIXTURE_FN json_t *fixture_json(struct span body)
 {
     json_t *json = NULL;

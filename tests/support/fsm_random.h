@@ -587,7 +587,7 @@ FIXTURE_FN bool random_repeat(struct fsm_random *r, struct fixture_log *log)
 /** Appends one random entry: a command mostly, now and then a barrier or a configuration. */
 FIXTURE_FN void random_entry(struct fsm_random *r, struct fixture_log *log)
 {
-    char json[1500], id[32] = "";
+    char json[1500], id[REQUEST_ID_NODE_BYTES] = "";
     if (r->level >= 2 && log->count == 0) { /* its founder's level is the cluster's */
         snprintf(json, sizeof(json),
                  "{\"node_id\": 1, \"term\": %llu, \"cause\": \"election\", \"level\": %u}",
@@ -602,7 +602,8 @@ FIXTURE_FN void random_entry(struct fsm_random *r, struct fixture_log *log)
     if (random_below(r, 200) == 0)
         log->wall_ms += 25ull * 3600 * 1000;
     else
-        log->wall_ms += random_below(r, 120000);
+        log->wall_ms +=
+            random_below(r, r->level >= 3 && log->count / 100 % 4 == 1 ? 400 : 120000); /* a busy stretch */
     if (kind < 3) {
         fixture_append(log, ENTRY_BARRIER, NULL, 0);
         return;
@@ -627,6 +628,10 @@ FIXTURE_FN void random_entry(struct fsm_random *r, struct fixture_log *log)
                                     : random_cluster(r, log, json, sizeof(json));
     if (random_below(r, 3))
         snprintf(id, sizeof(id), "id-%u", random_below(r, 4000));
+    if (r->level >= 3 &&
+        log->count % 3 == 0) /* a node's own; some are too late or too early for their date */
+        request_id_make(log->wall_ms + 4000 - log->count % 17 * 1000, (uint8_t[REQUEST_ID_RANDOM_BYTES]){0},
+                        id);
     if (strncmp(name, "entry.", 6) == 0) /* a known id would keep it from the state */
         id[0] = '\0';
     const uint64_t now_ms = log->wall_ms;

@@ -39,7 +39,8 @@ struct service {
     uint32_t job_count, busy;
     bool stopping, held, at_once, quorum;
     struct error refuse, fail;
-    uint64_t advance_ms, index;
+    _Atomic uint64_t advance_ms; /* time takes no lock, as in a node */
+    uint64_t index;
     struct service_status status;
     struct service_fake_seen seen;
     uint32_t act_status;
@@ -381,9 +382,7 @@ void service_fake_at_once(struct service *self, bool at_once)
 
 void service_fake_advance_ms(struct service *self, uint64_t ms)
 {
-    pthread_mutex_lock(&self->lock);
     self->advance_ms += ms;
-    pthread_mutex_unlock(&self->lock);
 }
 
 struct service_status *service_fake_status_lock(struct service *self)
@@ -576,10 +575,7 @@ uint64_t service_state_time_ms(struct service *self)
 
 uint64_t service_wall_ms(struct service *self)
 {
-    pthread_mutex_lock(&self->lock);
-    uint64_t advance_ms = self->advance_ms;
-    pthread_mutex_unlock(&self->lock);
-    return self->clock.wall_ms(self->clock.context) + advance_ms;
+    return self->clock.wall_ms(self->clock.context) + self->advance_ms;
 }
 
 enum error_code service_checkpoint(struct service *self, const char *again, service_act_fn *done,

@@ -347,8 +347,8 @@ static uint32_t count_lacking(const struct request_filter *filter, uint32_t firs
 {
     uint32_t lacking = 0;
     for (uint32_t i = first; i < first + count; i++) {
-        const struct store_key key = request_key("a", id_of(i));
-        lacking += request_filter_lacks(filter, &key);
+        const struct request_name name = request_name("a", id_of(i));
+        lacking += request_filter_lacks(filter, &name);
     }
     return lacking;
 }
@@ -375,8 +375,8 @@ static void filter_lacks_only_what_is_new(void **state)
     assert_in_range(count_lacking(filter, MANY, 1000), 990, 1000);
 
     for (uint32_t i = MANY; i < 70000; i++) { /* as if they had come and expired */
-        const struct store_key key = request_key("a", id_of(i));
-        request_filter_add(filter, &key);
+        const struct request_name name = request_name("a", id_of(i));
+        request_filter_add(filter, &name);
     }
     assert_int_equal(count_lacking(filter, MANY, 1000), 0);
     follow_groups(fixture, filter, 3);
@@ -386,6 +386,147 @@ static void filter_lacks_only_what_is_new(void **state)
     assert_int_equal(count_lacking(filter, MANY, 1000), 0);
     follow_groups(fixture, filter, 3);
     assert_int_equal(count_lacking(filter, MANY, 1), 0);
+    request_filter_free(filter);
+}
+
+/* --- dated requests --- */
+
+#define DATED_KEEP_MS (REQUEST_DATE_LATE_MS + REQUEST_KEEP_NODE_MS)
+
+static const char *dated_id(uint64_t date_ms, uint32_t number)
+{
+    static char id[REQUEST_ID_NODE_BYTES];
+    uint8_t random[REQUEST_ID_RANDOM_BYTES] = {0};
+    put_u32(random, number);
+    request_id_make(date_ms, random, id);
+    return id;
+}
+
+/* Goal: whatever date an id claims, its request is known for two minutes after it came, also after a restart, and is gone
+ * soon after. Only those near their date take one row. Method: dates at and beyond both bounds. */
+static void any_date_is_kept_for_two_minutes(void **state)
+{
+    static const struct {
+        int64_t ahead_ms;
+        bool dated;
+    } rows[] = {{0, true},
+                {REQUEST_DATE_EARLY_MS, true},
+                {REQUEST_DATE_EARLY_MS + 1, false},
+                {-(int64_t)REQUEST_DATE_LATE_MS, true},
+                {-(int64_t)REQUEST_DATE_LATE_MS - 1, false},
+                {1ll << 46, false},
+                {-86400000, false}};
+    struct fixture *fixture = *state;
+    uint64_t seq = 0;
+    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    define(fixture, "a", "");
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *id = dated_id(fixture->log->wall_ms + (uint64_t)rows[i].ahead_ms, 0);
+        const struct result first = set(fixture, "a", id, 5);
+        assert_false(first.repeated);
+        assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), rows[i].dated);
+        assert_int_equal(remembered(fixture), !rows[i].dated);
+        assert_true(set(fixture, "a", id, 5).repeated);
+        assert_result(set(fixture, "a", id, 6), RESULT_REQUEST_REUSED);
+        assert_int_equal(record_of(fixture, "a", id, &seq), ERROR_OK);
+        assert_int_equal(seq, first.audit_seq);
+        assert_int_equal(record_of(fixture, "b", id, &seq), ERROR_NOT_FOUND);
+
+        fixture_restart(fixture, true);
+        assert_true(set(fixture, "a", id, 5).repeated); /* before the filter has begun, and after */
+        assert_true(set(fixture, "a", id, 5).repeated);
+        let_pass(fixture, REQUEST_KEEP_NODE_MS - 1);
+        assert_int_equal(set(fixture, "a", id, 5).index, first.index);
+
+        let_pass(fixture, 1 + REQUEST_DATE_LATE_MS + REQUEST_DATE_EARLY_MS + REQUEST_DATE_STEP_MS);
+        set(fixture, "a", "", 7);
+        assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE) + remembered(fixture), 0);
+    }
+}
+
+/* Goal: a repeat is known although it would be kept elsewhere than its first attempt.
+ * Method: one comes before the level is raised, one too early for its date; both again when they would be dated. */
+static void repeat_finds_what_the_table_has(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t now_ms = fixture->log->wall_ms, later_ms = now_ms + 5 * REQUEST_DATE_EARLY_MS;
+    fixture_found(fixture, REQUEST_DATED_LEVEL - 1);
+    define(fixture, "a", "");
+    set(fixture, "a", dated_id(now_ms, 1), 5);
+    fixture_raise(fixture, REQUEST_DATED_LEVEL);
+    set(fixture, "a", dated_id(later_ms, 2), 6);
+    assert_int_equal(remembered(fixture), 2);
+
+    fixture->log->wall_ms = later_ms;
+    assert_true(set(fixture, "a", dated_id(now_ms, 1), 5).repeated);
+    assert_true(set(fixture, "a", dated_id(later_ms, 2), 6).repeated);
+    assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), 0);
+}
+
+static uint64_t next_deadline_ms(struct fixture *fixture)
+{
+    struct view *view = view_open(fixture->fsm);
+    const uint64_t deadline_ms = request_next_deadline_ms(view);
+    view_close(view);
+    return deadline_ms;
+}
+
+/* Goal: a full table doesn't refuse dated requests; they leave a bounded number at a time, and the last ones by a tick that is
+ * asked for. Method: a count at its bound; 200 requests, each with an earlier date than the one before. */
+static void dated_requests_need_no_room_and_leave_in_steps(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t now_ms = fixture->log->wall_ms;
+    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    define(fixture, "a", "");
+    store_meta(fsm_store(fixture->fsm))->request_count = REQUESTS_MAX;
+    assert_result(set(fixture, "a", "of-a-client", 5), RESULT_REQUESTS_FULL);
+    for (uint32_t i = 0; i < 200; i++)
+        assert_result(set(fixture, "a", dated_id(now_ms - i, i), 5), RESULT_OK);
+    store_meta(fsm_store(fixture->fsm))->request_count = 0;
+
+    const uint64_t deadline_ms = next_deadline_ms(fixture);
+    assert_in_range(deadline_ms, now_ms - 199 + DATED_KEEP_MS, now_ms + DATED_KEEP_MS + REQUEST_DEADLINE_MS);
+    fixture->log->wall_ms = deadline_ms;
+    assert_result(fixture_run(fixture, "flag.set", "{\"key\": \"nobody\", \"value\": 1}"),
+                  RESULT_FLAG_NOT_FOUND);
+    assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), 200 - REQUEST_EXPIRE_MAX);
+    assert_result(fixture_run_as(fixture, "tick", "system", "", "{}"), RESULT_OK);
+    assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), 0);
+    assert_int_equal(next_deadline_ms(fixture), 0);
+}
+
+static bool lacks_dated(const struct request_filter *filter, uint64_t date_ms, uint32_t number)
+{
+    const struct request_name name = request_name("a", dated_id(date_ms, number));
+    return request_filter_lacks_dated(filter, &name);
+}
+
+/* Goal: the filter of dated requests says nothing of dates that it may have missed: those before it began, and before it
+ * began anew. Method: one of its own, which is filled up. */
+static void filter_of_dates_speaks_only_of_what_it_saw(void **state)
+{
+    struct fixture *fixture = *state;
+    struct request_filter *filter = request_filter_new(fsm_store(fixture->fsm));
+    const uint64_t seen_ms = fixture->log->wall_ms + REQUEST_DATE_EARLY_MS + 1;
+    define(fixture, "a", "");
+    request_filter_follow(filter);
+    assert_false(lacks_dated(filter, seen_ms - 1, 0));
+    assert_true(lacks_dated(filter, seen_ms, 0));
+
+    for (uint32_t i = 0; i < 70000; i++) {
+        const struct request_name name = request_name("a", dated_id(seen_ms + i % 2, i));
+        request_filter_add_dated(filter, &name);
+    }
+    for (int round = 0; round < 2; round++) {
+        assert_false(lacks_dated(filter, seen_ms, 0));
+        assert_false(lacks_dated(filter, seen_ms + 1, 1));
+        define(fixture, "a", "");
+        request_filter_follow(filter);
+    }
+    assert_true(lacks_dated(filter, seen_ms + 2, 0));
+    define(fixture, "a", ""); /* not followed */
+    assert_false(lacks_dated(filter, seen_ms + 2, 0));
     request_filter_free(filter);
 }
 
@@ -408,6 +549,10 @@ int main(void)
         TEST(record_of_a_request_is_found),
         TEST(repeat_is_known_while_the_filter_fills),
         TEST(filter_lacks_only_what_is_new),
+        TEST(any_date_is_kept_for_two_minutes),
+        TEST(repeat_finds_what_the_table_has),
+        TEST(dated_requests_need_no_room_and_leave_in_steps),
+        TEST(filter_of_dates_speaks_only_of_what_it_saw),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,22 +42,6 @@ static struct result prune(struct fixture *fixture, const char *what)
     return fixture_run_as(fixture, "audit.prune", "dba@example.com", "", json);
 }
 
-static bool count_row(void *context, struct span key, struct span value)
-{
-    (void)key, (void)value;
-    ++*(uint64_t *)context;
-    return true;
-}
-
-/* Rows as they lie in the store, whatever the anchor says. */
-static uint64_t rows(struct fixture *fixture, char prefix)
-{
-    uint64_t count = 0;
-    const struct store_key key = store_key1(prefix, span_of(NULL, 0));
-    store_scan(fsm_store(fixture->fsm), &key, false, count_row, &count);
-    return count;
-}
-
 static void tick(struct fixture *fixture)
 {
     fixture_run_as(fixture, "tick", "system", "", "{\"stuck_after_ms\": 0}");
@@ -133,18 +117,18 @@ static void ticks_delete_what_was_pruned(void **state)
 {
     struct fixture *fixture = *state;
     populate(fixture, 700, 1);
-    const uint64_t per_record = rows(fixture, 'A') / 700;
+    const uint64_t per_record = fixture_rows(fixture, 'A') / 700;
     assert_int_equal(per_record, 4);
     assert_int_equal(prune(fixture, "\"before_seq\": 601").code, RESULT_OK);
-    assert_int_equal(rows(fixture, 'a'), 701);
+    assert_int_equal(fixture_rows(fixture, 'a'), 701);
     for (uint64_t left = 600; left > 0;) {
         struct view *view = view_open(fixture->fsm);
         assert_int_equal(view_next_deadline_ms(view, 0), FSM_DEADLINE_SWEEP);
         view_close(view);
         tick(fixture);
         left -= left < AUDIT_SWEEP_MAX ? left : AUDIT_SWEEP_MAX;
-        assert_int_equal(rows(fixture, 'a'), 101 + left);
-        assert_int_equal(rows(fixture, 'A'), 4 * (101 + left));
+        assert_int_equal(fixture_rows(fixture, 'a'), 101 + left);
+        assert_int_equal(fixture_rows(fixture, 'A'), 4 * (101 + left));
         assert_int_equal(anchor_of(fixture).swept_seq, 600 - left);
         fixture_restart(fixture, true);
         assert_verifies(fixture);
@@ -153,7 +137,7 @@ static void ticks_delete_what_was_pruned(void **state)
     assert_int_not_equal(view_next_deadline_ms(view, 0), FSM_DEADLINE_SWEEP);
     view_close(view);
     tick(fixture);
-    assert_int_equal(rows(fixture, 'a'), 101);
+    assert_int_equal(fixture_rows(fixture, 'a'), 101);
 }
 
 /* Goal: a time and an age name the same records as their seq does.
@@ -267,7 +251,7 @@ static void groups_change_nothing_about_a_prune(void **state)
     prune(fixture, "\"before_seq\": 700");
     for (int i = 0; i < 4; i++)
         tick(fixture);
-    assert_int_equal(rows(fixture, 'a'), 902 - 699);
+    assert_int_equal(fixture_rows(fixture, 'a'), 902 - 699);
     assert_verifies(fixture);
 
     struct fixture *other = fixture_new();
@@ -275,7 +259,7 @@ static void groups_change_nothing_about_a_prune(void **state)
     other->log = fixture->log;
     fixture_apply(other, fixture->log->count);
     assert_memory_equal(fixture_describe(other).digest, fixture_describe(fixture).digest, DIGEST_BYTES);
-    assert_int_equal(rows(other, 'a'), rows(fixture, 'a'));
+    assert_int_equal(fixture_rows(other, 'a'), fixture_rows(fixture, 'a'));
     other->log = own;
     fixture_free(other);
 }

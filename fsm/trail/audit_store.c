@@ -1,6 +1,6 @@
 /* The trail in the store.
  *
- * A record stands under its seq; four indexes (category, event name, actor, resource) hold its seq under
+ * A record stands under its seq; four indexes (audit_index.h) hold its seq under
  * their value, so a query reads what it returns and little more: it walks the most selective index that its
  * filter names and looks at each record found there. Along the trail time runs backwards only where the wall
  * clock was set, and the records that say so part it into stretches: in each of them a time is found by
@@ -12,11 +12,9 @@
 
 #include "base/check.h"
 #include "fsm/request.h"
+#include "fsm/trail/audit_index.h"
 #include "fsm/trail/record_text.h"
 #include "fsm/view.h"
-
-/* The numbers stand in keys. */
-enum index_kind { INDEX_CATEGORY = 1, INDEX_EVENT = 2, INDEX_ACTOR = 3, INDEX_RESOURCE = 4 };
 
 #define FAMILY_MAX         256u            /* resources that are merged; for more of them the trail is read */
 #define AHEAD_MAX          32u             /* seqs of one of them, read at once */
@@ -33,15 +31,6 @@ static void fail_missing(struct reader reader, uint64_t seq)
         store_fail(reader.store, &error);
     else
         view_fail(reader.view, error.code, "%s", error.message);
-}
-
-static struct store_key index_prefix(enum index_kind kind, const char *value)
-{
-    struct store_key key = store_key1('A', span_of(NULL, 0));
-    store_key_append_u8(&key, (uint8_t)kind);
-    store_key_append(&key, span_text(value));
-    store_key_append_u8(&key, 0);
-    return key;
 }
 
 /* --- appending --- */
@@ -66,26 +55,6 @@ static void record_bound(struct arena *arena, struct audit_record *record)
     }
 }
 
-static void index_put(struct store *store, enum index_kind kind, const char *value, uint64_t seq)
-{
-    if (!value)
-        return;
-    struct store_key key = index_prefix(kind, value);
-    store_key_append_u64(&key, seq);
-    store_put(store, &key, span_of(NULL, 0));
-}
-
-/* What a record's rows in the indexes stand under. */
-static void indexes_visit(const struct audit_record *record, struct store *store,
-                          void (*visit)(struct store *store, enum index_kind kind, const char *value,
-                                        uint64_t seq))
-{
-    visit(store, INDEX_CATEGORY, audit_category_name(record->category), record->seq);
-    visit(store, INDEX_EVENT, record->event_name, record->seq);
-    visit(store, INDEX_ACTOR, record->actor, record->seq);
-    visit(store, INDEX_RESOURCE, record->resource, record->seq);
-}
-
 uint64_t audit_append(struct store *store, struct arena *arena, const struct audit_record *record)
 {
     struct store_meta *meta = store_meta(store);
@@ -104,20 +73,11 @@ uint64_t audit_append(struct store *store, struct arena *arena, const struct aud
     const struct store_key key = store_key_u64('a', whole.seq);
     store_put_packed(store, &key, &audit_schema, bytes_span(&packed));
     bytes_done(&packed);
-    indexes_visit(&whole, store, index_put);
+    index_add(store, &whole);
 
     meta->audit_seq = whole.seq;
     memcpy(meta->audit_hash, hash, DIGEST_BYTES);
     return whole.seq;
-}
-
-static void index_delete(struct store *store, enum index_kind kind, const char *value, uint64_t seq)
-{
-    if (!value)
-        return;
-    struct store_key key = index_prefix(kind, value);
-    store_key_append_u64(&key, seq);
-    store_delete(store, &key);
 }
 
 void audit_remove(struct store *store, uint64_t seq)
@@ -128,7 +88,7 @@ void audit_remove(struct store *store, uint64_t seq)
     arena_init(&arena, QUERY_ARENA_BYTES);
     if (store_get_record(store, &key, &audit_schema, &arena, &record)) {
         store_delete(store, &key);
-        indexes_visit(&record, store, index_delete);
+        index_remove(store, &record);
     } else {
         fail_missing((struct reader){.store = store}, seq);
     }
@@ -141,7 +101,6 @@ struct query {
     struct view *view;
     const struct audit_filter *filter;
     struct arena arena; /* one record's */
-    bool indexed;       /* the scan runs over an index: keys end with the seq */
     bool (*visit)(void *context, const struct audit_record *record);
     void *context;
 };
@@ -158,8 +117,9 @@ static bool query_value(struct query *query, struct span value)
     return more;
 }
 
-static bool query_seq(struct query *query, uint64_t seq)
+static bool query_seq(void *context, uint64_t seq)
 {
+    struct query *query = context;
     const struct store_key record_key = store_key_u64('a', seq);
     struct bytes record;
     bytes_init(&record, 0);
@@ -173,90 +133,72 @@ static bool query_seq(struct query *query, uint64_t seq)
     return more;
 }
 
-static uint64_t seq_of(struct span key)
+static bool query_row(void *context, struct span key, struct span value)
 {
-    return get_u64((const uint8_t *)key.data + key.bytes - 8);
-}
-
-static bool query_visit(void *context, struct span key, struct span value)
-{
-    struct query *query = context;
-    return query->indexed ? query_seq(query, seq_of(key)) : query_value(query, value);
+    (void)key;
+    return query_value(context, value);
 }
 
 /* The index that narrows most but for the resource; a value too long for any record has no row, and no index
- * either. */
-static struct store_key query_prefix(const struct audit_filter *filter, bool *indexed)
+ * either. @return false: there is none */
+static bool query_prefix(const struct audit_filter *filter, struct store_key *out)
 {
-    *indexed = true;
     if (filter->actor && strlen(filter->actor) <= PRINCIPAL_BYTES_MAX)
-        return index_prefix(INDEX_ACTOR, filter->actor);
-    if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX &&
-        !record_names_next(filter->event_type))
-        return index_prefix(INDEX_EVENT, filter->event_type);
-    if (filter->category)
-        return index_prefix(INDEX_CATEGORY, filter->category);
-    *indexed = false;
-    return store_key1('a', span_of(NULL, 0));
+        *out = index_prefix(INDEX_ACTOR, filter->actor);
+    else if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX &&
+             !record_names_next(filter->event_type))
+        *out = index_prefix(INDEX_EVENT, filter->event_type);
+    else if (filter->category)
+        *out = index_prefix(INDEX_CATEGORY, filter->category);
+    else
+        return false;
+    return true;
 }
 
-static bool first_of_visit(void *context, struct span key, struct span value)
+static void query_scan(struct query *query, struct seq_range range, bool oldest_first)
 {
-    uint64_t *seq = context;
-    (void)value;
-    *seq = seq_of(key);
+    struct store_key prefix;
+    const struct store_key first = store_key_u64('a', range.first), limit = store_key_u64('a', range.limit);
+    if (query_prefix(query->filter, &prefix))
+        index_scan(view_reader(query->view), &prefix, range, !oldest_first, query_seq, query);
+    else
+        view_scan_range(query->view, &first, &limit, !oldest_first, query_row, query);
+}
+
+static bool keep_first(void *context, uint64_t seq)
+{
+    *(uint64_t *)context = seq;
     return false;
 }
 
-static void index_scan(struct reader reader, const struct store_key *first, const struct store_key *limit,
-                       bool backwards, store_visit_fn *visit, void *context)
-{
-    if (reader.store)
-        store_scan_range(reader.store, first, limit, backwards, visit, context);
-    else
-        view_scan_range(reader.view, first, limit, backwards, visit, context);
-}
-
-static uint64_t first_in_index(struct reader reader, enum index_kind kind, const char *value,
-                               uint64_t first_seq)
+/* @return 0: there is none */
+static uint64_t find_in_index(struct reader reader, enum index_kind kind, const char *value,
+                              struct seq_range range, bool backwards)
 {
     uint64_t seq = 0;
-    struct store_key first = index_prefix(kind, value);
-    const struct store_key limit = store_key_after(&first);
-    store_key_append_u64(&first, first_seq);
-    index_scan(reader, &first, &limit, false, first_of_visit, &seq);
+    const struct store_key prefix = index_prefix(kind, value);
+    index_scan(reader, &prefix, range, backwards, keep_first, &seq);
     return seq;
 }
 
 uint64_t audit_first_of(struct reader reader, const char *resource, uint64_t first_seq)
 {
-    return first_in_index(reader, INDEX_RESOURCE, resource, first_seq);
+    return find_in_index(reader, INDEX_RESOURCE, resource, (struct seq_range){first_seq, UINT64_MAX}, false);
 }
 
 uint64_t audit_first_named(struct reader reader, const char *event_name, uint64_t first_seq)
 {
-    return first_in_index(reader, INDEX_EVENT, event_name, first_seq);
-}
-
-static uint64_t last_in_index(struct reader reader, enum index_kind kind, const char *value,
-                              uint64_t limit_seq)
-{
-    uint64_t seq = 0;
-    const struct store_key first = index_prefix(kind, value);
-    struct store_key limit = first;
-    store_key_append_u64(&limit, limit_seq);
-    index_scan(reader, &first, &limit, true, first_of_visit, &seq);
-    return seq;
+    return find_in_index(reader, INDEX_EVENT, event_name, (struct seq_range){first_seq, UINT64_MAX}, false);
 }
 
 uint64_t audit_last_of(struct reader reader, const char *resource, uint64_t limit_seq)
 {
-    return last_in_index(reader, INDEX_RESOURCE, resource, limit_seq);
+    return find_in_index(reader, INDEX_RESOURCE, resource, (struct seq_range){0, limit_seq}, true);
 }
 
 uint64_t audit_last_named(struct reader reader, const char *event_name, uint64_t limit_seq)
 {
-    return last_in_index(reader, INDEX_EVENT, event_name, limit_seq);
+    return find_in_index(reader, INDEX_EVENT, event_name, (struct seq_range){0, limit_seq}, true);
 }
 
 /* --- a period as a range of seqs --- */
@@ -287,13 +229,9 @@ static uint64_t seq_at(struct reader reader, uint64_t low, uint64_t high, uint64
 /* Where the stretch ends that begins with `low`: at the next record about the clock, or at `high`. */
 static uint64_t stretch_end(struct reader reader, uint64_t low, uint64_t high)
 {
-    uint64_t seq = high;
-    struct store_key first = index_prefix(INDEX_EVENT, AUDIT_CLOCK_EVENT), limit = first;
-    store_key_append_u64(&first, low + 1);
-    store_key_append_u64(&limit, high);
-    if (low + 1 < high)
-        index_scan(reader, &first, &limit, false, first_of_visit, &seq);
-    return seq;
+    const uint64_t seq =
+        find_in_index(reader, INDEX_EVENT, AUDIT_CLOCK_EVENT, (struct seq_range){low + 1, high}, false);
+    return seq != 0 ? seq : high;
 }
 
 uint64_t audit_seq_at(struct reader reader, uint64_t low, uint64_t high, uint64_t time_ms)
@@ -319,10 +257,6 @@ static uint64_t seq_behind(struct reader reader, uint64_t low, uint64_t high, ui
     }
     return behind;
 }
-
-struct seq_range {
-    uint64_t first, limit; /* first <= seq < limit */
-};
 
 static struct seq_range query_range(struct query *query, bool oldest_first, uint64_t from_seq)
 {
@@ -408,11 +342,10 @@ static void family_find(struct view *view, struct arena *arena, const char *reso
     }
 }
 
-static bool ahead_visit(void *context, struct span key, struct span value)
+static bool ahead_visit(void *context, uint64_t seq)
 {
     struct relative *self = context;
-    (void)value;
-    self->seqs[self->count++] = seq_of(key);
+    self->seqs[self->count++] = seq;
     return self->count < AHEAD_MAX;
 }
 
@@ -420,11 +353,8 @@ static bool ahead_visit(void *context, struct span key, struct span value)
 static bool relative_peek(struct relative *self, struct view *view, bool oldest_first, uint64_t *out)
 {
     if (self->at == self->count && self->left.first < self->left.limit) {
-        struct store_key first = self->prefix, limit = self->prefix;
-        store_key_append_u64(&first, self->left.first);
-        store_key_append_u64(&limit, self->left.limit);
         self->at = self->count = 0;
-        view_scan_range(view, &first, &limit, !oldest_first, ahead_visit, self);
+        index_scan(view_reader(view), &self->prefix, self->left, !oldest_first, ahead_visit, self);
         if (self->count < AHEAD_MAX)
             self->left.first = self->left.limit;
         else if (oldest_first)
@@ -503,13 +433,8 @@ enum error_code view_audit(struct view *self, const struct audit_filter *filter,
 
     arena_init(&query.arena, QUERY_ARENA_BYTES);
     const struct seq_range range = query_range(&query, oldest_first, from_seq);
-    if (range.first < range.limit && !query_family(&query, range, oldest_first)) {
-        struct store_key first = query_prefix(query.filter, &query.indexed);
-        struct store_key limit = first;
-        store_key_append_u64(&first, range.first);
-        store_key_append_u64(&limit, range.limit);
-        view_scan_range(self, &first, &limit, !oldest_first, query_visit, &query);
-    }
+    if (range.first < range.limit && !query_family(&query, range, oldest_first))
+        query_scan(&query, range, oldest_first);
     arena_done(&query.arena);
     return view_result(self, error);
 }

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "base/check.h"
+#include "base/wake.h"
 
 struct queue {
     struct worker_job *first;
@@ -14,7 +15,7 @@ struct queue {
 
 struct worker {
     uv_thread_t thread;
-    uv_async_t async;     /* its memory outlives worker_close(): the loop lets go of it in a later turn */
+    struct wake *loop;    /* is told of what has finished */
     uint64_t outstanding; /* loop thread: submitted, `done` not yet begun */
     uv_mutex_t lock;      /* guards what follows */
     uv_cond_t wake;       /* for the thread: a job or the end */
@@ -78,7 +79,7 @@ static void run(void *context)
         uv_mutex_unlock(&self->lock);
         /* After the lock: a loop that wakes up on this processor would take it away and then wait for the
          * lock, until this thread has its turn again. */
-        uv_async_send(&self->async);
+        wake_send(self->loop);
     }
 }
 
@@ -94,20 +95,14 @@ static void run_done(struct worker *self)
             return;
         CHECK(self->outstanding > 0, "worker \"%s\" finished more than it was given", self->name);
         if (--self->outstanding == 0)
-            uv_unref((uv_handle_t *)&self->async); /* an idle worker doesn't keep the loop alive */
+            wake_keep_loop(self->loop, false); /* an idle worker doesn't keep the loop alive */
         job->done(job);
     }
 }
 
-static void on_async(uv_async_t *async)
+static void on_finished(void *context)
 {
-    struct worker *self = async->data;
-    run_done(self);
-}
-
-static void on_closed(uv_handle_t *handle)
-{
-    free(handle->data);
+    run_done(context);
 }
 
 static void release_locks(struct worker *self)
@@ -125,20 +120,19 @@ enum error_code worker_open(struct uv_loop_s *loop, const char *name, struct wor
     memcpy(self->name, name, strlen(name));
     queue_init(&self->waiting);
     queue_init(&self->finished);
-    int rc = uv_async_init(loop, &self->async, on_async);
-    if (rc != 0) {
+    if (wake_open(loop, on_finished, self, &self->loop, error) != ERROR_OK) {
         free(self);
-        return error_set(error, ERROR_IO, "worker \"%s\": can't reach the loop: %s", name, uv_strerror(rc));
+        error_prefix(error, "worker \"%s\"", name);
+        return ERROR_IO;
     }
-    self->async.data = self;
-    uv_unref((uv_handle_t *)&self->async);
+    wake_keep_loop(self->loop, false);
     CHECK(uv_mutex_init(&self->lock) == 0, "worker \"%s\": no mutex", name);
     CHECK(uv_cond_init(&self->wake) == 0, "worker \"%s\": no condition", name);
     CHECK(uv_cond_init(&self->idle) == 0, "worker \"%s\": no condition", name);
-    rc = uv_thread_create(&self->thread, run, self);
+    const int rc = uv_thread_create(&self->thread, run, self);
     if (rc != 0) {
         release_locks(self);
-        uv_close((uv_handle_t *)&self->async, on_closed);
+        wake_close(self->loop, free);
         return error_set(error, ERROR_IO, "worker \"%s\": can't start its thread: %s", name, uv_strerror(rc));
     }
     *out = self;
@@ -153,7 +147,7 @@ void worker_submit(struct worker *self, struct worker_job *job)
     uv_mutex_unlock(&self->lock);
     uv_cond_signal(&self->wake);
     if (self->outstanding++ == 0)
-        uv_ref((uv_handle_t *)&self->async);
+        wake_keep_loop(self->loop, true);
 }
 
 void worker_drain(struct worker *self)
@@ -178,5 +172,5 @@ void worker_close(struct worker *self)
     uv_mutex_unlock(&self->lock);
     CHECK(uv_thread_join(&self->thread) == 0, "worker \"%s\" can't be joined", self->name);
     release_locks(self);
-    uv_close((uv_handle_t *)&self->async, on_closed);
+    wake_close(self->loop, free);
 }

@@ -26,6 +26,7 @@
 #include "base/logger.h"
 #include "base/reaper.h"
 #include "base/version.h"
+#include "base/wake.h"
 #include "node/alerts/alerts.h"
 #include "node/audit/compressor.h"
 #include "node/audit/mirror_feed.h"
@@ -64,6 +65,7 @@
 #define LAST_ANSWERS_MS 200u /* for answers to leave before an exit at once */
 #define STALL_TIMEOUTS  4u   /* a loop turn longer than so many election timeouts is worth a line */
 #define PATH_BYTES      1200u
+#define USAGE_EVERY_NS  1000000u
 
 /** The loop ends after this turn. The first reason stays, and who was told to stop doesn't start anew. */
 void node_finish(struct node *self, int code, const struct error *error)
@@ -86,7 +88,8 @@ static void consensus_run_turn(struct service *service)
 }
 
 /* Counts from one prepare to the next, without the time that the loop slept. So it includes what sockets
- * and wake-ups brought, which runs before the check. */
+ * and wake-ups brought, which runs before the check. Asking the kernel what the thread has run and waited costs more than most
+ * turns take, so short ones share a reading: a turn's own time is exact to USAGE_EVERY_NS. */
 static void count_turn(struct node *self)
 {
     struct service_counts *counts = &self->service.counts;
@@ -95,7 +98,12 @@ static void count_turn(struct node *self)
                                             .joined = self->service.joined};
     if (last->ns == 0)
         self->turn_usage = usage_thread_open();
-    usage_thread_read(self->turn_usage, &now.usage);
+    now.usage = last->usage;
+    now.usage_ns = last->usage_ns;
+    if (now.ns - now.usage_ns >= USAGE_EVERY_NS) {
+        usage_thread_read(self->turn_usage, &now.usage);
+        now.usage_ns = now.ns;
+    }
     uint64_t took_ns = now.ns - last->ns, slept_ns = now.idle_ns - last->idle_ns;
     uint64_t us = took_ns > slept_ns ? (took_ns - slept_ns) / 1000 : 0;
     uint64_t ran_us = (now.usage.ran_ns - last->usage.ran_ns) / 1000;
@@ -179,16 +187,16 @@ static void on_check(uv_check_t *handle)
     consensus_run_turn(&self->service);
 }
 
-static void on_wake(uv_async_t *handle)
+static void on_wake(void *context)
 {
-    struct node *self = handle->data;
+    struct node *self = context;
     service_drain(&self->service);
 }
 
 static void wake(void *context)
 {
     struct node *self = context;
-    (void)uv_async_send(&self->wake);
+    wake_send(self->wake);
 }
 
 static void on_consensus_timer(uv_timer_t *handle)
@@ -481,11 +489,10 @@ static void heed_signal(uv_poll_t *handle, int status, int events)
 static void each_handle(struct node *self, void (*visit)(struct node *self, uv_handle_t *handle))
 {
     uv_handle_t *const handles[] = {
-        (uv_handle_t *)&self->wake,           (uv_handle_t *)&self->consensus_timer,
-        (uv_handle_t *)&self->consensus_soon, (uv_handle_t *)&self->sweep_timer,
-        (uv_handle_t *)&self->publish_timer,  (uv_handle_t *)&self->prepare,
-        (uv_handle_t *)&self->check,          (uv_handle_t *)&self->gather_timer,
-        (uv_handle_t *)&self->signals};
+        (uv_handle_t *)&self->consensus_timer, (uv_handle_t *)&self->consensus_soon,
+        (uv_handle_t *)&self->sweep_timer,     (uv_handle_t *)&self->publish_timer,
+        (uv_handle_t *)&self->prepare,         (uv_handle_t *)&self->check,
+        (uv_handle_t *)&self->gather_timer,    (uv_handle_t *)&self->signals};
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++)
         visit(self, handles[i]);
 }
@@ -506,7 +513,7 @@ static void handles_open(struct node *self)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     CHECK(uv_loop_init(&self->loop) == 0, "a loop needs a few descriptors");
     CHECK(uv_loop_configure(&self->loop, UV_METRICS_IDLE_TIME) == 0, "a loop that says how long it slept");
-    CHECK(uv_async_init(&self->loop, &self->wake, on_wake) == 0, "wake");
+    CHECK(wake_open(&self->loop, on_wake, self, &self->wake, NULL) == ERROR_OK, "wake");
     CHECK(uv_timer_init(&self->loop, &self->consensus_timer) == 0, "timer");
     CHECK(uv_idle_init(&self->loop, &self->consensus_soon) == 0, "idle");
     CHECK(uv_timer_init(&self->loop, &self->sweep_timer) == 0, "timer");
@@ -525,6 +532,7 @@ static void handles_close(struct node *self)
 {
     struct service *service = &self->service;
     each_handle(self, handle_close);
+    wake_close(self->wake, NULL);
     mailbox_close(service->mailbox);
     service_drain(service);
     uv_run(&self->loop, UV_RUN_DEFAULT); /* until the last handle is gone */

@@ -84,7 +84,7 @@ struct node {
 
     /* The loop. */
     uv_loop_t loop;
-    uv_async_t wake; /* the mailbox has something */
+    struct wake *wake; /* the mailbox has something */
     uv_timer_t consensus_timer, sweep_timer, publish_timer, gather_timer;
     uv_idle_t consensus_soon; /* what a tick left over */
     uv_poll_t signals;
@@ -93,6 +93,7 @@ struct node {
     struct turn {
         uint64_t ns, idle_ns; /* when it ended, and how long the loop had slept by then */
         struct usage_thread usage;
+        uint64_t usage_ns; /* when that was read */
         bool joined;
     } turn;         /* the last one */
     int turn_usage; /* the file of its usage */

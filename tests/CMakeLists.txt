@@ -121,7 +121,7 @@ set_tests_properties(e2e/test_upgrade e2e/secure_test_upgrade PROPERTIES TIMEOUT
 
 # What uses threads runs under TSan too (preset tsan): tools/test builds this target and runs the label.
 add_custom_target(tsan_tests)
-foreach(test base/test_worker base/test_resolver fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
+foreach(test base/test_worker base/test_wake base/test_resolver fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
     node/http/test_connections node/http/test_waiting node/http/test_stream node/http/test_notices node/http/test_other_clients
     node/client/test_outside node/test_node)
   string(REPLACE "/" "_" name ${test})

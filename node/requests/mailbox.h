@@ -20,7 +20,7 @@
 
 struct mailbox;
 
-/** @param wake  called after the first push since items were taken, on the pusher's thread: a uv_async_send. A push
+/** @param wake  called after the first push since items were taken, on the pusher's thread: a wake_send. A push
  * may still call it after mailbox_close() returned: pushers end before what it wakes. */
 struct mailbox *mailbox_new(uint32_t capacity, void (*wake)(void *context), void *context);
 void mailbox_free(struct mailbox *self); /* must be empty */

@@ -63,7 +63,7 @@ OWNERS = {
     r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/json_line.c", "base/jwt*.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
                    "chaos/*/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
-    r"uv\.h": ["base/worker.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
+    r"uv\.h": ["base/worker.c", "base/wake.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
     r"microhttpd\.h": ["node/http/*", "node/serve/serve.c"],
     r"curl/.*|base/http_call\.h": ["base/http_call.[ch]", "node/client/*", "node/state/transfer_http.c", "node/edge/*", "node/relay/courier*", "tools/autonomy/*", "tools/autonomy/mcp/*"],
     r"yaml\.h": ["base/document*.c"],

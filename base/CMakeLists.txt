@@ -3,7 +3,7 @@
 # http_call.c for that of libcurl, which not every program needs.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c ${CMAKE_CURRENT_SOURCE_DIR}/schema/*.c)
 list(FILTER sources EXCLUDE REGEX "/(disk|worker|wake|resolver|tarball|tarball_reader|tarball_unpack|http_call)\\.c$")
-add_library(autonomy_base STATIC ${sources})
+add_library(autonomy_base STATIC ${sources} kv/kv_recent.c) # that one needs no store
 target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML PkgConfig::ZLIB)
 target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERSION}")
 
@@ -16,7 +16,7 @@ target_link_libraries(autonomy_tarball PUBLIC autonomy_base PkgConfig::ARCHIVE)
 add_library(autonomy_http_call STATIC http_call.c)
 target_link_libraries(autonomy_http_call PUBLIC autonomy_base PkgConfig::CURL)
 
-add_library(autonomy_kv STATIC kv/kv.c kv/kv_options.c kv/kv_overlay.c kv/kv_recent.c kv/kv_wal.c)
+add_library(autonomy_kv STATIC kv/kv.c kv/kv_options.c kv/kv_overlay.c kv/kv_wal.c)
 target_link_libraries(autonomy_kv PUBLIC autonomy_disk ${ROCKSDB_LIBRARY} Threads::Threads)
 
 add_library(autonomy_worker STATIC worker.c wake.c)

@@ -5,19 +5,22 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/kv/kv_recent.h"
 #include "base/kv/kv_writes.h"
 
 struct moments {
     struct kv *kv;
-    pthread_mutex_t lock;  /* also while the next one is made: else an older one might follow it */
-    struct moment *newest; /* held; NULL: none yet */
-    uint64_t writes;       /* that had ended before it was made */
+    pthread_mutex_t lock;   /* also while the next one is made: else an older one might follow it */
+    struct moment *newest;  /* held; NULL: none yet */
+    uint64_t writes;        /* that had ended before it was made */
+    struct kv_recent *rows; /* that were read at that one */
 };
 
 struct moments *moments_new(struct kv *kv)
 {
     struct moments *self = memory_zero(1, sizeof *self);
     self->kv = kv;
+    self->rows = kv_recent_new();
     CHECK(pthread_mutex_init(&self->lock, NULL) == 0, "a mutex needs only memory");
     return self;
 }
@@ -25,13 +28,16 @@ struct moments *moments_new(struct kv *kv)
 void moments_free(struct moments *self)
 {
     moment_drop(self->newest);
+    kv_recent_free(self->rows);
     pthread_mutex_destroy(&self->lock);
     free(self);
 }
 
-static struct moment *moment_new(struct kv *kv)
+static struct moment *moment_new(struct moments *all)
 {
+    struct kv *kv = all->kv;
     struct moment *moment = memory_zero(1, sizeof *moment);
+    moment->all = all;
     moment->kv = kv;
     moment->snapshot = kv_snapshot_take(kv);
     atomic_init(&moment->holds, 1);
@@ -46,7 +52,8 @@ struct moment *moment_hold(struct moments *self)
     const uint64_t writes = kv_writes(self->kv);
     if (!self->newest || self->writes != writes || self->newest->error.code != ERROR_OK) {
         replaced = self->newest;
-        self->newest = moment_new(self->kv);
+        self->newest = moment_new(self);
+        kv_recent_clear(self->rows);
         self->writes = writes;
     }
     struct moment *moment = self->newest;
@@ -54,6 +61,26 @@ struct moment *moment_hold(struct moments *self)
     pthread_mutex_unlock(&self->lock);
     moment_drop(replaced);
     return moment;
+}
+
+enum error_code moment_get(struct moment *moment, struct span key, struct bytes *value, struct error *error)
+{
+    struct moments *all = moment->all;
+    const uint32_t hash = (uint32_t)span_hash(key);
+    const size_t before = value->length;
+    pthread_mutex_lock(&all->lock);
+    const bool newest = all->newest == moment, kept = newest && kv_recent_get(all->rows, key, hash, value);
+    pthread_mutex_unlock(&all->lock);
+    if (kept)
+        return ERROR_OK;
+    const enum error_code code = kv_get(moment->kv, moment->snapshot, key, value, error);
+    if (code != ERROR_OK || !newest || value->overflow)
+        return code;
+    pthread_mutex_lock(&all->lock);
+    if (all->newest == moment)
+        kv_recent_keep(all->rows, key, hash, span_of(value->data + before, value->length - before));
+    pthread_mutex_unlock(&all->lock);
+    return ERROR_OK;
 }
 
 void moment_drop(struct moment *moment)

@@ -8,6 +8,7 @@
 struct moments;
 
 struct moment {
+    struct moments *all;
     struct kv *kv;
     struct kv_snapshot *snapshot;
     struct store_meta meta;
@@ -20,4 +21,7 @@ struct moments *moments_new(struct kv *kv);
 void moments_free(struct moments *self);
 /** Has every write that has ended, and all that an earlier moment had. */
 struct moment *moment_hold(struct moments *self);
+/** As kv_get(). While nothing is written, what was read lately comes from memory. */
+enum error_code moment_get(struct moment *moment, struct span key, struct bytes *value,
+                           struct error *error) MUST_USE;
 void moment_drop(struct moment *moment);

@@ -34,6 +34,7 @@ struct pending { /* one put or delete */
     uint32_t sibling; /* the write before it whose key begins with the same byte */
     bool deleted;
     bool covered; /* a newer write of the key is there */
+    bool read;    /* its key was asked for just before, and probably will be again */
 };
 
 struct kv_overlay {
@@ -42,6 +43,7 @@ struct kv_overlay {
     struct kv_batch *batch;
     struct kv_recent *recent; /* NULL until it has been written */
     uint64_t recent_writes;
+    uint32_t read_hash; /* of the key that was asked for last */
     struct bytes data;
     struct pending *writes;
     uint32_t count, capacity;
@@ -179,6 +181,7 @@ static void add(struct kv_overlay *overlay, struct span key, struct span value, 
         .older = *at,
         .sibling = *first,
         .deleted = deleted,
+        .read = hash == overlay->read_hash,
     };
     if (*at != NONE) {
         write->next = overlay->writes[*at].next;
@@ -268,6 +271,7 @@ enum error_code kv_overlay_get(struct kv_overlay *overlay, struct span key, stru
                                struct error *error)
 {
     const uint32_t hash = (uint32_t)span_hash(key), position = *find(overlay, key, hash);
+    overlay->read_hash = hash;
     if (position == NONE)
         return get_stored(overlay, key, hash, value, error);
     const struct pending *write = &overlay->writes[position];
@@ -334,7 +338,11 @@ static void recent_follow(struct kv_overlay *overlay)
     for (uint32_t i = 0; i < overlay->count; i++) {
         const struct pending *write = &overlay->writes[i];
         const struct span value = value_of(overlay, write);
-        if (!write->covered)
+        if (write->covered)
+            continue;
+        if (write->read && !write->deleted)
+            kv_recent_keep(overlay->recent, key_of(overlay, write), write->hash, value);
+        else
             kv_recent_follow(overlay->recent, key_of(overlay, write), write->hash,
                              write->deleted ? NULL : &value);
     }

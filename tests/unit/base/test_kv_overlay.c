@@ -251,12 +251,42 @@ static void row_that_was_read_follows_the_store(void **state)
     assert_reads(scene, key, span_text("theirs"));
 }
 
+/* Goal: the same for a row that was read before it was written out. Method: it is read back, and then replaced, undone
+ * or deleted in the same batch. */
+static void row_that_was_read_back_follows_the_store(void **state)
+{
+    struct scene *scene = *state;
+    struct bytes value;
+    const struct span key = span_text("key");
+    write_one(scene, key, span_text("first"));
+    kv_overlay_put(scene->overlay, key, span_text("second"));
+    assert_reads(scene, key, span_text("second"));
+    write_one(scene, key, span_text("third"));
+    assert_reads(scene, key, span_text("third"));
+
+    kv_overlay_mark(scene->overlay);
+    kv_overlay_put(scene->overlay, key, span_text("undone"));
+    assert_reads(scene, key, span_text("undone"));
+    kv_overlay_rollback(scene->overlay);
+    write_one(scene, span_text("other"), key);
+    assert_reads(scene, key, span_text("third"));
+
+    kv_overlay_put(scene->overlay, key, span_text("fourth"));
+    assert_reads(scene, key, span_text("fourth"));
+    kv_overlay_delete(scene->overlay, key);
+    write_one(scene, span_text("other"), key);
+    bytes_init(&value, 0);
+    assert_int_equal(kv_overlay_get(scene->overlay, key, &value, NULL), ERROR_NOT_FOUND);
+    bytes_done(&value);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(overlay_agrees_with_a_plain_table, set_up, tear_down),
         cmocka_unit_test_setup_teardown(large_group_is_written_whole, set_up, tear_down),
         cmocka_unit_test_setup_teardown(row_that_was_read_follows_the_store, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(row_that_was_read_back_follows_the_store, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,7 +5,8 @@
 
 #include "base/check.h"
 
-#define APPLY_LOAD_ENTRIES 4u /* a group of so many is a sign of load */
+#define APPLY_LOAD_ENTRIES 4u   /* so many within `gather_ms` are a sign of load */
+#define APPLY_GATHERED_MAX 256u /* a group that has gathered: nobody is answered after it */
 
 /* R2: the commit index may pass our own durable log; after a power cut we would hold state beyond it. */
 uint64_t apply_limit(const struct consensus *self)
@@ -49,8 +50,7 @@ static uint32_t copy_cached(struct consensus *self, uint64_t next, uint64_t limi
     uint32_t count = 0;
 
     bytes_clear(&self->copied);
-    while (count < CONSENSUS_APPLY_MAX && next + count <= limit &&
-           log_cached(self->log, next + count, &entries[count]) &&
+    while (next + count <= limit && log_cached(self->log, next + count, &entries[count]) &&
            (count == 0 || self->copied.length + entries[count].data.bytes <= GROUP_BYTES_MAX)) {
         bytes_append(&self->copied, entries[count].data.data, entries[count].data.bytes);
         count++;
@@ -62,7 +62,8 @@ static uint32_t copy_cached(struct consensus *self, uint64_t next, uint64_t limi
 
 /* The next group: from what was read from the disk, which may take some turns, or from the cache.
  * @return how many; 0: none, or being read */
-static uint32_t gather(struct consensus *self, uint64_t limit, const struct entry **entries)
+static uint32_t gather(struct consensus *self, uint64_t limit, uint32_t count_max,
+                       const struct entry **entries)
 {
     const uint64_t next = self->applied_index + 1,
                    first = self->read_count > 0 ? self->read_entries[0].index : 0;
@@ -70,14 +71,14 @@ static uint32_t gather(struct consensus *self, uint64_t limit, const struct entr
 
     if (self->read_count > 0 && next >= first && next - first < self->read_count) {
         const uint32_t at = (uint32_t)(next - first);
-        while (count < CONSENSUS_APPLY_MAX && at + count < self->read_count && next + count <= limit)
+        while (count < count_max && at + count < self->read_count && next + count <= limit)
             count++;
         *entries = &self->read_entries[at];
         return count;
     }
     drop_read(self);
     *entries = self->entries;
-    count = copy_cached(self, next, limit);
+    count = copy_cached(self, next, limit < next + count_max ? limit : next + count_max - 1);
     if (count == 0 && next <= limit && !self->reading) {
         uint64_t wanted = limit - next + 1;
         self->reading = true;
@@ -167,28 +168,39 @@ static void apply_done(struct worker_job *job)
     consensus_drive(self);
 }
 
-/* A group of 64 takes far less than four of 16: one wake-up, one batch, and code that is still in the processor's cache. So
- * under load a follower lets committed entries gather, unless somebody waits for them. */
+/* One large group takes far less than several small ones: one wake-up, one batch that has each row once, and code that is still
+ * in the processor's cache. So under load a follower lets committed entries gather, unless somebody waits for them. */
 static uint64_t gathers_until_ms(const struct consensus *self)
 {
-    const struct applying *last = &self->applying;
-    const uint64_t limit = apply_limit(self), until_ms = last->began_ms + self->options.gather_ms;
-    const bool gathers = self->seen.role == CONSENSUS_FOLLOWER && last->count >= APPLY_LOAD_ENTRIES &&
-                         limit > self->applied_index && limit - self->applied_index < CONSENSUS_APPLY_MAX &&
+    const uint64_t limit = apply_limit(self), until_ms = self->apply_load.since_ms + self->options.gather_ms;
+    const bool gathers = self->seen.role == CONSENSUS_FOLLOWER &&
+                         self->apply_load.entries >= APPLY_LOAD_ENTRIES && limit > self->applied_index &&
+                         limit - self->applied_index < APPLY_GATHERED_MAX &&
                          confirm_count(&self->confirm) == 0 && consensus_now(self) < until_ms;
     return gathers ? until_ms : 0;
+}
+
+static void note_load(struct consensus *self, uint32_t count)
+{
+    const uint64_t now_ms = consensus_now(self);
+
+    if (count >= APPLY_LOAD_ENTRIES || now_ms >= self->apply_load.since_ms + self->options.gather_ms)
+        self->apply_load = (struct apply_load){.since_ms = now_ms};
+    self->apply_load.entries += count;
 }
 
 void apply_committed(struct consensus *self)
 {
     struct applying *applying = &self->applying;
     const struct entry *entries = NULL;
+    const bool gathered = self->apply_gathers_ms != 0 && confirm_count(&self->confirm) == 0;
 
     self->apply_gathers_ms = gathers_until_ms(self);
     if (applying->busy || self->snapshots.install_waits || !snapshot_may_apply(self) ||
         consensus_now(self) < self->apply_retry_ms || self->apply_gathers_ms != 0)
         return;
-    uint32_t count = gather(self, apply_limit(self), &entries);
+    uint32_t count =
+        gather(self, apply_limit(self), gathered ? APPLY_GATHERED_MAX : CONSENSUS_APPLY_MAX, &entries);
     if (count == 0)
         return;
     CHECK(entries[0].index == self->applied_index + 1, "index %" PRIu64 " after %" PRIu64, entries[0].index,
@@ -199,5 +211,6 @@ void apply_committed(struct consensus *self)
                                   .began_ms = consensus_now(self),
                                   .entries = entries,
                                   .count = count};
+    note_load(self, count);
     worker_submit(self->apply_worker, &applying->job);
 }

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -133,10 +134,44 @@ bool confirm_begin(struct confirm *self, uint64_t term, uint64_t commit_index, u
     self->waiting = (struct reader_list){0};
     self->in_flight = true;
     self->round++;
+    self->asks =
+        self->asked.count > 1 && term == self->term && self->answered_count > 0 ? CONFIRM_FEW : CONFIRM_ALL;
+    self->few_count = self->answered_count;
+    memcpy(self->few, self->answered, sizeof self->few);
     self->term = term;
     self->index = commit_index;
     self->sent_ms = now_ms;
     self->answered_count = 0;
+    return true;
+}
+
+static bool is_among(const uint64_t *ids, uint32_t count, uint64_t node_id)
+{
+    for (uint32_t i = 0; i < count; i++)
+        if (ids[i] == node_id)
+            return true;
+    return false;
+}
+
+bool confirm_asks(const struct confirm *self, uint64_t node_id)
+{
+    return self->asks == CONFIRM_ALL ||
+           is_among(self->few, self->few_count, node_id) == (self->asks == CONFIRM_FEW);
+}
+
+uint64_t confirm_again_ms(const struct confirm *self, uint64_t heartbeat_ms)
+{
+    if (!self->in_flight)
+        return CONSENSUS_NEVER;
+    return self->sent_ms + (self->asks == CONFIRM_FEW ? CONFIRM_FEW_MS : heartbeat_ms);
+}
+
+bool confirm_again(struct confirm *self, uint64_t heartbeat_ms, uint64_t now_ms)
+{
+    if (now_ms < confirm_again_ms(self, heartbeat_ms))
+        return false;
+    self->sent_ms = now_ms;
+    self->asks = self->asks == CONFIRM_FEW ? CONFIRM_OTHERS : CONFIRM_ALL;
     return true;
 }
 
@@ -161,13 +196,10 @@ void confirm_answer(struct confirm *self, uint64_t from, uint64_t round, uint64_
                     const struct configuration *configuration, uint64_t node_id)
 {
     uint32_t agree = configuration_is_voter(configuration, node_id) ? 1 : 0;
-    bool known = false;
 
     if (!self->in_flight || round != self->round || term != self->term || from == node_id)
         return;
-    for (uint32_t i = 0; i < self->answered_count; i++)
-        known = known || self->answered[i] == from;
-    if (!known && self->answered_count < NODES_MAX)
+    if (!is_among(self->answered, self->answered_count, from) && self->answered_count < NODES_MAX)
         self->answered[self->answered_count++] = from;
     /* Counts again, since the voters may have changed since the round began. */
     for (uint32_t i = 0; i < self->answered_count; i++)

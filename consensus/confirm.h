@@ -1,9 +1,12 @@
 /* Reads that wait: for a round of leadership confirmation, which they share, and for an index to be applied.
  *
- * A round notes the leader's commit index, asks all voters whether they are still in the leader's term, and
+ * A round notes the leader's commit index, asks the voters whether they are still in the leader's term, and
  * is confirmed by a majority, the leader included. One round is in flight; a reader that comes meanwhile
  * waits for the next one, since an answer to a question that was asked before the read began proves nothing
  * about it.
+ *
+ * Under load, rounds follow each other without a pause. So a round of several readers first asks only the voters that
+ * confirmed the last one, and the others when those take longer than CONFIRM_FEW_MS.
  *
  * Invariants, checked by confirm_check():
  *   (1) count is waiting + asked + pending, at most CONSENSUS_READERS_MAX;
@@ -17,6 +20,8 @@
 
 #include "base/error.h"
 #include "consensus/configuration.h"
+
+#define CONFIRM_FEW_MS 2u
 
 struct reader;
 typedef void reader_done_fn(void *context, uint64_t index, const struct error *error);
@@ -36,6 +41,9 @@ struct confirm {
     uint64_t sent_ms;
     uint64_t answered[NODES_MAX]; /* who answered it */
     uint32_t answered_count;
+    enum { CONFIRM_ALL, CONFIRM_FEW, CONFIRM_OTHERS } asks; /* whom it has asked last */
+    uint64_t few[NODES_MAX];                                /* who confirmed the round before */
+    uint32_t few_count;
     uint64_t deadline_ms; /* the earliest of all readers, or earlier */
     bool join_round;      /* without the rule: readers join the round in flight */
 };
@@ -51,6 +59,12 @@ enum error_code confirm_wait(struct confirm *self, uint64_t index, uint64_t dead
 /** Starts a round for all that wait, when none is in flight and somebody waits. @return true: ask the voters
  */
 bool confirm_begin(struct confirm *self, uint64_t term, uint64_t commit_index, uint64_t now_ms);
+/** Is this voter asked, after confirm_begin() or confirm_again()? */
+bool confirm_asks(const struct confirm *self, uint64_t node_id);
+/** When the round in flight asks again; CONSENSUS_NEVER: there is none. */
+uint64_t confirm_again_ms(const struct confirm *self, uint64_t heartbeat_ms);
+/** @return true: that time has come; ask the voters */
+bool confirm_again(struct confirm *self, uint64_t heartbeat_ms, uint64_t now_ms);
 /** A voter of this term answered. Its readers become pending when a majority has, `node_id` (ourselves)
  * included. */
 void confirm_answer(struct confirm *self, uint64_t from, uint64_t round, uint64_t term,

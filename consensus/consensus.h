@@ -32,7 +32,8 @@
 #define CONSENSUS_LAG_ENTRIES_MAX    1024u
 /** A timer that never fires. */
 #define CONSENSUS_NEVER              UINT64_MAX
-/** Entries applied as one group: heartbeats, votes and HTTP wait while the loop answers them. */
+/** Entries applied as one group, unless they have gathered on a follower (`gather_ms`): heartbeats, votes and HTTP wait while the
+ * loop answers them. */
 #define CONSENSUS_APPLY_MAX          64u
 
 struct tls;

@@ -102,6 +102,10 @@ struct applying {
     bool has_room; /* more could be written, whatever the store says */
 };
 
+struct apply_load { /* what was applied lately */
+    uint64_t since_ms, entries;
+};
+
 struct consensus {
     struct consensus_options options;
     char *folder, *listen_address, *advertise_address;
@@ -147,6 +151,7 @@ struct consensus {
     struct entry *read_entries;
     uint32_t read_count;
     struct applying applying;
+    struct apply_load apply_load;
     uint64_t apply_gathers_ms;  /* until when what is committed waits for more; 0: it doesn't */
     uint64_t uncommitted_bytes; /* submitted since the last commit, roughly */
     struct span group[GROUP_COMMANDS_MAX];

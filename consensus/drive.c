@@ -132,7 +132,8 @@ static void ask_voters(struct consensus *self)
     for (uint32_t i = 0; i < configuration->count; i++) {
         struct message message = {.kind = MESSAGE_CONFIRM, .term = self->confirm.term};
         const struct configuration_member *member = &configuration->members[i];
-        if (member->role != MEMBER_VOTER || member->node_id == self->identity.node_id)
+        if (member->role != MEMBER_VOTER || member->node_id == self->identity.node_id ||
+            !confirm_asks(&self->confirm, member->node_id))
             continue;
         message.confirm.round = self->confirm.round;
         consensus_send(self, member->node_id, &message);
@@ -146,12 +147,8 @@ static void confirm_progress(struct consensus *self)
 
     if (!consensus_ready(self))
         return;
-    bool begun = confirm_begin(confirm, self->seen.term, self->seen.commit_index, now_ms);
-    if (!begun && confirm->in_flight && now_ms >= confirm->sent_ms + self->options.heartbeat_ms) {
-        confirm->sent_ms = now_ms;
-        begun = true; /* lost on the way, perhaps */
-    }
-    if (!begun)
+    if (!confirm_begin(confirm, self->seen.term, self->seen.commit_index, now_ms) &&
+        !confirm_again(confirm, self->options.heartbeat_ms, now_ms))
         return;
     confirm_alone(confirm, self->seen.configuration, self->identity.node_id);
     if (confirm->in_flight)
@@ -377,8 +374,7 @@ static uint64_t next_deadline(const struct consensus *self)
     at_ms = earlier(at_ms, self->confirm.deadline_ms);
     at_ms = earlier(at_ms, self->contact.hasten_ms);
     at_ms = earlier(at_ms, snapshot_deadline_ms(self));
-    if (self->confirm.in_flight)
-        at_ms = earlier(at_ms, self->confirm.sent_ms + self->options.heartbeat_ms);
+    at_ms = earlier(at_ms, confirm_again_ms(&self->confirm, self->options.heartbeat_ms));
     if (self->handover.phase == HANDOVER_CATCH_UP || self->handover.phase == HANDOVER_AWAIT)
         at_ms = earlier(at_ms, self->handover.deadline_ms);
     if (self->change.phase == CHANGE_SUBMITTED)

@@ -167,6 +167,29 @@ static void follower_gathers_under_load(void **state)
     assert_true(cluster_end(cluster));
 }
 
+/* Goal: single commands that follow each other closely are load, too; what has gathered is one group, also a large one.
+ * Method: eight within the time to gather; then many more. */
+static void follower_gathers_single_commands(void **state)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){.seed = 1, .gather_ms = 5 * GATHER_MS});
+    (void)state;
+    cluster_form(cluster, 3);
+    const uint32_t leader = cluster_await_leader(cluster, 10000), other = follower(cluster, leader);
+    cluster_run(cluster, 10 * GATHER_MS);
+    for (uint32_t i = 1; i <= 8; i++) {
+        commit_some(cluster, leader, 1);
+        assert_int_equal(cluster_applied(cluster, leader) - cluster_applied(cluster, other),
+                         i > 4 ? i - 4 : 0);
+    }
+    commit_some(cluster, leader, 3 * CONSENSUS_APPLY_MAX);
+    assert_int_equal(cluster_applied(cluster, leader) - cluster_applied(cluster, other),
+                     4 + 3 * CONSENSUS_APPLY_MAX);
+    cluster_run(cluster, 3 * GATHER_MS);
+    assert_int_equal(cluster_applied(cluster, other), cluster_applied(cluster, leader));
+    assert_true(cluster_applied_at_once(cluster) >= 4 + 3 * CONSENSUS_APPLY_MAX);
+    assert_true(cluster_end(cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -175,6 +198,7 @@ int main(void)
         cmocka_unit_test(log_waits_for_who_fetches_the_state),
         cmocka_unit_test(refused_state_is_asked_for_in_moderation),
         cmocka_unit_test(follower_gathers_under_load),
+        cmocka_unit_test(follower_gathers_single_commands),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

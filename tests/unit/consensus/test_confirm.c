@@ -193,11 +193,56 @@ static void waits_are_ordered_and_bounded(void **state)
     assert_int_equal(many.count, CONSENSUS_READERS_MAX - 1);
 }
 
+static uint32_t count_asked(const struct confirm *confirm)
+{
+    uint32_t count = 0;
+    for (uint64_t node_id = 2; node_id <= 5; node_id++)
+        count += confirm_asks(confirm, node_id);
+    return count;
+}
+
+/* Goal: only a round of several readers, in the term of the last one, asks just those who confirmed that; it asks the others when
+ * they are slow, then all, and needs a majority as ever. Method: five voters; 4 and 5 answer each round. */
+static void busy_rounds_ask_few_first(void **state)
+{
+    static const struct {
+        uint32_t readers;
+        uint64_t term;
+        uint32_t asked;
+    } rounds[] = {{2, 7, 4}, {2, 7, 2}, {1, 7, 4}, {2, 8, 4}, {2, 8, 2}};
+    struct confirm confirm;
+    struct configuration five = voters(5);
+    struct answer answers[2];
+
+    (void)state;
+    confirm_init(&confirm, false);
+    for (size_t i = 0; i < sizeof rounds / sizeof rounds[0]; i++) {
+        for (uint32_t reader = 0; reader < rounds[i].readers; reader++)
+            read_at(&confirm, &answers[reader]);
+        assert_true(confirm_begin(&confirm, rounds[i].term, 20, 100));
+        assert_int_equal(count_asked(&confirm), rounds[i].asked);
+        assert_true(confirm_asks(&confirm, 4) && confirm_asks(&confirm, 5));
+        confirm_answer(&confirm, 4, confirm.round, rounds[i].term, &five, 1);
+        assert_false(confirm_again(&confirm, 30, 100 + CONFIRM_FEW_MS - 1));
+        assert_int_equal(confirm_again(&confirm, 30, 100 + CONFIRM_FEW_MS), rounds[i].asked < 4);
+        assert_true(confirm_asks(&confirm, 2) && confirm_asks(&confirm, 3));
+        assert_int_equal(count_asked(&confirm), rounds[i].asked);
+        assert_true(confirm_again(&confirm, 30, 130 + CONFIRM_FEW_MS));
+        assert_int_equal(count_asked(&confirm), 4);
+        assert_true(confirm.in_flight);
+        confirm_answer(&confirm, 5, confirm.round, rounds[i].term, &five, 1);
+        confirm_applied(&confirm, 20);
+        assert_int_equal(answers[0].count, 1);
+        assert_false(confirm_again(&confirm, 30, 900));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(majority_confirms_a_round),
         cmocka_unit_test(late_reader_shares_the_next_round),
+        cmocka_unit_test(busy_rounds_ask_few_first),
         cmocka_unit_test(sole_voter_confirms_itself),
         cmocka_unit_test(deadlines_answer_readers),
         cmocka_unit_test(lost_leadership_keeps_confirmed_readers),

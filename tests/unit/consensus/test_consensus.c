@@ -271,6 +271,30 @@ static void note_index(void *context, uint64_t index, const struct error *error)
     *seen = error == NULL ? index : UINT64_MAX - (uint64_t)error->code;
 }
 
+/* Goal: reads under load don't wait for a heartbeat when the voter that confirmed the last ones has stopped.
+ * Method: several at once, twice for each follower that is paused in turn; so one of them is the one that is asked first. */
+static void busy_reads_get_past_a_paused_voter(void **state)
+{
+    struct cluster *cluster = form(3);
+    const uint32_t leader = cluster_await_leader(cluster, 1000);
+
+    (void)state;
+    for (uint32_t turn = 0; turn < 4; turn++) {
+        const uint32_t paused = (leader + 1 + turn % 2) % 3;
+        uint64_t seen[3] = {0};
+        cluster_pause(cluster, paused, true);
+        for (size_t i = 0; i < 3; i++)
+            assert_int_equal(consensus_confirm(cluster_node(cluster, leader), note_index, &seen[i], NULL),
+                             ERROR_OK);
+        cluster_run(cluster, 15);
+        for (size_t i = 0; i < 3; i++)
+            assert_int_equal(seen[i], cluster_applied(cluster, leader));
+        cluster_pause(cluster, paused, false);
+        cluster_run(cluster, 100);
+    }
+    done(cluster);
+}
+
 /* Goal: a follower can wait for an index that a leader confirmed.
  * Method: a wait for the next index on a follower, one that comes and one that doesn't. */
 static void follower_waits_for_an_index(void **state)
@@ -687,6 +711,7 @@ int main(void)
         cmocka_unit_test(power_cut_of_all_loses_nothing_acknowledged),
         cmocka_unit_test(lone_node_applies_what_it_knows_to_be_committed),
         cmocka_unit_test(follower_refuses_and_names_the_leader),
+        cmocka_unit_test(busy_reads_get_past_a_paused_voter),
         cmocka_unit_test(follower_waits_for_an_index),
         cmocka_unit_test(wait_for_an_applied_index_ends_at_once),
         cmocka_unit_test(membership_preflight_refuses),

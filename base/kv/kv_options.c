@@ -10,6 +10,7 @@
 #define FIRST_LEVEL_FILES     8
 #define SECOND_LEVEL_BYTES    (128ull * 1024 * 1024)
 #define BLOCK_BYTES           (16u * 1024u) /* merges take a fifth less time than with 4 KiB */
+#define WRITE_OUT_BYTES       (512u * 1024u) /* of a table at once: the log's sync would wait for a whole one */
 #define INFO_LOG_HEADERS_ONLY 5
 #define FILTER_BITS           10 /* a key: one miss in a hundred reads a block in vain */
 #define OPEN_FILES_MAX        512
@@ -100,6 +101,7 @@ rocksdb_options_t *kv_options_make(const struct kv_options *wanted)
         insert_by_prefix(options);
         levels_plan(options);
     }
+    rocksdb_options_set_bytes_per_sync(options, WRITE_OUT_BYTES);
     rocksdb_options_set_max_background_jobs(options, 2);
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1); /* a reader doesn't remove old files */
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);

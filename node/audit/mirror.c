@@ -18,6 +18,7 @@
 #include "node/audit/segments.h"
 
 #define BUFFER_BYTES (1024u * 1024u) /* written at once when so much has gathered */
+#define PIECE_BYTES  (512u * 1024u)
 #define REPLACED_MAX 1000
 
 struct mirror {
@@ -211,6 +212,16 @@ static enum error_code segment_begin(struct mirror *self, struct error *error)
     return error_set(error, ERROR_EXISTS, "audit mirror: %s was removed; it is written anew", self->folder);
 }
 
+/* Sends each piece of the file to the disk when it is complete, without waiting. Else a whole segment goes at once, and holds up the
+ * log's syncs. A failure costs nothing but that. */
+static void write_out(const struct mirror *self, uint64_t added_bytes)
+{
+    const uint64_t from = self->file_bytes / PIECE_BYTES * PIECE_BYTES;
+    const uint64_t to = (self->file_bytes + added_bytes) / PIECE_BYTES * PIECE_BYTES;
+    if (to > from)
+        (void)sync_file_range(self->file, (off_t)from, (off_t)(to - from), SYNC_FILE_RANGE_WRITE);
+}
+
 static void buffer_forget(struct mirror *self)
 {
     bytes_clear(&self->buffer);
@@ -238,6 +249,7 @@ enum error_code mirror_flush(struct mirror *self, struct error *error)
         buffer_forget(self);
         return error->code;
     }
+    write_out(self, self->buffer.length);
     self->file_bytes += self->buffer.length;
     self->written_seq = self->buffer_last;
     memcpy(self->written_hash, self->buffer_hash, sizeof self->written_hash);

@@ -7,6 +7,8 @@ add_library(autonomy_base STATIC ${sources} kv/kv_recent.c) # that one needs no 
 target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML PkgConfig::ZLIB)
 target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERSION}")
 
+# tools/failing-calls names a call by the function that makes it.
+set_source_files_properties(disk.c disk_names.c file.c PROPERTIES COMPILE_OPTIONS -fno-lto)
 add_library(autonomy_disk STATIC disk.c)
 target_link_libraries(autonomy_disk PUBLIC autonomy_base)
 

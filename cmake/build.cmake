@@ -6,6 +6,7 @@ set(AUTONOMY_SANITIZE "" CACHE STRING "address,undefined or thread")
 option(AUTONOMY_FUZZ "Build the libFuzzer targets (clang)" OFF)
 option(AUTONOMY_COVERAGE "Instrument for gcov" OFF)
 option(AUTONOMY_HARDEN "Hardening flags" OFF)
+option(AUTONOMY_LTO "Optimise autonomyd across its files (gcc)" OFF)
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES) # CMake's own default is no optimisation at all
   set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo, MinSizeRel" FORCE)
 endif()
@@ -37,6 +38,12 @@ if(AUTONOMY_HARDEN)
   target_compile_options(autonomy_flags INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fstack-clash-protection
     $<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},aarch64>,-mbranch-protection=standard,-fcf-protection> -fPIE)
   target_link_options(autonomy_flags INTERFACE -pie -Wl,-z,relro,-z,now)
+endif()
+
+# Objects have both forms. Only autonomyd is linked from the one that takes long; it gains a twentieth.
+if(AUTONOMY_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU)
+  target_compile_options(autonomy_flags INTERFACE -flto -ffat-lto-objects)
+  target_link_options(autonomy_flags INTERFACE $<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,autonomyd>,-flto=auto,-fno-lto>)
 endif()
 
 find_program(CCACHE ccache)

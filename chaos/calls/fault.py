@@ -11,6 +11,7 @@ import pathlib
 import struct
 import subprocess
 from collections.abc import Iterator
+from typing import ClassVar
 
 MODES = ("eio", "enospc", "partial", "eio-on", "enospc-on", "names-stay", "in-vain")  # as enum mode
 TAKES_NO_SPACE = ("open", "read", "unlink", "rmdir", "truncate")
@@ -54,20 +55,26 @@ class Call:
 
 class Functions:
     """Where a program's functions are."""
+    met: ClassVar[set[tuple[pathlib.Path, int]]] = set()  # where those begin that were on the way to a call
 
     def __init__(self, program: pathlib.Path) -> None:
         run = subprocess.run(["nm", "--defined-only", "--numeric-sort", str(program)], capture_output=True, text=True, check=True)
         rows = [line.split() for line in run.stdout.splitlines()]
         code = [(int(row[0], 16), row[2]) for row in rows if len(row) == 3 and row[1] in "tTwW"]
+        self.program = program
         self.starts, self.names = [row[0] for row in code], [row[1] for row in code]
 
     def name(self, offset: int) -> str:
         """Without what the compiler appends to the parts of a function."""
-        return self.names[bisect.bisect_right(self.starts, offset) - 1].split(".")[0]
+        at = bisect.bisect_right(self.starts, offset) - 1
+        self.met.add((self.program, self.starts[at]))
+        return self.names[at].split(".")[0]
 
     def ranges(self, name: str) -> list[tuple[int, int]]:
+        """Files may have functions of the same name. Those that were met come first."""
         ends = [*self.starts[1:], 2**63]
-        return [(self.starts[i], ends[i]) for i, one in enumerate(self.names) if one.split(".")[0] == name]
+        found = [(self.starts[i], ends[i]) for i, one in enumerate(self.names) if one.split(".")[0] == name]
+        return sorted(found, key=lambda one: (self.program, one[0]) not in self.met)
 
 
 class Fault:

@@ -182,7 +182,7 @@ static void leave_out_large(struct making *self, size_t room)
     keep(self, kept);
 }
 
-static void write_all(struct making *self, struct bytes *out)
+static void write_flags(struct making *self, struct bytes *out)
 {
     json_t *file = definitions_file(self->flags);
     if (self->left_out > NAMED_MAX)
@@ -205,10 +205,10 @@ static void all_of(json_t *flags, const struct flag_snapshot *snapshot, struct b
     size_t room = FLAG_FILE_BYTES_MAX - FRAME_BYTES - killed_bytes;
     bytes_init(&making.why, 0);
     leave_out_deep(&making);
-    write_all(&making, out);
+    write_flags(&making, out);
     for (; out->length > FLAG_FILE_BYTES_MAX; room /= 2) { /* the measure is rough where flags share rules */
         leave_out_large(&making, room);
-        write_all(&making, out);
+        write_flags(&making, out);
     }
     if (making.left_out > 0)
         log_error("flags", "hosts don't get all flags", "count=%u why=\"%.*s\"", making.left_out,

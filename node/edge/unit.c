@@ -616,8 +616,9 @@ bool unit_report(struct unit *self, struct unit_report *out)
     out->commanded = self->wanted[WISH_HERE].name[0] != '\0';
     const struct offer *offered = &self->wanted[WISH_CONTROL_PLANE];
     const bool is_restarting = out->restart.order.id[0] && out->restart.step == RESTART_BEGUN;
-    out->offered =
-        (out->doing != UNIT_RESTING && !is_restarting) || (offered->name[0] && !is_waiting(self, offered));
+    const bool is_open =
+        offered->name[0] && strcmp(offered->offer_id, out->offer_id) != 0; /* not dealt with */
+    out->offered = (out->doing != UNIT_RESTING && !is_restarting) || (is_open && !is_waiting(self, offered));
     if (is_waiting(self, offered))
         memcpy(out->waiting_version, offered->release.version, sizeof out->waiting_version);
     out->repairing = self->repairs_asked != self->repairs_done;

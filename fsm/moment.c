@@ -10,10 +10,13 @@
 
 struct moments {
     struct kv *kv;
-    pthread_mutex_t lock;   /* also while the next one is made: else an older one might follow it */
-    struct moment *newest;  /* held; NULL: none yet */
-    uint64_t writes;        /* that had ended before it was made */
-    struct kv_recent *rows; /* that were read at that one */
+    pthread_mutex_t lock;  /* also while the next one is made: else an older one might follow it */
+    struct moment *newest; /* held; NULL: none yet */
+    uint64_t writes;       /* that had ended before it was made */
+    /* Apart from `lock`, and nothing is taken under it: rows are also read during a scan, which holds the store's lock. */
+    pthread_mutex_t rows_lock;
+    const struct moment *rows_of; /* the newest */
+    struct kv_recent *rows;       /* that were read at that one */
 };
 
 struct moments *moments_new(struct kv *kv)
@@ -22,6 +25,7 @@ struct moments *moments_new(struct kv *kv)
     self->kv = kv;
     self->rows = kv_recent_new();
     CHECK(pthread_mutex_init(&self->lock, NULL) == 0, "a mutex needs only memory");
+    CHECK(pthread_mutex_init(&self->rows_lock, NULL) == 0, "a mutex needs only memory");
     return self;
 }
 
@@ -29,6 +33,7 @@ void moments_free(struct moments *self)
 {
     moment_drop(self->newest);
     kv_recent_free(self->rows);
+    pthread_mutex_destroy(&self->rows_lock);
     pthread_mutex_destroy(&self->lock);
     free(self);
 }
@@ -53,7 +58,10 @@ struct moment *moment_hold(struct moments *self)
     if (!self->newest || self->writes != writes || self->newest->error.code != ERROR_OK) {
         replaced = self->newest;
         self->newest = moment_new(self);
+        pthread_mutex_lock(&self->rows_lock);
+        self->rows_of = self->newest;
         kv_recent_clear(self->rows);
+        pthread_mutex_unlock(&self->rows_lock);
         self->writes = writes;
     }
     struct moment *moment = self->newest;
@@ -68,18 +76,18 @@ enum error_code moment_get(struct moment *moment, struct span key, struct bytes 
     struct moments *all = moment->all;
     const uint32_t hash = (uint32_t)span_hash(key);
     const size_t before = value->length;
-    pthread_mutex_lock(&all->lock);
-    const bool newest = all->newest == moment, kept = newest && kv_recent_get(all->rows, key, hash, value);
-    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_lock(&all->rows_lock);
+    const bool newest = all->rows_of == moment, kept = newest && kv_recent_get(all->rows, key, hash, value);
+    pthread_mutex_unlock(&all->rows_lock);
     if (kept)
         return ERROR_OK;
     const enum error_code code = kv_get(moment->kv, moment->snapshot, key, value, error);
     if (code != ERROR_OK || !newest || value->overflow)
         return code;
-    pthread_mutex_lock(&all->lock);
-    if (all->newest == moment)
+    pthread_mutex_lock(&all->rows_lock);
+    if (all->rows_of == moment)
         kv_recent_keep(all->rows, key, hash, span_of(value->data + before, value->length - before));
-    pthread_mutex_unlock(&all->lock);
+    pthread_mutex_unlock(&all->rows_lock);
     return ERROR_OK;
 }
 

@@ -37,7 +37,12 @@ FILE: dict[str, Any] = {
 
 
 def evaluate(node: Node, key: str, context: dict[str, Any] | None = None) -> Any:
-    answer = node.ask("POST", f"/ofrep/v1/evaluate/flags/{key}", {"context": context or {}})
+    """A node that has just started refuses until its leader has confirmed that it has everything."""
+    def ask() -> Any:
+        answer = node.ask("POST", f"/ofrep/v1/evaluate/flags/{key}", {"context": context or {}})
+        return None if b"still catching up" in answer.body else answer
+
+    answer = wait_for("the node to catch up", ask)
     assert answer.status == 200, answer
     return answer.json()
 

@@ -15,6 +15,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -49,6 +50,7 @@
 #define WRITE_TIMEOUT_DEFAULT_MS    5000u
 #define IDLE_TIMEOUT_DEFAULT_S      60u
 #define CONNECTION_MEMORY_BYTES     (32u * 1024u) /* request line, headers, what is read and written at once */
+#define LIBRARY_EVENTS_MAX          128           /* that libmicrohttpd asks epoll for at once */
 #define DESCRIPTORS_RESERVED                                                                                 \
     1024u /* of the process: two stores, the wire, the audit mirror, state transfers */
 
@@ -543,6 +545,13 @@ static void widen_descriptors(const struct http_server *self, int any)
 static int no_certificate(void)
 {
     return -1;
+}
+
+/* Takes the place of the C library's. When libmicrohttpd (0.9.75 to 1.0.1) gets as many events as it asked for, it waits for
+ * more before it serves them: 128 requests that come at once would hang until another one comes. So it gets one less. */
+int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
+{
+    return epoll_pwait(epfd, events, maxevents - (maxevents == LIBRARY_EVENTS_MAX), timeout, NULL);
 }
 
 /* With TLS it polls: on epoll a thread turns without pause while any handshake waits for its client.

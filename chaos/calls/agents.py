@@ -35,7 +35,7 @@ class Agent(Scenario):
 
     def start(self) -> None:
         (self.host.state / "ctl.sock").unlink(missing_ok=True)
-        self.host.start(self.fault.environment(self.host.state, self.word))
+        self.host.start(self.fault.environment(self.host.state, self.word), wait=False)
 
     def next_version(self) -> Archive:
         self.offers += 1
@@ -183,7 +183,7 @@ class Flags(Scenario):
         self.node.start()
         assert self.until(lambda: leads(self.node), 20), self.node.log()
         self.host = Host([self.node.url], self.folder, flags={"listen": f"127.0.0.1:{self.port}"})
-        self.host.start(self.fault.environment(self.host.state))
+        self.host.start(self.fault.environment(self.host.state), wait=False)
 
     def close(self) -> None:
         self.host.clean()
@@ -222,7 +222,7 @@ class Flags(Scenario):
             self.host.kill()
         self.node.process.send_signal(signal.SIGSTOP)
         (self.host.state / "ctl.sock").unlink(missing_ok=True)
-        self.host.start(self.fault.environment(self.host.state))
+        self.host.start(self.fault.environment(self.host.state), wait=False)
         self.until(lambda: self.value(f"{key}.x"), 10)
         self.must(not told or self.value(f"{key}.x") == "s", f"LOST after a restart: {self.value(f'{key}.x')!r}")
         self.node.process.send_signal(signal.SIGCONT)

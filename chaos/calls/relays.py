@@ -30,9 +30,8 @@ class Sender(Scenario):
             site.clean()
 
     def start(self, site: Site) -> None:
-        (site.state / "ctl.sock").unlink(missing_ok=True)
-        site.start(self.fault.environment(site.state) if site is self.failing else None)
-        assert self.until((site.state / "ctl.sock").exists, 20), site.log()
+        site.start(self.fault.environment(site.state) if site is self.failing else None, wait=False)
+        assert self.until(site.listens, 20), site.log()
 
     def arrived(self, content: bytes) -> int:
         """How many files have it."""

@@ -203,7 +203,7 @@ class Host:
 
     def __init__(self, urls: list[str], folder: pathlib.Path | None = None, **settings: Any) -> None:
         self.folder = folder or pathlib.Path(tempfile.mkdtemp(prefix="edged-e2e-"))
-        self.state = self.folder / "state"
+        self.state = pathlib.Path(settings.pop("state_dir", self.folder / "state"))
         self.config = self.folder / "edged.yaml"
         self.log_path = self.folder / "edged.log"
         self.process: subprocess.Popen[bytes] | None = None
@@ -212,12 +212,22 @@ class Host:
                                            "limits": limits, **settings}))
 
     def start(self, environment: dict[str, str] | None = None, through: tuple[str, ...] = (),
-              program: pathlib.Path = BIN / "edged") -> None:
-        """`through` is a command that becomes the one that follows it."""
+              program: pathlib.Path = BIN / "edged", wait: bool = True) -> None:
+        """Returns when the agent listens or has ended; without `wait`, at once. `through` is a command that becomes the one that follows it."""
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen([*through, str(program), "--config", str(self.config)], stdout=log, stderr=log,
                                             stdin=subprocess.DEVNULL,
                                             env={**os.environ, "UBSAN_OPTIONS": "print_stacktrace=1", **(environment or {})})
+        if wait:
+            self.wait_started()
+
+    def listens(self) -> bool:
+        """The socket opens last, after the ports. An agent that was killed leaves its file, so only a connection tells."""
+        with socket.socket(socket.AF_UNIX) as client:
+            return client.connect_ex(str(self.state / "ctl.sock")) == 0
+
+    def wait_started(self) -> None:
+        wait_for("the agent to listen, or to end", lambda: self.listens() or self.process and self.process.poll() is not None)
 
     def kill(self, number: int = signal.SIGKILL) -> int:
         assert self.process
@@ -305,14 +315,6 @@ class Host:
             print(f"--- edged, last lines ---\n{text[-6000:]}")
         shutil.rmtree(self.folder, ignore_errors=True)
         assert kind or not broken, "edged broke a check or met a sanitizer"
-
-
-def ready(host: Host) -> None:
-    """An agent that was killed leaves its socket's file, so only a connection tells."""
-    def listens() -> bool:
-        with socket.socket(socket.AF_UNIX) as client:
-            return client.connect_ex(str(host.state / "ctl.sock")) == 0
-    wait_for("the socket", listens)
 
 
 def edgectl(host: Host, *arguments: str, code: int = 0) -> str:

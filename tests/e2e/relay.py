@@ -14,7 +14,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, edgectl, free_port, ready
+from edge import Host, edgectl, free_port
 from harness import BIN, wait_for
 
 Json = dict[str, Any]
@@ -76,9 +76,7 @@ class Site(Host):
 
     def restart(self, number: int = signal.SIGTERM, program: pathlib.Path = BIN / "edged") -> None:
         self.kill(number)
-        (self.state / "ctl.sock").unlink(missing_ok=True)
         self.start(program=program)
-        ready(self)
 
     def change(self, **relay: Any) -> None:
         """Other settings, from the next start on."""
@@ -268,7 +266,6 @@ def with_endpoint(answer: Callable[[str], int | None] = lambda _: 201, **relay: 
     endpoint = Endpoint(answer)
     try:
         with Site("web-1", peers=[endpoint.peer()], **relay) as here:
-            ready(here)
             yield here, endpoint
     finally:
         endpoint.close()
@@ -352,8 +349,6 @@ def pair(hub: Json | None = None, **relay: Any) -> Iterator[tuple[Site, Site, Li
     here.config.write_text(json.dumps(settings))
     try:
         with there, here:
-            ready(there)
-            ready(here)
             yield here, there, link
     finally:
         link.close()

@@ -8,7 +8,7 @@ import pathlib
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, free_port, manifest, ready
+from edge import Archive, free_port, manifest
 from relay import Site, hub_settings, peer_settings
 
 ARTIFACT, RUNS, BEFORE = "shop", "2", "1"
@@ -37,6 +37,4 @@ class Pair:
     @contextlib.contextmanager
     def running(self) -> Iterator["Pair"]:
         with self.hub, self.web:
-            ready(self.hub)
-            ready(self.web)
             yield self

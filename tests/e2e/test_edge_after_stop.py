@@ -8,7 +8,7 @@ import os
 import signal
 from typing import Any
 
-from edge import Archive, Host, edgectl, ready
+from edge import Archive, Host, edgectl
 from harness import main, wait_for
 
 NOTE = 'echo {what} $EDGED_VERSION >>"$EDGED_DATA/events"'
@@ -47,7 +47,6 @@ def failure(host: Host) -> str | None:
 
 def test_it_runs_once_whatever_ended_the_worker() -> None:
     with new_host() as host:
-        ready(host)
         activate(host, "1")
         take_events(host, "start 1")
         os.kill(int((host.artifact("web") / "data/pid").read_text()), signal.SIGKILL)
@@ -59,7 +58,6 @@ def test_it_runs_once_whatever_ended_the_worker() -> None:
         take_events(host, "after 1", "start 1")
         host.stop()  # the worker doesn't notice
         host.start()
-        ready(host)
         activate(host, "2")
         take_events(host, "after 1", "start 2")
         edgectl(host, "uninstall", "web")
@@ -72,7 +70,6 @@ def test_it_runs_for_a_version_that_never_starts_again() -> None:
     """The command kills its keeper the first time: no other keeper of that version would come."""
     once = 'mkdir "$EDGED_DATA/$EDGED_VERSION" 2>/dev/null && { kill -KILL $PPID; exec sleep 100000; }; echo said by it; ' + AFTER
     with new_host() as host:
-        ready(host)
         activate(host, "1", once)
         activate(host, "2", once)
         take_events(host, "start 1", "after 1", "start 2")
@@ -84,7 +81,6 @@ def test_it_runs_for_a_version_that_never_starts_again() -> None:
 
 def test_its_failure_is_said_and_holds_nothing_up() -> None:
     with new_host() as host:
-        ready(host)
         activate(host, "1", 'echo no such container; test -e "$EDGED_DATA/mended" || exit 7')
         edgectl(host, "restart", "web")
         assert "after_stop failed: exit code 7" in edgectl(host, "status")

@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Archive, ControlPlane, Host, Json, add_file, edgectl, fleet, free_port, get, manifest, ready, steady
+from edge import Archive, ControlPlane, Host, Json, add_file, edgectl, fleet, free_port, get, manifest, steady
 from harness import BIN, Skip, main, wait_for
 
 
@@ -250,8 +250,6 @@ def small_disk() -> Iterator[tuple[ControlPlane, Host]]:
         raise Skip(f"a small file system can't be mounted here: {run.stderr.strip()}")
     try:
         with fleet(state_dir=str(folder / "state"), limits={"free_bytes": 4 << 20}) as (plane, host):
-            host.state = folder / "state"
-            ready(host)
             yield plane, host
     finally:
         subprocess.run(["umount", str(folder)], check=False)

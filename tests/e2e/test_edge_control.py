@@ -7,7 +7,7 @@ import pty
 import re
 import subprocess
 
-from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest, ready
+from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest
 from harness import BIN, PATIENCE_S, main, wait_for
 
 
@@ -18,7 +18,6 @@ def ask(host: Host, word: str) -> Json:
 
 def test_host_on_its_own() -> None:
     with Host([]) as host:
-        ready(host)
         port = free_port()
         first, second, sick = (Archive(host.folder, manifest("checkout", number, port, arguments))
                                for number, arguments in (("1", ()), ("2", ()), ("3", ("--exit-after=1",))))
@@ -48,7 +47,6 @@ def test_host_on_its_own() -> None:
 def test_restart_waits_until_the_worker_is_well() -> None:
     """It fails when the worker doesn't come up, and says why; the worker is then started again as after any other end."""
     with Host([]) as host:
-        ready(host)
         port = free_port()
         command = ["/bin/sh", "-c", f'test ! -e "$EDGED_DATA/broken" && exec bin/worker --port {port} --name web']
         for archive in (Archive(host.folder, manifest("web", "1", port, command=command)), Archive(host.folder, manifest("files", "1"))):
@@ -83,7 +81,6 @@ def type_uninstall(host: Host, answer: str, code: int) -> str:
 
 def test_uninstall_keeps_data_and_says_so() -> None:
     with Host([]) as host:
-        ready(host)
         port = free_port()
         for archive in (Archive(host.folder, manifest("web", "0", port)), Archive(host.folder, manifest("web", "1", port)),
                         Archive(host.folder, manifest("files", "1"))):
@@ -166,7 +163,6 @@ def test_change_by_hand_comes_before_an_offer_that_waits() -> None:
 def test_revert_goes_one_version_back_from_what_comes_up() -> None:
     """The version that is being started isn't in use yet, so the one before it is the one that ran a moment ago."""
     with fleet() as (plane, host):
-        ready(host)
         port = free_port()
         first, second, sick = (Archive(host.folder, manifest("web", number, port, arguments))
                                for number, arguments in (("1", ()), ("2", ()), ("3", ("--sick",))))
@@ -183,7 +179,6 @@ def test_revert_goes_one_version_back_from_what_comes_up() -> None:
 def test_what_a_person_confirms_is_not_overrun() -> None:
     """Somebody keeps the version in use while another one is being checked: that one is left, as with any other change."""
     with fleet() as (plane, host):
-        ready(host)
         first, second = (Archive(host.folder, manifest("tools", number)) for number in ("1", "2"))
         for archive in (first, second):
             edgectl(host, "activate", str(archive.path))
@@ -199,7 +194,6 @@ def test_what_a_person_confirms_is_not_overrun() -> None:
 
 def test_doctor_names_what_mends() -> None:
     with Host(["http://127.0.0.1:1"], limits={"free_bytes": 1 << 39}) as host:
-        ready(host)
         wait_for("the first try", lambda: host.read("/v1/status")["control_plane"]["note"])
         doctor = json.loads(edgectl(host, "doctor", "--output", "json", code=1))
         assert any("127.0.0.1:1" in check["detail"] for check in doctor["checks"]), doctor
@@ -211,7 +205,6 @@ def test_doctor_names_what_mends() -> None:
 def test_doctor_says_why_the_control_plane_has_nothing() -> None:
     """It answered a moment ago, so it isn't away: the token has ended, the name is another host's, or the URLs lead to another cluster."""
     with fleet() as (plane, host):
-        ready(host)
         plane.catch_up()
         assert "ok      control plane" in edgectl(host, "doctor")
 

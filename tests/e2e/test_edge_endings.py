@@ -3,7 +3,7 @@
 import datetime
 import shutil
 
-from edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, free_port, get, manifest, ready, steady
+from edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, free_port, get, manifest, steady
 from harness import main, wait_for
 from test_clock import at
 from test_edge_faults import fill_whole, small_folder
@@ -36,7 +36,6 @@ def test_clock_that_is_set_changes_no_judgement() -> None:
         clock = {name: value for name, value in at("+0").items() if name != "FAKETIME"}
         host.start({**clock, "FAKETIME_TIMESTAMP_FILE": str(offset), "FAKETIME_CACHE_DURATION": "1"})
         try:
-            ready(host)
             port = free_port()
             for version, arguments in (("1", ()), ("2", ("--exit-after=3000",))):
                 edgectl(host, "activate", str(Archive(host.folder, manifest("web", version, port, arguments)).path))
@@ -70,7 +69,6 @@ def test_version_that_has_proved_itself_stays_and_is_named() -> None:
 def test_end_that_the_disk_does_not_take_is_told() -> None:
     """The keeper can't write down how its worker does: folders are in the place of its files."""
     with Host([]) as host:
-        ready(host)
         edgectl(host, "activate", str(Archive(host.folder, {**manifest("nap", "1"), "worker": {"command": ["sleep", "1000"]}}).path))
 
         host.wait_well("nap")
@@ -86,8 +84,6 @@ def test_end_that_the_disk_does_not_take_is_told() -> None:
 def test_doctor_finds_a_disk_that_takes_no_file() -> None:
     """It has room for bytes, and none for one more file."""
     with small_folder() as folder, Host([], state_dir=str(folder / "state")) as host:
-        host.state = folder / "state"
-        ready(host)
         assert "ok      folder" in edgectl(host, "doctor")
         fill_whole(folder)
         (folder / "filler").write_bytes(b"")

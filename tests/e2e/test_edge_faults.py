@@ -9,7 +9,7 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, Probes, edgectl, fleet, free_port, get, manifest, ready, steady
+from edge import Archive, Host, Probes, edgectl, fleet, free_port, get, manifest, steady
 from harness import BIN, PATIENCE_S, Skip, main, wait_for
 from small_disk import fill
 
@@ -45,9 +45,7 @@ def activate(host: Host, port: int, number: str) -> Archive:
 
 
 def restart(host: Host) -> None:
-    (host.state / "ctl.sock").unlink(missing_ok=True)
     host.start()
-    ready(host)
 
 
 def is_well(host: Host) -> bool:
@@ -58,8 +56,6 @@ def is_well(host: Host) -> bool:
 
 def test_full_disk_keeps_no_worker_from_its_way_back() -> None:
     with small_folder() as folder, fleet(state_dir=str(folder / "state")) as (plane, host):
-        host.state = folder / "state"
-        ready(host)
         port = free_port()
         first = activate(host, port, "1")
         activate(host, port, "2")
@@ -79,7 +75,6 @@ def test_full_disk_keeps_no_worker_from_its_way_back() -> None:
 
 def test_unreadable_manifest_is_not_taken_for_no_worker() -> None:
     with Host([]) as host:
-        ready(host)
         port = free_port()
         activate(host, port, "1")
         worker = get(port)
@@ -108,7 +103,6 @@ def test_unreadable_manifest_is_not_taken_for_no_worker() -> None:
 
 def test_journal_is_made_of_what_is_there() -> None:
     with Host([]) as host:
-        ready(host)
         port = free_port()
         activate(host, port, "1")
         activate(host, port, "2")
@@ -129,7 +123,6 @@ def test_journal_is_made_of_what_is_there() -> None:
 
 def test_offer_that_would_bar_the_way_back_is_refused() -> None:
     with fleet(values={"PORT": str(port := free_port())}) as (plane, host):
-        ready(host)
         about = manifest("checkout", "1", port)
         about["worker"]["command"][2] = "${PORT}"
         edgectl(host, "activate", str(Archive(host.folder, about).path))
@@ -152,7 +145,6 @@ def test_host_without_a_way_back_takes_what_is_offered() -> None:
     """A value is gone that the running version needs, and somebody brings another one that fails: now nothing runs. The reason is named,
     and the next version that is offered helps."""
     with fleet(values={"PORT": str(port := free_port())}) as (plane, host):
-        ready(host)
         about = manifest("checkout", "1", port)
         about["worker"]["command"][2] = "${PORT}"
         edgectl(host, "activate", str(Archive(host.folder, about).path))
@@ -171,7 +163,6 @@ def test_host_without_a_way_back_takes_what_is_offered() -> None:
 def test_agent_answers_while_an_upload_waits_for_room() -> None:
     """The disk is full, and each artifact is asked what could go, while it waits for a worker that says nothing."""
     with Host([]) as host, Probes() as probes:
-        ready(host)
         for number in range(6):
             edgectl(host, "activate", str(Archive(host.folder, probes.manifest(f"app-{number}")).path))
         host.kill()
@@ -197,7 +188,6 @@ def test_artifacts_end_with_the_agent_at_the_same_time() -> None:
     """The first one ends a worker that doesn't want to. If the others waited for it, they would ask their probes again and again."""
     stubborn = {"command": ["/bin/sh", "-c", "trap '' TERM; while :; do sleep 0.1; done"], "stop_after": "6s"}
     with Host([]) as host, Probes() as probes:
-        ready(host)
         for about in ({**manifest("slow", "1"), "worker": stubborn}, *(probes.manifest(f"app-{number}") for number in range(3))):
             edgectl(host, "activate", str(Archive(host.folder, about).path))
         probes.fall_silent()
@@ -242,7 +232,6 @@ def test_agent_ends_while_a_name_server_is_silent() -> None:
 def test_what_a_killed_agent_left_is_swept() -> None:
     """It was unpacking, or had an archive that somebody gave it; nobody wants either any more."""
     with Host([]) as host:
-        ready(host)
         edgectl(host, "activate", str(Archive(host.folder, manifest("tools", "1")).path))
         host.kill()
         folder = host.artifact("tools")
@@ -258,7 +247,6 @@ def test_what_a_killed_agent_left_is_swept() -> None:
 
 def test_download_that_is_withdrawn_leaves_nothing() -> None:
     with fleet() as (plane, host):
-        ready(host)
         plane.want(Archive(host.folder, manifest("tools", "1")).offer("a", url=plane.url + "/not-yet"))
         wait_for("the download", lambda: list(host.artifact("tools").glob("*.part")))
         host.kill()
@@ -272,7 +260,6 @@ def test_download_that_is_withdrawn_leaves_nothing() -> None:
 def test_names_without_versions_make_place() -> None:
     """A host has up to 64 artifacts at once; how many it had before doesn't count."""
     with Host([]) as host:
-        ready(host)
 
         def come_and_go(number: int) -> None:
             archive = Archive(host.folder, manifest(f"job-{number}", "1"))
@@ -292,7 +279,6 @@ def test_names_without_versions_make_place() -> None:
 def test_removed_artifacts_make_place_and_stay_removed() -> None:
     """The control plane had offered 64 artifacts, and somebody has removed them; it still has its offers, and one for another."""
     with fleet() as (plane, host):
-        ready(host)
         offers = [Archive(host.folder, manifest(f"job-{number}", "1")).offer(str(number)) for number in range(65)]
         plane.catch_up()
         plane.want(*offers[:64])

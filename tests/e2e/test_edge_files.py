@@ -9,7 +9,7 @@ import tarfile
 import tempfile
 from collections.abc import Callable
 
-from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest, ready
+from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest
 from harness import BIN, main, wait_for
 
 TOOL = b"""#!/bin/sh
@@ -28,7 +28,6 @@ def fill(tar: tarfile.TarFile) -> None:
 
 def tools(host: Host, **about: object) -> pathlib.Path:
     """A host with one artifact, whose files nobody but the test looks at. @return the version's folder"""
-    ready(host)
     edgectl(host, "activate", str(Archive(host.folder, {**manifest("tools", "1"), **about}, fill).path))
     host.wait_verified("tools")
     return host.artifact("tools") / "current"
@@ -140,7 +139,6 @@ def test_links_are_put_back_but_not_over_what_is_not_ours() -> None:
 def test_place_of_a_link_goes_to_one_artifact() -> None:
     """Both find it free, and are checked at the same time."""
     with Host([], install_roots=[tempfile.gettempdir()]) as host:
-        ready(host)
         place = host.folder / "hook"
         archives = {name: Archive(host.folder, {**manifest(name, "1", check=["bin/worker", "--self-test=1500"]),
                                                 "links": [{"from": "artifact.yaml", "to": str(place)}]}) for name in ("one", "two")}
@@ -197,7 +195,6 @@ def test_what_cannot_be_put_back_is_named() -> None:
 
 def test_worker_outlives_the_repair_of_its_files() -> None:
     with Host([]) as host:
-        ready(host)
         port = free_port()
         edgectl(host, "activate", str(Archive(host.folder, manifest("web", "1", port)).path))
         host.wait_verified("web")
@@ -210,7 +207,6 @@ def test_worker_outlives_the_repair_of_its_files() -> None:
 
 def test_wrong_questions_are_answered() -> None:
     with Host([]) as host:
-        ready(host)
         assert "no artifact has a version in use" in edgectl(host, "verify")
         assert edgectl(host, "doctor", "--manifest") == ""
         tools(host)

@@ -8,7 +8,7 @@ import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, Json, add_file, edgectl, free_port, get, manifest, ready
+from edge import Archive, Host, Json, add_file, edgectl, free_port, get, manifest
 from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
@@ -42,7 +42,6 @@ def on_record(cluster: Cluster, host: str = "web-0") -> Json:
 
 def wait_doubt(host: Host, words: str) -> None:
     """The log has it first, and then edgectl."""
-    ready(host)
     wait_for("its doubt", lambda: words in (host.read("/v1/status")["control_plane"]["note"] or ""))
     assert words in host.log()
 

@@ -14,7 +14,7 @@ import tempfile
 import zipfile
 from typing import Any
 
-from edge import ControlPlane, Host, Json, add_file, edgectl, fleet, free_port, get, ready
+from edge import ControlPlane, Host, Json, add_file, edgectl, fleet, free_port, get
 from harness import BIN, main, wait_for
 
 Entry = tuple[str, int, bytes]  # name, mode with its kind, content or where a link leads
@@ -172,7 +172,6 @@ def refused_everywhere() -> dict[str, tuple[bytes, str]]:
 
 def test_sign_refuses_what_a_host_refuses_and_both_name_the_file() -> None:
     with fleet() as (plane, host):
-        ready(host)
         key, scratch = host.folder / "key", host.folder / "scratch"
         scratch.mkdir()
         autonomy("keygen", key)
@@ -227,7 +226,6 @@ def test_signed_files_run_on_a_host_with_keys() -> None:
         folder = pathlib.Path(name)
         key = folder / "key"
         with fleet(trusted_keys=[autonomy("keygen", key)["public_key"]]) as (plane, host):
-            ready(host)
             archive = write(folder / "1.zip", zipped(about("1")))
             assert "autonomy artifact sign FILE" in edgectl(host, "activate", str(archive), code=1)
             made = autonomy("sign", archive, "--key", key)
@@ -266,7 +264,6 @@ def test_program_that_ends_is_taken_back_and_one_file_is_one_version() -> None:
 def test_program_is_packed_with_its_arguments_and_probe() -> None:
     port, words = free_port(), 'a "b": \\c\n# ü'
     with fleet(values={"PORT": str(port)}) as (_, host):
-        ready(host)
         program, archive = host.folder / "link", host.folder / "web.tar.gz"
         program.symlink_to(BIN / "sample-worker")
         build = ("build", program, "--name", "web", "--version", "2.10", "--archive", archive, "--probe", "http://127.0.0.1:${PORT}/health",

@@ -27,7 +27,7 @@ def kill_somebody(host: Host, chance: random.Random) -> str:
                 os.kill(pid, signal.SIGKILL)
     if victims != "keeper":
         time.sleep(chance.choice((0, 0, 0.2)))
-        host.start()
+        host.start(wait=False)  # the next kill may hit its start
     return victims
 
 

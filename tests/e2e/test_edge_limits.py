@@ -2,7 +2,7 @@
 """`worker.limits` on a host that can't apply them: that is never silent. guest_limits.py shows them where they hold."""
 import json
 
-from edge import Host, edgectl, ready
+from edge import Host, edgectl
 from harness import main, wait_for
 from test_edge_probes import pack, status, wait_unwell
 from test_edge_processes import group_for
@@ -15,7 +15,6 @@ def test_limits_that_cannot_be_applied_are_never_silent() -> None:
     is still killed for its memory."""
     grows = "cd $EDGED_DATA; until test -e grow; do sleep 0.1; done; rm grow; x=$(head -c 40000000 /dev/zero | tr '\\0' x); sleep 1000; true"
     with Host([]) as host, group_for(host):
-        ready(host)
         edgectl(host, "activate", pack(host, "1", grows, probe=UP))
         worker = host.wait_well("web")["worker"]["pid"]
         for version, limit, value in (("2", "memory", "20MiB"), ("3", "cpu", "50%")):

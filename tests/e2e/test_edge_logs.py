@@ -7,7 +7,7 @@ import re
 import socket
 import time
 
-from edge import Host, edgectl, ready
+from edge import Host, edgectl
 from harness import PATIENCE_S, Skip, main, wait_for
 from test_edge_probes import pack, status
 
@@ -24,7 +24,6 @@ def timed_lines(text: str) -> list[tuple[float, str]]:
 
 def test_each_line_has_its_time_and_reasons_have_none() -> None:
     with Host([]) as host:
-        ready(host)
         began = time.time()
         says = "printf 'one '; sleep 0.3; printf 'line\\n\\n'; echo two >&2; printf 'no\\0end'"
         why = edgectl(host, "activate", pack(host, "1", f"{says}; exit 1", probe=NEVER_UP), code=1)
@@ -40,7 +39,6 @@ def test_each_line_has_its_time_and_reasons_have_none() -> None:
 
 def test_log_stays_within_its_size() -> None:
     with Host([], limits={"log_bytes": "100KiB"}) as host:
-        ready(host)
         why = edgectl(host, "activate", pack(host, "1", "seq 100000; exit 1", probe=NEVER_UP), code=1)
         assert why.endswith("last lines:\n" + "".join(f"{number}\n" for number in range(99951, 100001))), why
         older, newer = ((host.artifact("web") / "worker" / name).read_text() for name in ("log.1", "log"))
@@ -55,10 +53,8 @@ def start_with_own_journal(host: Host) -> pathlib.Path:
         raise Skip("NOT CHECKED: a mount namespace needs root")
     (host.folder / "journal").mkdir()
     mounts = f'mount -t tmpfs tmpfs /run && mount --mkdir --bind {host.folder}/journal /run/systemd/journal && exec "$@"'
-    ready(host)
     host.stop()
     host.start(through=("unshare", "--mount", "--propagation", "private", "sh", "-c", mounts, "sh"))
-    ready(host)
     return host.folder / "journal/stdout"
 
 

@@ -9,7 +9,7 @@ import subprocess
 import sys
 from typing import Any
 
-from edge import Archive, Host, Json, edgectl, free_port, manifest, ready, steady, text_of
+from edge import Archive, Host, Json, edgectl, free_port, manifest, steady, text_of
 from harness import Skip, main, wait_for
 from test_edge_faults import restart
 
@@ -32,7 +32,6 @@ def test_port_is_probed() -> None:
     port, other = free_port(), free_port()
     serves = "(echo $BASHPID >$EDGED_DATA/pid; exec bin/worker --port ${PORT}) & exec sleep 1000"
     with Host([], values={"PORT": str(port)}) as host:
-        ready(host)
         edgectl(host, "activate", pack(host, "1", serves, probe={"tcp": "127.0.0.1:${PORT}", "every": "100ms"}))
         why = edgectl(host, "activate", pack(host, "2", serves, probe={"tcp": str(other)}, start_within="3s"), code=1)
         assert f"it wasn't up within 3 s: {other}: Connection refused" in why, why
@@ -52,7 +51,6 @@ def strays(host: Host) -> list[int]:
 def test_command_is_bounded_and_leaves_nothing() -> None:
     """Each run forks a process that leaves its session and its environment. A file says what it does then."""
     with Host([], values={"WORD": "value"}) as host:
-        ready(host)
         data = host.artifact("web") / "data"
         (host.folder / "stray").symlink_to("/bin/sleep")
         asks = f'env -i setsid {host.folder}/stray 1000 & echo "$0 $LEVEL" >>$EDGED_DATA/asked; test -x bin/worker && . $EDGED_DATA/does'
@@ -97,11 +95,9 @@ def test_worker_says_when_it_is_ready() -> None:
     need_notify()
     host = Host([])
     with host, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as supervisor:
-        ready(host)
         host.stop()
         supervisor.bind(str(host.folder / "supervisor"))
         host.start({"NOTIFY_SOCKET": str(host.folder / "supervisor"), "WATCHDOG_USEC": "1000000"})
-        ready(host)
         data = host.artifact("web") / "data"
         loads = pack(host, "0", "systemd-notify STATUS=loading; sleep 1000", probe={"notify": True}, start_within="3s")
         why = edgectl(host, "activate", loads, code=1)
@@ -124,7 +120,6 @@ def test_word_of_a_stranger_does_not_count() -> None:
     if os.geteuid() != 0:
         raise Skip("NOT CHECKED: sending as another user needs root")
     with Host([]) as host:
-        ready(host)
         edgectl(host, "activate", pack(host, "1", f"systemd-notify --ready; {NOTIFIES}", probe={"notify": True}))
         wait_for("the worker's pipe", (host.artifact("web") / "data/say").exists)
         address = (host.artifact("web") / "data/env").read_text().split("NOTIFY_SOCKET=")[1].split()[0]
@@ -141,7 +136,6 @@ while True:
     out.sendto(b"WATCHDOG=1", address)
     time.sleep(int(os.environ["WATCHDOG_USEC"]) / 1e7)"""
     with Host([]) as host:
-        ready(host)
         edgectl(host, "activate", pack(host, "1", "", command=[sys.executable, "-c", feeds], probe={"notify": True, "watchdog": "1s"}))
         worker = host.wait_well("web")["worker"]["pid"]
         os.kill(worker, signal.SIGSTOP)
@@ -154,7 +148,6 @@ def test_slow_starter_gets_its_time_also_from_those_that_wait_for_it() -> None:
     slow = "rm -f $EDGED_DATA/up; sleep 2; touch $EDGED_DATA/up; exec sleep 1000"
     probe = {"command": ["/bin/sh", "-c", "test -e $EDGED_DATA/up"], "every": "100ms"}
     with Host([], limits={"start_seconds": 1}) as host:
-        ready(host)
         assert "it wasn't up within 1 s" in edgectl(host, "activate", pack(host, "1", "exec sleep 1000", "db", probe=probe), code=1)
         edgectl(host, "activate", pack(host, "2", slow, "db", probe=probe, start_within="1m"))
         notes = "ls $EDGED_DATA/../../db/data >>$EDGED_DATA/said; echo . >>$EDGED_DATA/said; exec sleep 1000"

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, edgectl, fleet, free_port, get, manifest, ready
+from edge import Archive, Host, edgectl, fleet, free_port, get, manifest
 from harness import BIN, Skip, main, wait_for
 from machine import cgroup_home
 from released import last_released
@@ -43,7 +43,6 @@ def answers(port: int, version: str, other_than: str = "") -> bool:
 def test_stray_process_goes_with_its_worker() -> None:
     """When the first process was killed, when another version comes, and when the artifact is removed."""
     with Host([]) as host:
-        ready(host)
         port = free_port()
         edgectl(host, "activate", stray(host, port, "1"))
         old = get(port)
@@ -65,7 +64,6 @@ def group_for(host: Host) -> Iterator[pathlib.Path]:
     group.mkdir(parents=True)
     try:
         assert host.process
-        ready(host)  # it has moved below the group in which it was started
         (group / "cgroup.procs").write_text(str(host.process.pid))
         yield group
     finally:
@@ -79,7 +77,6 @@ def group_for(host: Host) -> Iterator[pathlib.Path]:
 def test_stray_process_goes_after_its_keeper_was_killed() -> None:
     """Only a control group says whose it was."""
     with Host([]) as host, group_for(host) as group:
-        ready(host)
         port = free_port()
         edgectl(host, "activate", stray(host, port, "1"))
         old = get(port)
@@ -94,7 +91,6 @@ def test_groups_that_a_worker_made_go_with_it() -> None:
     inner = f"{cgroup_home()}$(sed -n 's/^0:://p' /proc/self/cgroup)/inner"
     command = ["/bin/bash", "-c", f'mkdir "{inner}" && (echo $BASHPID >"{inner}/cgroup.procs"; exec sleep 1000) & exec sleep 1000']
     with Host([]) as host, group_for(host) as group:
-        ready(host)
         edgectl(host, "activate", str(Archive(host.folder, {**manifest("web", "1"), "worker": {"command": command}}).path))
         wait_for("a group within the worker's", lambda: [path for path in group.glob("*/inner/cgroup.procs") if path.read_text()])
         edgectl(host, "uninstall", "web")
@@ -124,7 +120,6 @@ def test_program_after_a_shell_ends_in_its_own_time() -> None:
     stays = "trap : TERM"
     probe = {"command": ["/bin/sh", "-c", "test -e $EDGED_DATA/up-$EDGED_VERSION"]}
     with Host([]) as host:
-        ready(host)
         for version, trap, stop_after in (("1", saves, "20s"), ("2", stays, "3s"), ("3", saves, "20s")):
             command = ["/bin/bash", "-c", 'bash -c "$0"; true', f"{trap}; touch $EDGED_DATA/up-{version}; while :; do sleep 0.1; done"]
             about = {**manifest("web", version), "worker": {"command": command, "probe": probe, "stop_after": stop_after}}
@@ -140,10 +135,8 @@ def test_worker_of_many_processes_ends_in_good_order() -> None:
     """They are more than the files that the agent may open."""
     many = "trap 'echo $EDGED_VERSION >>$EDGED_DATA/saved; exit' TERM; for i in {1..1100}; do sleep 1000 & done; wait"
     with Host([]) as host:
-        ready(host)
         host.stop()
         host.start(through=("prlimit", "--nofile=1024"))
-        ready(host)
         about = {**manifest("web", "1"), "worker": {"command": ["/bin/bash", "-c", many], "stop_after": "20s"}}
         edgectl(host, "activate", str(Archive(host.folder, about).path))
         wait_for("all of them", lambda: len(host.processes()) > 1100)
@@ -156,7 +149,6 @@ def test_killed_check_leaves_nothing() -> None:
     checks = ["/bin/sh", "-c", "sleep 1000 & exec sleep 999"]
     for agent_dies in (False, True):
         with Host([]) as host:
-            ready(host)
             command = [str(BIN / "edgectl"), "--socket", str(host.state / "ctl.sock"), "activate",
                        str(Archive(host.folder, {**manifest("web", "1"), "check": checks}).path)]
             with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL):
@@ -175,7 +167,6 @@ def test_keeper_of_the_last_release_is_understood() -> None:
     host = Host([])
     try:
         host.start(program=old)
-        ready(host)
         port = free_port()
         edgectl(host, "activate", stray(host, port, "1"))
         before, keepers = get(port), host.processes("keeper")

@@ -9,7 +9,7 @@ import pathlib
 import signal
 import time
 
-from edge import Archive, Host, edgectl, fleet, free_port, manifest, ready
+from edge import Archive, Host, edgectl, fleet, free_port, manifest
 from harness import main, wait_for
 from relay import with_endpoint
 
@@ -63,7 +63,6 @@ def test_connected_agent_sleeps_until_an_offer_comes() -> None:
 
 def test_end_of_a_worker_or_its_keeper_ends_the_rest() -> None:
     with Host([], limits=LIMITS) as host:
-        ready(host)
         edgectl(host, "activate", str(web(host).path))
         wait_for_rest(host, 0.7)
         down = host.artifact("web") / "data/down"

@@ -17,7 +17,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, free_port, get, manifest, ready
+from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, free_port, get, manifest
 from harness import BIN, SEED, Skip, main, wait_for
 from test_edge_processes import group_for
 from unpacked import unpacked
@@ -135,7 +135,6 @@ def test_servers_run_once_and_leave_nothing() -> None:
         host.stop()
         start_in(host, group)
         updates = play(plane, host, group, random.Random(SEED))
-        ready(host)
         edgectl(host, "uninstall", "--all")
         assert not look(host), look(host)
         assert host.process and [pid for path in group.rglob("cgroup.procs") for pid in path.read_text().split()] == [str(host.process.pid)]

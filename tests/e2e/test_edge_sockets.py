@@ -7,7 +7,7 @@ import threading
 import time
 from collections import Counter
 
-from edge import Archive, Host, edgectl, free_port, get, manifest, ready
+from edge import Archive, Host, edgectl, free_port, get, manifest
 from harness import PATIENCE_S, main, wait_for
 from test_edge_faults import restart
 from test_edge_processes import worker
@@ -51,7 +51,6 @@ def revert(host: Host, version: str) -> None:
 def test_no_client_is_refused() -> None:
     """During 20 updates; then the agent ends in the middle of one, and the worker is killed; then the next agent updates once more."""
     with Host([]) as host:
-        ready(host)
         port = free_port()
         for version in ("1", "2"):
             edgectl(host, "activate", str(Archive(host.folder, manifest("web", version, port, listen=[f"127.0.0.1:{port}"])).path))
@@ -83,7 +82,6 @@ def test_no_client_is_refused() -> None:
 def test_address_in_use_is_named() -> None:
     """Somebody else listens there: the activation fails with the reason, and the version before keeps its own socket."""
     with Host([]) as host, socket.create_server(("127.0.0.1", 0)) as other:
-        ready(host)
         port, taken = free_port(), other.getsockname()[1]
         first, second = (Archive(host.folder, manifest("web", version, port, listen=[f"127.0.0.1:{number}" for number in numbers]))
                          for version, numbers in (("1", (port,)), ("2", (port, taken))))

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 import edge
-from edge import Archive, Host, Json, Probes, edgectl, manifest, ready, steady
+from edge import Archive, Host, Json, Probes, edgectl, manifest, steady
 from harness import Cluster, cli, cli_env, main, wait_for
 from test_edge_fleet import enrol, fleet, on_record, publish
 
@@ -43,7 +43,6 @@ def status(host: Host) -> Json:
 
 
 def wait_runs(host: Host, number: str) -> None:
-    ready(host)
     wait_for(f"version {number}", lambda: (now := status(host)).get("version") == number and now["well"] and now["doing"] == "resting")
 
 
@@ -117,7 +116,6 @@ def test_update_waits_while_busy_and_then_for_the_window() -> None:
 def test_person_on_the_host_does_not_wait() -> None:
     """And `revert` goes back from what runs, also while the next version has waited for hours. The node is one that knows no waits."""
     with edge.fleet() as (plane, host):
-        ready(host)
         edgectl(host, "activate", str(version(host.folder, "1").path))
         say_busy(host, "a call")
         edgectl(host, "activate", str(version(host.folder, "2").path))
@@ -145,7 +143,6 @@ def test_restart_that_does_not_come_up_is_not_well_and_gives_way_to_a_person() -
     with fleet(0, nodes=1) as (cluster, _), \
             Host([cluster.nodes[0].url], name="web-0", limits={"crash_seconds": 1}, **enrol(cluster, "web-0")) as host:
         slow = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", '! test -e "$EDGED_DATA/broken"']}, "start_within": "30m"}
-        ready(host)
         for about in (PROBES.manifest("web"), {**manifest("web", "2"), "worker": slow}):
             edgectl(host, "activate", str(Archive(host.folder, about, mode="w").path))
         wait_for("it on record", lambda: on_record(cluster).get("version") == "2")
@@ -159,7 +156,6 @@ def test_restart_that_does_not_come_up_is_not_well_and_gives_way_to_a_person() -
 
 def test_doctor_tells_sizes_with_units() -> None:
     with Host([], limits={"free_bytes": "1536KiB"}) as host:
-        ready(host)
         assert re.search(r"\d [MGT]iB are free in .*; 1.5 MiB stay free", edgectl(host, "doctor"))
 
 
@@ -259,7 +255,6 @@ def test_agent_that_dies_before_the_worker_ends_finishes_the_restart() -> None:
         wait_for("the beginning", lambda: "a restart begins" in host.log())
         host.kill()
         host.start()
-        ready(host)
         wait_for("the next agent to go on", lambda: host.log().count("agent started") == 2 and status(host)["doing"] == "switching")
         os.kill(keeper, signal.SIGCONT)
         wait_for("the end", lambda: read(cluster, "/v1/restarts/web")["phase"] == "completed")

@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, Json, edgectl, fleet, free_port, get, manifest, ready, steady, text_of
+from edge import Archive, Host, Json, edgectl, fleet, free_port, get, manifest, steady, text_of
 from harness import BIN, main, wait_for
 from promtool import promtool
 from test_edge_faults import restart
@@ -120,7 +120,6 @@ def test_warm_up_that_ends_unseen_counts_for_nobody() -> None:
 def test_variables_of_the_artifact_and_of_the_host() -> None:
     """The host's file is read at each start, counts first, and a fault in it is told without its content."""
     with Host([]) as host:
-        ready(host)
         secrets = host.folder / "web.env"
         secrets.write_text("# the host's own\nPASSWORD='two words'\n\nLEVEL=debug\n")
         show = 'test "$LEVEL" = debug && echo "$PASSWORD, $SITE" >$EDGED_DATA/said'
@@ -141,7 +140,6 @@ def test_variables_of_the_artifact_and_of_the_host() -> None:
 def test_worker_starts_after_those_that_it_needs() -> None:
     """When the host starts: all keepers are gone, and what is needed takes a while."""
     with Host([]) as host:
-        ready(host)
         port, slow, said = free_port(), host.folder / "slow", host.artifact("app") / "data/said"
         starts = f"while test -e {slow}; do sleep 0.1; done; exec bin/worker --port {port} --name db"
         needed = manifest("db", "1", port, command=["/bin/sh", "-c", starts])
@@ -169,7 +167,6 @@ def test_agent_ends_while_a_worker_waits() -> None:
     stubborn = {"command": ["/bin/sh", "-c", "trap '' TERM; while :; do sleep 0.1; done"], "stop_after": "5s"}
     waits = {"command": ["/bin/sleep", "1000"], "start_after": ["db"]}
     with Host([], limits={"start_seconds": 60}) as host:
-        ready(host)
         slow, app = ({**manifest(name, "1"), "worker": worker} for name, worker in (("slow", stubborn), ("app", waits)))
         for about in (manifest("db", "1", free_port()), slow, app):
             edgectl(host, "activate", str(Archive(host.folder, about).path))

@@ -10,7 +10,7 @@ import subprocess
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Host, edgectl, ready  # noqa: E402
+from edge import Host, edgectl  # noqa: E402
 from harness import BIN, PEOPLE, ROOT, Cluster, Skip, cli, cli_env, main, wait_for  # noqa: E402
 
 FAKETIME = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
@@ -126,7 +126,6 @@ def test_host_that_is_added_again_keeps_its_settings() -> None:
 
         token.chmod(0o644)
         with Host([cluster.nodes[0].url], token_file=str(token)) as host:
-            ready(host)
             wait_for("the host", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-1").status == 200)
             assert f"chmod o-r {token}" in edgectl(host, "doctor") and f"chmod o-r {token}" in host.log()
 

@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 
-from edge import Host, edgectl, free_port, ready, steady
+from edge import Host, edgectl, free_port, steady
 from harness import BIN, main, wait_for
 from relay import DIGEST, TOKEN, Endpoint, OddAgent, Site, pair, peer_settings, with_endpoint
 
@@ -253,7 +253,6 @@ def test_invitation_says_what_both_sides_write() -> None:
 def test_two_agents_of_one_name_lose_nothing() -> None:
     with pair() as (here, there, link):
         with Site("web-1", peers=[peer_settings(there.folder, link.port)]) as twin:
-            ready(twin)
             for i in range(4):
                 here.drop(f"report-{i}", b"mine %d" % i)
                 here.wait_delivered(i + 1)
@@ -327,7 +326,6 @@ def test_damaged_ledger_is_made_anew_and_nothing_comes_twice() -> None:
             data[len(data) // 3:len(data) // 3 + 40] = os.urandom(40)
             path.write_bytes(data)
         here.start()
-        ready(here)
         link.open = True
         wait_for("the late ones", lambda: len(there.arrived()) == 40)
         wait_for("an empty queue", lambda: (q := here.queue())["acked"] == q["total"])
@@ -375,7 +373,6 @@ def test_peer_that_hangs_holds_up_no_other() -> None:
     peers = [{**hanging.peer("hanging"), "streams": ["clips"]}, {**good.peer("good"), "streams": ["reports"]}]
     try:
         with Site("web-1", peers=peers, ack_timeout_seconds=600) as here:
-            ready(here)
             for i in range(80):
                 here.drop(f"clip-{i}", b"clip", "clips")
             wait_for("requests that hang", lambda: here.queue()["inflight"] > 0)
@@ -399,7 +396,6 @@ def test_agent_that_lies_is_full_or_changes_its_mind() -> None:
     odd.asked = [(odd.WANTED, b"", 0, "")] * 3 + [(odd.WANTED, b"", 3, "")]
     try:
         with Site("web-1", workers=1, retries=3, peers=[{"name": "odd", "url": f"http://127.0.0.1:{odd.port}"}]) as here:
-            ready(here)
             here.drop("x", b"content")
             here.wait_delivered(1)
             segment = json.loads(here.relay("deadletter", "list", "--state", "acked", "--output", "json"))["entries"][0]["segment_id"]
@@ -422,9 +418,7 @@ def test_port_that_is_taken_is_told_and_tried_again() -> None:
         listen = json.loads(there.config.read_text())["relay"]["accept"]["listen"]
         there.stop()
         with socket.create_server(("127.0.0.1", int(listen.rpartition(":")[2]))):
-            (there.state / "ctl.sock").unlink(missing_ok=True)
             there.start()
-            ready(there)
             assert "somebody else" in edgectl(there, "doctor", code=1) or "in use" in edgectl(there, "doctor", code=1)
         here.drop("x", b"x")
         here.wait_delivered(1)
@@ -489,7 +483,6 @@ def test_wrong_settings_are_refused_with_a_sentence() -> None:
 
 def test_agent_without_a_relay_says_so() -> None:
     with Host([]) as host:
-        ready(host)
         assert edgectl(host, "relay", "status").startswith("relay: disabled")
         assert "no relay" in edgectl(host, "relay", "resume", code=1)
 

@@ -3,7 +3,6 @@
 import json
 import os
 
-from edge import ready
 from harness import main, wait_for
 from relay import Endpoint, Site, pair, with_endpoint
 from test_relay_links import fill, small_disks
@@ -13,7 +12,6 @@ def test_endpoint_gets_the_newest_first_and_only_the_last_of_a_name() -> None:
     endpoint = Endpoint()
     try:
         with Site("web-1", workers=1, peers=[{**endpoint.peer(), "keep": "newest", "order": "newest first"}]) as here:
-            ready(here)
             here.relay("suspend")
             for version in range(1, 21):
                 assert here.put("state/latest.json", b"version %d" % version)[0] == 201

@@ -11,7 +11,7 @@ import socket
 import statistics
 import time
 
-from edge import free_port, ready
+from edge import free_port
 from harness import main, wait_for
 from relay import Link, Site
 
@@ -70,8 +70,6 @@ def test_sites_share_the_line_and_know_how_long_it_takes() -> None:
         link.rate = RATE
         hub = stack.enter_context(Site("hub", accept={"listen": f"127.0.0.1:{port}", "plain": True, "hosts": hosts}))
         sites = [stack.enter_context(make_site(name, link.port)) for name in names]
-        for site in (hub, *sites):
-            ready(site)
         for site in sites:
             site.relay("suspend")
             for i in range(FILES - URGENT):

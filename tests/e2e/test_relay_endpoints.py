@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import edgectl, ready, steady
+from edge import edgectl, steady
 from harness import BIN, ROOT, main, wait_for
 from relay import Json, Site
 
@@ -101,7 +101,6 @@ def sending_to(url: str, files: dict[str, str] | None = None, peer: Json | None 
     site.change(peers=[{"name": "archive", "type": "http", "url": url, **(peer or {}),
                         **{setting: str(site.folder / setting) for setting in files or {}}}], **relay)
     with site:
-        ready(site)
         yield site
         for shown in (site.log(), site.relay("status", "--output", "json"), site.relay("deadletter", "list", "--output", "json")):
             assert SECRET not in shown, shown
@@ -271,7 +270,6 @@ def test_settings_that_cannot_work_are_refused_without_their_secret() -> None:
         ({"bandwidth": [{"from": "22:00", "to": "06:00", "rate": 0}]}, "peers[0].bandwidth[0].rate"),
         ({"bandwidth": [{"from": "10pm", "to": "06:00", "rate": "1MB/s"}]}, "isn't a time of day")]
     with Site("web-1") as site:
-        ready(site)
         for peer, words in cases:
             site.change(peers=[{"name": "archive", "type": "http", "url": "https://example.org", **peer}])
             run = subprocess.run([str(BIN / "edged"), "--check-config", "--config", str(site.config)],

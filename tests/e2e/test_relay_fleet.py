@@ -5,7 +5,7 @@ import json
 import os
 from collections.abc import Iterator
 
-from edge import Host, edgectl, ready
+from edge import Host, edgectl
 from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
 from relay import Endpoint, Site, with_endpoint
 from test_edge_fleet import enrol
@@ -25,7 +25,6 @@ def fleet() -> Iterator[tuple[Cluster, Site, Endpoint, list[int]]]:
             settings = json.loads(site.config.read_text())
             site.config.write_text(json.dumps({**settings, "urls": [cluster.nodes[0].url], **enrol(cluster, "web-1")}))
             with site:
-                ready(site)
                 wait_for("the host on record", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-1").status == 200)
                 yield cluster, site, endpoint, refuses
     finally:
@@ -93,9 +92,7 @@ def test_purge_from_afar_is_done_once_over_restarts() -> None:
         cli(env, "rollback", "execute", "--target", "relay_deadletter", "--resource", f"web-1/{segment[:16]}/archive", "--strategy", "purge",
             "--reason", "not wanted", "--yes")
         assert "OPEN ORDERS" in cli(env, "relay", "status").stdout
-        (site.state / "ctl.sock").unlink()
         site.start()
-        ready(site)
         wait_for("the purge", lambda: site.queue()["total"] == 0)
         assert not site.copies()
         executed = wait_for("its outcome", lambda: cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollback.executed").json()["items"])

@@ -9,7 +9,6 @@ import random
 import signal
 import time
 
-from edge import ready
 from harness import main, wait_for
 from relay import Site, pair
 
@@ -19,7 +18,7 @@ SEED = int(os.environ.get("RELAY_SEED", str(time.time_ns() % 1_000_000)))
 
 def again(site: Site) -> None:
     site.kill(signal.SIGKILL)
-    site.start()
+    site.start(wait=False)  # the next kill may hit its start
 
 
 def test_killed_at_random_moments_everything_arrives_once() -> None:
@@ -43,7 +42,7 @@ def test_killed_at_random_moments_everything_arrives_once() -> None:
                 here.drop(f"large-{number}", contents[f"large-{number}"])
             time.sleep(chance.random() * chance.choice((0.05, 0.4, 1.2)))
             again(chance.choice((here, there)))
-        ready(here)
+        here.wait_started()
         wait_for("all of them", lambda: here.queue()["acked"] >= len(contents), 300)
         here.wait_delivered(len(contents))
         arrived = there.arrived()

@@ -15,7 +15,7 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import free_port, ready, steady
+from edge import free_port, steady
 from harness import Skip, main, wait_for
 from relay import Link, Site, pair
 
@@ -142,7 +142,6 @@ def small_disks(*sites: Site) -> Iterator[None]:
     try:
         for site in sites:
             site.start()
-            ready(site)
         yield
     finally:
         for site in sites:

@@ -5,7 +5,7 @@ import re
 import urllib.error
 import urllib.request
 
-from edge import free_port, ready
+from edge import free_port
 from harness import ROOT, main
 from promtool import promtool
 from relay import pair
@@ -17,7 +17,6 @@ def test_metrics_count_and_the_rules_ask_for_what_there_is() -> None:
         settings = json.loads(here.config.read_text())
         here.config.write_text(json.dumps({**settings, "metrics": f"127.0.0.1:{port}"}))
         here.restart()
-        ready(here)
         here.drop("report", b"content")
         here.wait_delivered(1)
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as answer:

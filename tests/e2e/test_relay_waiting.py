@@ -7,7 +7,7 @@ import threading
 import time
 import urllib.request
 
-from edge import edgectl, free_port, ready, steady
+from edge import edgectl, free_port, steady
 from harness import cli, cli_env, main, wait_for
 from relay import Endpoint, Json, Site, hub_settings, pair
 from test_edge_fleet import enrol
@@ -25,7 +25,6 @@ def test_one_dead_peer_is_seen_beside_one_that_takes_all() -> None:
     site.config.write_text(json.dumps({**json.loads(site.config.read_text()), "metrics": f"127.0.0.1:{port}"}))
     try:
         with site:
-            ready(site)
             site.drop("old", bytes(1000), "logs")
             oldest = wait_for("the first file", lambda: peers_of(site)["dead"]["oldest_at"])
             site.drop("urgent", bytes(536), "alarms")
@@ -83,7 +82,6 @@ def test_dead_letters_by_peer_by_stream_and_all() -> None:
     one, other = Endpoint(lambda _: status[0]), Endpoint(lambda _: status[0])
     try:
         with Site("web-1", peers=[one.peer("one"), other.peer("other")]) as site:
-            ready(site)
             for stream in ("logs", "bills", "video"):
                 for i in range(3):
                     site.drop(f"f{i}", b"12345", stream)
@@ -152,7 +150,6 @@ def test_control_plane_shows_the_worst_first_and_has_each_trouble_on_record() ->
         with hub, away:
             refuses[0] = 401
             for one in (site, away):
-                ready(one)
                 one.drop("report", bytes(2048))
 
             def states() -> list[tuple[str, str]]:

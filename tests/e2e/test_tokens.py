@@ -19,7 +19,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, edgectl, ready
+from edge import Host, edgectl
 from harness import PATIENCE_S, PEOPLE, Cluster, Security, Skip, cli, cli_env, main, wait_for
 from test_alerts import Receiver
 from test_clock import at
@@ -92,7 +92,6 @@ class World:
 
     def start(self, host: Host) -> None:
         host.start(self.environment())
-        ready(host)
 
     def wait_polling(self, what: str, condition: Callable[[], bool]) -> None:
         """Changes a flag now and then: hosts get flags, so their long polls end."""

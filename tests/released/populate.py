@@ -42,7 +42,7 @@ if __name__ == "__main__":
 sys.path.insert(0, str(HERE.parent / "e2e"))
 from harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # noqa: E402 pylint: disable=wrong-import-position
 from interface import PRINTED, SERVED, printed  # noqa: E402 pylint: disable=wrong-import-position
-from edge import get, ready  # noqa: E402 pylint: disable=wrong-import-position
+from edge import get  # noqa: E402 pylint: disable=wrong-import-position
 from released import ask, look, printed_fields  # noqa: E402 pylint: disable=wrong-import-position
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, Pair, version  # noqa: E402 pylint: disable=wrong-import-position
 
@@ -261,7 +261,6 @@ def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
             picture[state] = {"files": dict(files), "arrived": sorted(pair.hub.arrived())}
             for host in (pair.hub, pair.web):
                 host.start()
-                ready(host)
         end_as_a_host(pair, killed=False)
     shutil.rmtree(folder)
     return picture

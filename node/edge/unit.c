@@ -335,6 +335,8 @@ static void follow_offer(struct unit *self)
         finish(self);
     }
     unit_publish(self, UNIT_RESTING); /* before the same offer can come again */
+    if (wish_of(offer->offer_id) == WISH_HERE && journal->step == STEP_RESTING)
+        activate_look(self); /* whoever waits for the end may ask next how it does */
     if (offer->archive[0])
         (void)unlink(offer->archive); /* it was refused before anybody took it over */
     drop_offer(self);

@@ -263,7 +263,6 @@ class Host:
         return next((artifact for artifact in self.read("/v1/status")["artifacts"] if artifact["name"] == name), {})
 
     def wait_well(self, name: str) -> Json:
-        """Until the agent's next look, which may come after `edgectl activate` has returned, `well` and `worker` are out of date."""
         found: Json = wait_for(f"{name} to be well", lambda: (now := self.about(name)).get("well") and now)
         return found
 

@@ -5,6 +5,7 @@ import json
 import os
 import pty
 import re
+import socket
 import subprocess
 
 from edge import Archive, Host, Json, add_file, edgectl, fleet, free_port, get, manifest
@@ -30,7 +31,6 @@ def test_host_on_its_own() -> None:
         assert "checkout 1 is active" in edgectl(host, "revert", "checkout")
         assert get(port).startswith("checkout 1,")
         assert "checkout 2 is active" in edgectl(host, "revert", "checkout", "2")
-        host.wait_well("checkout")
         artifact = ask(host, "status")["artifacts"][0]
         assert artifact["well"] and not artifact["failed"] and [v["version"] for v in artifact["versions"]] == ["2", "1"], artifact
         edgectl(host, "unlock", "checkout", "--reason", "two versions are here", "--for", "1s")
@@ -42,6 +42,14 @@ def test_host_on_its_own() -> None:
         assert os.readlink(host.state / "rpc.sock") == "ctl.sock"
         assert host.stop() == 0 and not (host.state / "ctl.sock").exists() and get(port).startswith("checkout 2,")
         assert "doesn't answer" in edgectl(host, "status", code=3)
+
+
+def test_worker_is_well_as_soon_as_its_activation_returns() -> None:
+    """Also when the agent's look at it takes long, here because its metrics never answer."""
+    with Host([]) as host, socket.create_server(("127.0.0.1", 0)) as mute:
+        metrics = {"url": f"http://127.0.0.1:{mute.getsockname()[1]}/", "errors": "errors_total", "requests": "requests_total"}
+        edgectl(host, "activate", str(Archive(host.folder, manifest("web", "1", free_port(), metrics=metrics)).path))
+        assert host.about("web")["well"]
 
 
 def test_restart_waits_until_the_worker_is_well() -> None:

@@ -36,12 +36,17 @@ static bool block_has(const struct block *self, uint64_t seq)
     return self->bits[seq % BLOCK_RECORDS / 8] >> seq % 8 & 1;
 }
 
-static void block_flip(struct block *self, uint64_t seq)
+static void block_add(struct block *self, uint64_t seq)
 {
     const size_t at = seq % BLOCK_RECORDS / 8;
-    self->bits[at] ^= (uint8_t)(1u << seq % 8);
+    self->bits[at] |= (uint8_t)(1u << seq % 8);
     if (self->bytes <= at)
         self->bytes = at + 1;
+}
+
+static void block_remove(struct block *self, uint64_t seq)
+{
+    self->bits[seq % BLOCK_RECORDS / 8] &= (uint8_t) ~(1u << seq % 8);
 }
 
 /* @param seq  that of the row's key */
@@ -49,7 +54,7 @@ static struct block block_of_row(struct reader reader, uint64_t seq, struct span
 {
     struct block block = {.bytes = 0};
     if (value.bytes == 0) {
-        block_flip(&block, seq);
+        block_add(&block, seq);
     } else if (value.bytes <= sizeof block.bits && seq == block_last(seq)) {
         memcpy(block.bits, value.data, value.bytes);
         block.bytes = value.bytes;
@@ -91,7 +96,7 @@ static void add_seq(struct store *store, enum index_kind kind, const char *value
         return;
     }
     struct block block = block_read(store, &key, seq);
-    block_flip(&block, seq);
+    block_add(&block, seq);
     block_write(store, &key, &block);
 }
 
@@ -103,7 +108,7 @@ static void remove_seq(struct store *store, enum index_kind kind, const char *va
         store_delete(store, &own);
         return;
     }
-    block_flip(&block, seq);
+    block_remove(&block, seq);
     block_write(store, &key, &block);
 }
 

@@ -221,6 +221,16 @@ FIXTURE_FN void fixture_raise(struct fixture *self, uint32_t level)
     assert_int_equal(fixture_describe(self).level, level);
 }
 
+/** Writes a row that no entry has written. */
+FIXTURE_FN void fixture_plant_row(struct fixture *self, struct span key, struct span value)
+{
+    struct kv_batch *batch = kv_batch_new();
+    kv_batch_put(batch, key, value);
+    assert_int_equal(kv_write(store_kv(fsm_store(self->fsm)), batch, (struct kv_write_options){0}, NULL),
+                     ERROR_OK);
+    kv_batch_free(batch);
+}
+
 FIXTURE_FN bool fixture_count_row(void *context, struct span key, struct span value)
 {
     (void)key, (void)value;

@@ -126,14 +126,10 @@ static void unknown_rows_are_damage(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct store_key prefix = index_prefix(INDEX_ACTOR, actors[i]);
         struct store_key key = prefix;
-        struct kv_batch *batch = kv_batch_new();
         struct seqs found = {0};
         store_key_append_u64(&key, rows[i].seq);
-        kv_batch_put(batch, span_of(key.data, key.length - rows[i].key_cut),
-                     span_of(bits, rows[i].value_bytes));
-        assert_int_equal(
-            kv_write(store_kv(fsm_store(fixture->fsm)), batch, (struct kv_write_options){0}, NULL), ERROR_OK);
-        kv_batch_free(batch);
+        fixture_plant_row(fixture, span_of(key.data, key.length - rows[i].key_cut),
+                          span_of(bits, rows[i].value_bytes));
 
         struct view *view = view_open(fixture->fsm);
         index_scan(view_reader(view), &prefix, (struct seq_range){0, UINT64_MAX}, false, keep_seq, &found);
@@ -143,6 +139,29 @@ static void unknown_rows_are_damage(void **state)
     }
 }
 
+/* Goal: a record is in its index, whatever its row said before. Method: a row that has all of its bits already. */
+static void record_is_added_to_a_row_that_claims_it(void **state)
+{
+    struct fixture *fixture = *state;
+    struct store_key key = index_prefix(INDEX_ACTOR, "ann");
+    uint8_t bits[BLOCK / 8];
+    memset(bits, 0xff, sizeof bits);
+    store_key_append_u64(&key, BLOCK - 1);
+    fixture_found(fixture, 3);
+    fixture_plant_row(fixture, store_key_span(&key), span_of(bits, sizeof bits));
+    const struct result result = fixture_run_as(
+        fixture, "flag.set", "ann", "", "{\"key\": \"PROMPT_MODE\", \"value\": \"full\", \"reason\": \"r\"}");
+    assert_int_not_equal(result.audit_seq, 0);
+
+    const struct store_key prefix = index_prefix(INDEX_ACTOR, "ann");
+    struct view *view = view_open(fixture->fsm);
+    struct seqs found = {0};
+    index_scan(view_reader(view), &prefix, (struct seq_range){result.audit_seq, result.audit_seq + 1}, false,
+               keep_seq, &found);
+    view_close(view);
+    assert_int_equal(found.count, 1);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
@@ -150,6 +169,7 @@ int main(void)
         cmocka_unit_test(index_has_exactly_its_records),
         TEST(blocks_share_rows),
         TEST(unknown_rows_are_damage),
+        TEST(record_is_added_to_a_row_that_claims_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -152,7 +152,9 @@ static void remember_dated(struct store *store, const struct request_name *name,
 {
     struct store_meta *meta = store_meta(store);
     const struct store_key key = dated_key(name->date_ms, name->hash);
-    store_put_record(store, &key, &request_schema, request);
+    struct request kept = *request;
+    kept.expires_ms = 0; /* its key tells */
+    store_put_record(store, &key, &request_schema, &kept);
     if (meta->first_date_ms == 0 || meta->first_date_ms > name->date_ms)
         meta->first_date_ms = name->date_ms;
 }

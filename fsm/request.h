@@ -42,7 +42,7 @@ struct request_name {
 
 struct request { /* as it is kept */
     uint64_t index, term;
-    uint64_t expires_ms; /* in state time */
+    uint64_t expires_ms; /* in state time; 0 for a dated one */
     uint64_t audit_seq, code;
     struct span body_hash; /* SHA-256 of what was asked */
     struct span body;      /* the answer */

@@ -496,6 +496,26 @@ static void dated_requests_need_no_room_and_leave_in_steps(void **state)
     assert_int_equal(next_deadline_ms(fixture), 0);
 }
 
+/* Goal: a dated row with a key of another form is damage: the entry that meets it isn't applied.
+ * Method: a key without its hash, beside a good row that expires. */
+static void dated_row_of_another_form_is_damage(void **state)
+{
+    struct fixture *fixture = *state;
+    struct error error = {0};
+    const struct store_key cut = store_key_u64(REQUEST_ID_NODE, fixture->log->wall_ms + 1);
+    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    define(fixture, "a", dated_id(fixture->log->wall_ms, 1));
+    fixture_plant_row(fixture, store_key_span(&cut), span_text("x"));
+    const uint64_t applied = fixture_describe(fixture).index;
+
+    let_pass(fixture, DATED_KEEP_MS + REQUEST_DEADLINE_MS);
+    fixture_append_command(fixture->log, "tick", "system", "", "{}");
+    assert_int_equal(fsm_apply(fixture->fsm, fixture->log->entries + applied, 1, fixture->results, &error),
+                     ERROR_CORRUPT);
+    assert_int_equal(fixture_describe(fixture).index, applied);
+    assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), 2);
+}
+
 static bool lacks_dated(const struct request_filter *filter, uint64_t date_ms, uint32_t number)
 {
     const struct request_name name = request_name("a", dated_id(date_ms, number));
@@ -552,6 +572,7 @@ int main(void)
         TEST(any_date_is_kept_for_two_minutes),
         TEST(repeat_finds_what_the_table_has),
         TEST(dated_requests_need_no_room_and_leave_in_steps),
+        TEST(dated_row_of_another_form_is_damage),
         TEST(filter_of_dates_speaks_only_of_what_it_saw),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

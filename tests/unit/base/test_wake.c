@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 #include <stdatomic.h>
+#include <string.h>
+#include <sys/resource.h>
 #include <uv.h>
 
 #include "base/wake.h"
@@ -92,11 +94,29 @@ static void closed_one_wakes_nobody(void **state)
     assert_int_equal(scene.woken, 1);
 }
 
+/* Goal: without a descriptor it says why, and leaves nothing in the loop. Method: a limit of none. */
+static void lack_of_descriptors_is_told(void **state)
+{
+    struct scene scene = {0};
+    struct error error = {0};
+    struct rlimit before;
+    (void)state;
+    assert_int_equal(uv_loop_init(&scene.loop), 0);
+    assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){0, before.rlim_max}), 0);
+    const enum error_code code = wake_open(&scene.loop, send_and_close, &scene, &scene.wake, &error);
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
+    assert_int_equal(code, ERROR_IO);
+    assert_non_null(strstr(error.message, "too many open files"));
+    assert_int_equal(uv_loop_close(&scene.loop), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(last_send_is_never_lost),
         cmocka_unit_test(closed_one_wakes_nobody),
+        cmocka_unit_test(lack_of_descriptors_is_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

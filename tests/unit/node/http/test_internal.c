@@ -19,25 +19,32 @@
 #include "base/check.h"
 #include "base/schema/schema.h"
 #include "fsm/result.h"
+#include "node/requests/internal.h"
 #include "node/requests/outcome.h"
 #include "support/texts.h"
 #include "tests/support/http_fixture.h"
 
 /* An encoded flags command, as another node forwards it. */
-static void encode_flag_set(struct http_fixture *self, const char *request_id, struct bytes *out)
+static void encode_set_of(struct http_fixture *self, const char *key, const char *request_id,
+                          struct bytes *out)
 {
     struct error error = {0};
     struct arena arena;
     const struct command_type *type = command_by_name("flag.set");
     arena_init(&arena, 1u << 20);
     void *record = arena_new(&arena, type->schema->bytes);
-    json_t *json = json_pack("{s:s, s:s, s:s}", "key", "PROMPT_MODE", "value", "full", "reason", "why");
+    json_t *json = json_pack("{s:s, s:s, s:s}", "key", key, "value", "full", "reason", "why");
     assert_int_equal(schema_from_json(type->schema, json, &arena, record, &error), ERROR_OK);
     assert_int_equal(
         command_encode(type, request_id, "oncall", service_wall_ms(self->service), record, out, &error),
         ERROR_OK);
     json_decref(json);
     arena_done(&arena);
+}
+
+static void encode_flag_set(struct http_fixture *self, const char *request_id, struct bytes *out)
+{
+    encode_set_of(self, "PROMPT_MODE", request_id, out);
 }
 
 static struct http_answer post_bytes(struct http_fixture *self, const char *path, const struct bytes *body)
@@ -445,6 +452,44 @@ static void several_commands_have_an_outcome_each(void **state)
     bytes_done(&several);
 }
 
+/* Goal: outcomes for which the answer has no room are unknown, so that their sender asks again, and it can read that answer.
+ * Method: as many commands as may come at once, on a flag with a long default. */
+static void outcomes_beyond_the_room_are_unknown(void **state)
+{
+    struct http_fixture *self = *state;
+    struct arena arena;
+    struct bytes command, several;
+    uint32_t whole = 0;
+    arena_init(&arena, 4 * OUTCOME_BYTES_MAX);
+    bytes_init(&command, 0);
+    bytes_init(&several, 0);
+    struct http_answer answer = fixture_send(
+        self, "PUT", "/v1/flags/long/definition",
+        arena_printf(&arena, "{\"type\": \"string\", \"default\": \"%016000d\", \"safe\": \"\"}", 0));
+    assert_status(&answer, 201);
+    http_answer_done(&answer);
+    encode_set_of(self, "long", "k-1", &command);
+    for (uint32_t i = 0; i < SEVERAL_MAX; i++)
+        several_append(&several, bytes_span(&command));
+
+    answer = post_bytes(self, "/v1/internal/changes", &several);
+    assert_status(&answer, 200);
+    assert_in_range(answer.body_bytes, OUTCOME_BYTES_MAX - 16384, INTERNAL_BODY_MAX);
+    struct span rest = span_of(answer.body, answer.body_bytes), packed;
+    for (uint32_t i = 0; i < SEVERAL_MAX; i++) {
+        struct outcome outcome;
+        assert_true(several_next(&rest, &packed));
+        assert_int_equal(outcome_decode(packed, &arena, &outcome, NULL), ERROR_OK);
+        whole += outcome.error == ERROR_OK;
+        assert_int_equal(outcome.error, i < whole ? ERROR_OK : ERROR_UNKNOWN);
+    }
+    assert_in_range(whole, 100, SEVERAL_MAX - 1);
+    http_answer_done(&answer);
+    bytes_done(&several);
+    bytes_done(&command);
+    arena_done(&arena);
+}
+
 static void assert_malformed(struct http_fixture *self, const struct bytes *several)
 {
     struct http_answer answer = post_bytes(self, "/v1/internal/changes", several);
@@ -489,6 +534,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(port_in_use_and_bad_addresses, http_set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(brackets_are_ipv6, http_set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(several_commands_have_an_outcome_each, http_set_up, http_tear_down),
+        cmocka_unit_test_setup_teardown(outcomes_beyond_the_room_are_unknown, http_set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(several_commands_are_refused_together, http_set_up, http_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

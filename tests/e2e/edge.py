@@ -198,6 +198,12 @@ def text_of(path: pathlib.Path) -> str:
     return path.read_text() if path.exists() else ""
 
 
+def listens(path: pathlib.Path) -> bool:
+    """A socket's file is there before anybody listens, and stays when its owner is killed: only a connection tells."""
+    with socket.socket(socket.AF_UNIX) as client:
+        return client.connect_ex(str(path)) == 0
+
+
 class Host:
     """A folder with an edged in it. Whatever it leaves running is ended with the test."""
 
@@ -222,9 +228,8 @@ class Host:
             self.wait_started()
 
     def listens(self) -> bool:
-        """The socket opens last, after the ports. An agent that was killed leaves its file, so only a connection tells."""
-        with socket.socket(socket.AF_UNIX) as client:
-            return client.connect_ex(str(self.state / "ctl.sock")) == 0
+        """The socket opens last, after the ports."""
+        return listens(self.state / "ctl.sock")
 
     def wait_started(self) -> None:
         wait_for("the agent to listen, or to end", lambda: self.listens() or self.process and self.process.poll() is not None)

@@ -10,6 +10,7 @@ import sys
 import tempfile
 import types
 
+from edge import listens
 from harness import BIN, ROOT, Skip, main, wait_for
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))
@@ -131,7 +132,7 @@ def test_what_hosts_must_not_run_is_seen():
         try:
             version = hosts.build("1.0")
             host.start()
-            wait_for("the agent", (host.folder / "ctl.sock").exists)
+            wait_for("the agent", lambda: listens(host.folder / "ctl.sock"))
             subprocess.run([str(BIN / "edgectl"), "--socket", str(host.folder / "ctl.sock"), "activate", str(version.archive)],
                            check=True, timeout=60)
             assert hosts.look() == [] and hosts.runs == {"h1": "1.0"}, hosts.look()

@@ -248,8 +248,8 @@ def opened_elsewhere(here: Place, there: Place) -> None:
     here.end("edged")
     bring("/root/agent", here, there, "/root/agent-moved")
     there.start("edged", {**agent, "name": "web-1", "state_dir": "/root/agent-moved"})
-    wait_for("the agent", there.where.path("/root/agent-moved/ctl.sock").exists)
-    said = there.where.run(f"{PROGRAMS}/edgectl", "--socket", "/root/agent-moved/ctl.sock", "relay", "status", "--output", "json").stdout
+    status = (f"{PROGRAMS}/edgectl", "--socket", "/root/agent-moved/ctl.sock", "relay", "status", "--output", "json")
+    said = wait_for("the agent's answer", lambda: there.where.run(*status, check=False).stdout)
     assert json.loads(said)["queue_depth"]["total"] == 3, said
     there.end("edged")
 

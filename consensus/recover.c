@@ -115,9 +115,13 @@ enum error_code consensus_command(struct consensus *self, uint64_t index, struct
                          " and stored what came of it (it is at %" PRIu64 "): that entry doesn't end it",
                          index, self->applied_index);
     if (index < log_first_index(self->log) || index > log_last_index(self->log))
-        return error_set(error, ERROR_NOT_FOUND,
-                         "the log has no entry %" PRIu64 ": it goes from %" PRIu64 " to %" PRIu64, index,
-                         log_first_index(self->log), log_last_index(self->log));
+        return error_set(
+            error, ERROR_NOT_FOUND,
+            "the log has no entry %" PRIu64 ": it goes from %" PRIu64 " to %" PRIu64 "%s", index,
+            log_first_index(self->log), log_last_index(self->log),
+            index > log_last_index(self->log)
+                ? ". If the other nodes have it, this one was behind and needs nothing: start it with them"
+                : "");
     code = log_read(self->log, index, 1, &entries, &count, error);
     if (code != ERROR_OK)
         return code;

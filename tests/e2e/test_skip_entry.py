@@ -35,18 +35,18 @@ def tell(node: Node, index: int, reason: str) -> None:
 
 @contextlib.contextmanager
 def ended_cluster() -> Iterator[tuple[Cluster, int]]:
-    """Its nodes are stopped, and each start would end at the entry with that index."""
+    """Its nodes are stopped, and each start would end at the entry with that index. The last node is behind, and hasn't got it yet."""
     with Cluster(3) as cluster:
         assert cluster.client().change("PUT", "/v1/flags/kept/definition", DEFINITION).status == 201
         for node in cluster.nodes:
             node.kill()
             node.program = NEXT
-        for node in cluster.nodes:
+        for node in cluster.nodes[:2]:
             node.start()
         leader = cluster.wait_ready()
         with contextlib.suppress(OSError, http.client.HTTPException):
             leader.ask("PUT", f"/v1/flags/{DEADLY}/definition", DEFINITION, {"Idempotency-Key": "deadly"}, timeout_s=20)
-        wait_for("the majority to end", lambda: sum(node.process.poll() is not None for node in cluster.nodes) >= 2)
+        wait_for("the leader to end", lambda: leader.process.poll() is not None)
         last = leader.log().splitlines()[-1]
         found = re.search(r"ended while it applied entry (\d+)\. .*autonomyd recover skip-entry \1 --config", last)
         assert found, last
@@ -63,22 +63,24 @@ def events(cluster: Cluster) -> list[tuple[str, str, str]]:
 
 def test_a_cluster_that_one_entry_ends_starts_again_without_it() -> None:
     with ended_cluster() as (cluster, index):
-        first = cluster.nodes[0]
+        *told, behind = cluster.nodes
+        first = told[0]
         assert any(f"recover skip-entry {index} " in force_quorum(node) for node in cluster.nodes), "it would help nothing"
         shown = skip(first, index, "--dry-run")
         assert "flag.define" in shown and "tester@example.com" in shown and "deadly" in shown, shown
         assert "the log has no entry" in skip(first, index + 1000, "--dry-run", code=1)
         assert "--reason TEXT is required" in skip(first, index, "--yes", code=2)
-        for node in cluster.nodes:
+        for node in told:
             tell(node, index, f"it ends {node.name}")  # each in other words
+        assert "was behind and needs nothing" in skip(behind, index, "--operator", "oncall@example.com", "--reason", "too", "--yes", code=1)
         assert "is skipped already" in skip(first, index, "--dry-run")
         for node in cluster.nodes:
             node.start()
         leader = cluster.wait_ready()
         assert "lock" in skip(leader, index, "--dry-run", code=3)
-        wait_for("all reasons on record", lambda: len(events(cluster)) == 4)
+        wait_for("all reasons on record", lambda: len(events(cluster)) == 3)
         assert events(cluster)[0] == ("denied", "tester@example.com", None)
-        assert {event[2] for event in events(cluster)[1:]} == {f"it ends {node.name}" for node in cluster.nodes}
+        assert {event[2] for event in events(cluster)[1:]} == {f"it ends {node.name}" for node in told}
         cluster.wait_equal()
         assert leader.ask("GET", "/v1/flags/kept").status == 200 and leader.ask("GET", f"/v1/flags/{DEADLY}").status == 404
         again = leader.ask("PUT", f"/v1/flags/{DEADLY}/definition", DEFINITION, {"Idempotency-Key": "deadly"})
@@ -89,20 +91,20 @@ def test_a_cluster_that_one_entry_ends_starts_again_without_it() -> None:
 
 def test_a_node_that_was_not_told_is_fenced() -> None:
     with ended_cluster() as (cluster, index):
-        *told, forgotten = cluster.nodes
-        for node in told:
-            tell(node, index, "it ends them all")
-        told[0].start()
-        wait_for("one that was told to answer", told[0].status)
+        told, forgotten, behind = cluster.nodes
+        tell(told, index, "it ends them all")
+        told.start()
+        wait_for("the one that was told to answer", told.status)
         late = skip(forgotten, index, "--operator", "oncall@example.com", "--reason", "late", "--yes", code=1)
         assert " answers (" in late and "stop every node first" in late, late
         forgotten.program = "autonomyd"  # which survives the entry
-        for node in cluster.nodes[1:]:
-            node.start()
+        behind.start()
+        wait_for("a leader without the one that was forgotten", cluster.leader)
+        forgotten.start()
         wait_for("the fence", lambda: "this node is fenced" in forgotten.log())
         assert f"entry {index} was skipped on n" in forgotten.log()
         leader = wait_for("the others to go on", cluster.leader)
-        assert leader in told and leader.ask("GET", f"/v1/flags/{DEADLY}").status == 404
+        assert leader in (told, behind) and leader.ask("GET", f"/v1/flags/{DEADLY}").status == 404
 
 
 main(globals())

@@ -53,12 +53,12 @@ def watch(sites: list[Site]) -> tuple[dict[str, list[tuple[float, int]]], dict[s
 
 
 def check_order(hub: Site, name: str) -> None:
-    """Workers send side by side, so it is the tenths that come in their order."""
+    """Two workers send side by side, each up to 10 s of the line at once. Only files that are further apart come in their order."""
     def arrival(stream: str, numbers: range) -> float:
         return statistics.median((hub.inbox / name / stream / f"{i:06}").stat().st_ctime for i in numbers)
     assert len(hub.arrived(name, "alarms")) == URGENT and len(hub.arrived(name, "logs")) == FILES - URGENT
-    times = [arrival("alarms", range(URGENT)), arrival("logs", range(4 * URGENT, 5 * URGENT)), arrival("logs", range(8 * URGENT, 9 * URGENT))]
-    assert times == sorted(times), (name, times)
+    first, middle, last = (arrival("logs", range(tenth * URGENT, (tenth + 1) * URGENT)) for tenth in (0, 4, 8))
+    assert arrival("alarms", range(URGENT)) < middle and first < last and (middle < last or not FULL_SIZE), (name, first, middle, last)
 
 
 def test_sites_share_the_line_and_know_how_long_it_takes() -> None:

@@ -334,12 +334,23 @@ class Cluster:
                 self.security.issue(leader, who)
         return leader
 
+    def leaders_index(self):
+        """What the leader has applied at this moment, which its status may not show yet; 0 if no leader tells."""
+        try:
+            answer = (leader := self.leader()) and leader.ask("GET", "/v1/flags/SANDBOX_MODE?consistency=stale", timeout_s=5)
+        except (OSError, http.client.HTTPException):
+            return 0
+        return int(answer.headers["X-Autonomy-Index"]) if answer and answer.status == 200 else 0
+
     def wait_equal(self):
-        """Every living node applied the same index and has the same digest there."""
+        """Every living node applied the same index, with all that was acknowledged before this call, and has the same digest there."""
+        acknowledged = self.leaders_index()
+
         def equal():
-            seen = {(s["applied_index"], s["state_digest"]) for s in self.statuses().values()}
+            statuses = self.statuses().values()
+            seen = {(s["applied_index"], s["state_digest"]) for s in statuses}
             alive = sum(1 for n in self.nodes if n.process and n.process.poll() is None)
-            return len(seen) == 1 and len(self.statuses()) == alive
+            return len(seen) == 1 and len(statuses) == alive and min(seen)[0] >= acknowledged
         wait_for("equal digests on all nodes", equal)
 
     def client(self):

@@ -343,7 +343,7 @@ class Cluster:
         return int(answer.headers["X-Autonomy-Index"]) if answer and answer.status == 200 else 0
 
     def wait_equal(self):
-        """Every living node applied the same index, with all that was acknowledged before this call, and has the same digest there."""
+        """Every living node applied the same index and has the same digest there. If a leader tells its index, it is at least that one."""
         acknowledged = self.leaders_index()
 
         def equal():

@@ -21,13 +21,14 @@ FULL_SIZE = SITES * FILES >= 100_000
 FILE_BYTES = 2_000 if FULL_SIZE else 10_000
 RATE = 1_000_000 if FULL_SIZE else 500_000  # slow enough that the line is the bound on a busy machine, too
 URGENT = FILES // 10
+WORKERS = 2 if FULL_SIZE else 1  # at the small size one batch can hold half of the files, and overtake another
 
 
 def make_site(name: str, port: int) -> Site:
     site = Site(name)
     (site.folder / "token").write_text(token_of(name))
     site.change(peers=[{"name": "hub", "url": f"http://127.0.0.1:{port}", "token_file": str(site.folder / "token")}],
-                priority=["alarms"], workers=2)
+                priority=["alarms"], workers=WORKERS)
     return site
 
 
@@ -53,12 +54,12 @@ def watch(sites: list[Site]) -> tuple[dict[str, list[tuple[float, int]]], dict[s
 
 
 def check_order(hub: Site, name: str) -> None:
-    """Two workers send side by side, each up to 10 s of the line at once. Only files that are further apart come in their order."""
+    """Workers send side by side, so it is the tenths that come in their order."""
     def arrival(stream: str, numbers: range) -> float:
         return statistics.median((hub.inbox / name / stream / f"{i:06}").stat().st_ctime for i in numbers)
     assert len(hub.arrived(name, "alarms")) == URGENT and len(hub.arrived(name, "logs")) == FILES - URGENT
-    first, middle, last = (arrival("logs", range(tenth * URGENT, (tenth + 1) * URGENT)) for tenth in (0, 4, 8))
-    assert arrival("alarms", range(URGENT)) < middle and first < last and (middle < last or not FULL_SIZE), (name, first, middle, last)
+    times = [arrival("alarms", range(URGENT)), arrival("logs", range(4 * URGENT, 5 * URGENT)), arrival("logs", range(8 * URGENT, 9 * URGENT))]
+    assert times == sorted(times), (name, times)
 
 
 def test_sites_share_the_line_and_know_how_long_it_takes() -> None:

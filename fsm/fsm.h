@@ -346,7 +346,7 @@ void view_pass_time(struct view *self, uint64_t time_ms);
 
 /* --- what the leader must do next --- */
 
-#define FSM_DEADLINE_SWEEP 1u /* pruned records wait to be deleted: soon, a bounded number a tick */
+#define FSM_DEADLINE_SWEEP 1u /* work waits, like hosts to compare: soon, a bounded part in each tick */
 /** The state's earliest deadline (soak end, start_at, stuck threshold, request expiry, pruned records) in
  * state time; 0: none. */
 uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms);

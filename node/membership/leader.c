@@ -16,8 +16,7 @@
 #include "node/requests/status.h"
 
 #define CLOCK_PARTED_MS  3000u /* a new leader has yet to hear what the others' clocks show */
-#define TICK_AGAIN_MS    1000u /* when a tick left its deadline standing */
-#define SWEEP_AGAIN_MS   50u   /* while pruned records are deleted: a tick of some milliseconds in so many */
+#define TICK_AGAIN_MS    1000u /* between two ticks for deadlines; work that waits gets one in each turn */
 #define ADOPT_ACTION_MS  2000u /* an open action is left to its operation for so long */
 #define ACTIONS_ARENA    (1u << 20)
 #define EPOCHS_LOOKED_AT 1000u
@@ -75,7 +74,7 @@ static void tick(struct leader *self)
 {
     struct service *service = self->service;
     uint64_t now = clock_now_ms(&service->clock);
-    if (self->ticking || now < self->tick_again_ms || service->copy) /* its plans stay as they were */
+    if (self->ticking || service->copy) /* its plans stay as they were */
         return;
     if (self->deadline_index != service->applied_index) {
         struct view *view = state_view(service->state);
@@ -85,8 +84,12 @@ static void tick(struct leader *self)
     }
     if (self->deadline_ms == 0 || self->deadline_ms > consensus_time_ms(service->consensus))
         return;
+    if (self->deadline_ms != FSM_DEADLINE_SWEEP) {
+        if (now < self->tick_again_ms)
+            return;
+        self->tick_again_ms = now + TICK_AGAIN_MS;
+    }
     self->ticking = true;
-    self->tick_again_ms = now + (self->deadline_ms == FSM_DEADLINE_SWEEP ? SWEEP_AGAIN_MS : TICK_AGAIN_MS);
     json_t *body = json_pack("{s:I}", "stuck_after_ms", (json_int_t)service->config->rollout_stuck_after_ms);
     change_by_node(service, "tick", "", SYSTEM_PRINCIPAL, body, on_ticked, self);
 }

@@ -62,8 +62,13 @@ static bool find_remains(struct inquiry *self, const struct plan *plan, const ch
         finding.text = SAY(self, "%s, but there is no word from %s, where %s may still run.", what,
                            names_text(&remains.unheard, self->arena), plan->artifact.version);
     } else if (unseen > 0 || (unseen_unlikely > 0 && inquiry_fleet_has(self, HEALTH_SILENT)) ||
-               plan_exposed(plan) > 0 || plan_round_waits(self->reader, plan->artifact.name)) {
+               plan_exposed(plan) > 0) {
         finding.text = SAY(self, "%s, but not all of its hosts have been looked at.", what);
+    } else if (plan_round_waits(self->reader, plan->artifact.name)) {
+        finding.text =
+            SAY(self, "%s, but hosts are being compared with the plans of %s. That ends by itself.", what,
+                plan->artifact.name);
+        finding.command = SAY(self, "autonomy incident check --incident %" PRIu64, self->incident->id);
     } else {
         return false;
     }

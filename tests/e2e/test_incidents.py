@@ -78,6 +78,7 @@ def test_kill_switch_runbook_from_alarm_to_review() -> None:
         publish(cluster, mended, "1", CANARY, {**MONITOR, "watch_ms": 3000, "switch": "none"})
         wait_for("the monitor of the fix", lambda: has_passed(cluster, "p-3"))
         assert "plan p-3" in wait_met(cluster, "fixed")["text"]
+        wait_met(cluster, "stopped")  # the end of p-3 has the hosts compared again
         cli(env, "kill-switch", "reset", "DISABLE_NEW", "--reason", "3 is out", "--approver", LEAD, "--root-cause", "a leak", "--force")
         cli(env, "incident", "attach", f"review={REVIEW}")
 

@@ -117,6 +117,20 @@ static void version_of_another_plan_counts_and_a_newer_one_ends_it(void **state)
     expect(self, "stopped", MET, "replaced by a newer one");
 }
 
+static void change_of_another_plan_makes_it_unknown_for_a_tick(void **state)
+{
+    struct fixture *self = *state;
+    release_bad(self);
+    act(self, "bad", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    open_with(self, "'plan/bad'");
+    publish(self, "next", "3", "1", ONE_STAGE);
+    assert_string_equal(expect(self, "stopped", UNKNOWN, "being compared with the plans of web").command,
+                        "autonomy incident check --incident 1");
+    tick(self);
+    expect(self, "stopped", MET, "no host runs 2");
+}
+
 static void hosts_beyond_the_bound_are_counted(void **state)
 {
     struct fixture *self = *state;
@@ -614,6 +628,7 @@ int main(void)
         incident_test(plan_is_stopped_when_no_host_runs_it),
         incident_test(silent_host_may_have_taken_its_offer),
         incident_test(version_of_another_plan_counts_and_a_newer_one_ends_it),
+        incident_test(change_of_another_plan_makes_it_unknown_for_a_tick),
         incident_test(hosts_beyond_the_bound_are_counted),
         incident_test(host_that_failed_after_it_activated_still_runs_it),
         incident_test(hosts_beyond_the_bound_are_fine_only_if_all_are),

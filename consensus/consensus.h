@@ -114,8 +114,8 @@ struct consensus_options {
      * (a time that has passed: in the next turn, never inside this call). Replaces what was asked before;
      * CONSENSUS_NEVER cancels. */
     void (*set_timer)(void *context, uint64_t at_ms);
-    /** Role, leader, term, readiness, quorum, membership, or who is in contact changed. Never inside a call
-     * of this header. */
+    /** Role, leader, term, readiness (the leader's, too), quorum, membership, or who is in contact changed.
+     * Never inside a call of this header. */
     void (*on_change)(void *context);
     /** The node can't go on (failed disk, broken invariant): acknowledge nothing more, exit with a status the
      * supervisor restarts. ERROR_DENIED: the cluster goes on without this node, in a later generation, or

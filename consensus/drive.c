@@ -272,17 +272,18 @@ static void give_up(struct consensus *self)
     self->options.on_fatal(self->options.context, &self->failure);
 }
 
-/* Readiness, quorum, who takes commands, and one bit for each member that is in contact. */
+/* Readiness here and of the leader, quorum, who takes commands, and one bit for each member that is in contact. */
 static uint32_t worth_telling(const struct consensus *self)
 {
     const struct configuration *configuration = self->seen.configuration;
     uint32_t bits = (uint32_t)consensus_ready(self) | (uint32_t)self->contact.quorum << 1 |
-                    (uint32_t)(self->handover.phase == HANDOVER_SENT) << 2;
+                    (uint32_t)(self->handover.phase == HANDOVER_SENT) << 2 |
+                    (uint32_t)(self->leader_ready_term == self->seen.term) << 3;
 
     for (uint32_t i = 0; i < configuration->count; i++)
         if (contact_reachable(&self->contact, configuration->members[i].node_id, self->seen.role,
                               consensus_now(self)))
-            bits |= 8u << i;
+            bits |= 16u << i;
     return bits;
 }
 

@@ -54,6 +54,17 @@ def test_twenty_failovers_under_load_fail_no_write():
         assert len(leaders) == 1, leaders
 
 
+def test_who_has_handed_over_knows_at_once_that_the_cluster_takes_writes():
+    with Cluster(3) as cluster:
+        for _ in range(5):
+            cluster.wait_equal()
+            old = cluster.wait_leader()
+            answer = old.ask("POST", "/v1/ha/failover", {"reason": "r"}).json()
+            status = old.status()
+            assert status["leader"]["epoch"] == answer["new_epoch"] and status["leader"]["acquired_at"], status
+            assert status["quorum"]["write_ready"], status
+
+
 def test_failover_leaves_its_records_and_closes_the_epoch():
     with Cluster(3) as cluster:
         old = cluster.wait_leader()

@@ -98,7 +98,7 @@ enum cli_exit run_level_raise(struct cli *cli)
     else if (exit == CLI_DONE && nothing)
         fprintf(cli->out,
                 "nothing to raise: the cluster is at level %lld, which is all that its members "
-                "understand\n",
+                "understand by their last reports\n",
                 (long long)to);
     else if (exit == CLI_DONE)
         fprintf(cli->out, "the cluster would be raised from level %s to %lld\n",

@@ -245,6 +245,14 @@ class Node:
         except (OSError, http.client.HTTPException, ValueError):
             return None
 
+    def voters_on_record(self):
+        """Their names, as this node's state has them; none while it doesn't tell."""
+        try:
+            answer = self.ask("GET", "/v1/ha/level?consistency=stale", timeout_s=5)
+        except (OSError, http.client.HTTPException):
+            return set()
+        return {m["name"] for m in answer.json()["members"] if m["role"] == "voter"} if answer.status == 200 else set()
+
 
 class Cluster:
     def __init__(self, nodes=3, extra="", folder=None, secure=SECURE):
@@ -313,7 +321,8 @@ class Cluster:
 
     def wait_ready(self):
         """A write-ready leader that has every living node in contact, and all of them know of each other as voters: a leader
-        lists a new voter before the others have heard of it, and would leave too few who know it if it died then."""
+        lists a new voter before the others have heard of it, and would leave too few who know it if it died then. Commands
+        go by the state's record of the roles, which follows later still."""
         alive = {n.name for n in self.nodes if n.process and n.process.poll() is None}
 
         def ready():
@@ -326,7 +335,8 @@ class Cluster:
             voters = {n.name: {m["name"]: m["reachable"] for m in (n.status() or {}).get("members", []) if m["role"] == "voter"}
                       for n in self.nodes if n.name in alive}
             in_contact = all(voters[leader.name].get(name) for name in alive)
-            return leader if in_contact and all(alive <= set(seen) for seen in voters.values()) else None
+            known = in_contact and all(alive <= set(seen) for seen in voters.values())
+            return leader if known and alive <= leader.voters_on_record() else None
 
         leader = wait_for("every node a voter in contact", ready)
         if self.security:

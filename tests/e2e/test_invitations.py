@@ -139,7 +139,8 @@ def test_invitations_count_from_level_3() -> None:
         for name in ("a", "b"):
             try_join(cluster, name, words)
         assert "nothing was ended" in autonomyd("invite", "--dir", node.folder, "--end-all", code=1).stderr
-        wait_for("level 3", lambda: cli(cli_env(cluster), "ha", "level", "raise", "--reason", "r", check=False).returncode == 0)
+        wait_for("the node's report of its build", lambda: node.ask("GET", "/v1/ha/level").json()["possible"] >= 3)
+        cli(cli_env(cluster), "ha", "level", "raise", "--reason", "r")
         try_join(cluster, "c", words)
         assert "used up" in try_join(cluster, "d", words, 1).stderr
         try_join(cluster, "d", first)

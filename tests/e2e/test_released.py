@@ -195,8 +195,9 @@ class Load:
 
 
 def understands_more(node: Node) -> bool:
-    """The build has a level that the cluster is not at yet: the node has reported it."""
-    wait_for("the node's report", lambda: ask(node, "/v1/ha/level")["members"])
+    """The build has a level that the cluster is not at yet. Until the node has reported it, the state has the release's."""
+    version = subprocess.run([str(BIN / node.program), "--version"], capture_output=True, text=True, check=True).stdout.split()[1]
+    wait_for("the node's report", lambda: [member["version"] for member in ask(node, "/v1/ha/level")["members"]] == [version])
     level = ask(node, "/v1/ha/level")
     return bool(level["possible"] > level["level"])
 

@@ -175,7 +175,7 @@ def test_log_in_work_and_lose_a_laptop():
         assert denied.returncode == 4 and re.search("bob@example.com may not .* ann@example.com can give the role", denied.stderr), denied
         cli(bob, "rbac", "break-glass", "--reason", "nobody else answers tonight")
         cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r")
-        assert "bob@example.com" in cli(env, "ha", "status").stdout
+        wait_for("the status to name him", lambda: "bob@example.com" in cli(env, "ha", "status").stdout)
         cli(env, "rbac", "acknowledge", "bob@example.com")
         assert cli(bob, "flags", "set", "SANDBOX_MODE=none", "--reason", "r", check=False).returncode == 4
         hurry = {"AUTONOMY_RBAC_BREAK_GLASS": "1", **bob}

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import time
 
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from terminal import Terminal
@@ -102,6 +103,19 @@ def fits_every_size(env):
     wait_for("a look that is answered in time", looks_as_text)
 
 
+def quits_in_the_middle_of_a_look(cluster, env):
+    """The look that was cut short doesn't count as one that nobody answered. One that ran out of time was on the screen."""
+    with Terminal(["top", "--interval", "1s"], env) as top:
+        top.wait_for("everything", shows_all)
+        for node in cluster.nodes:
+            node.kill(signal.SIGSTOP)
+        time.sleep(1.1)
+        top.type("q")
+        assert top.end() == 0 or "no node answers" in top.plain(), top.plain()
+        for node in cluster.nodes:
+            node.kill(signal.SIGCONT)
+
+
 def says_when_nobody_answers(cluster, env):
     with Terminal(["top", "--interval", "200ms"], env) as top:
         top.wait_for("everything", shows_all)
@@ -163,6 +177,7 @@ def test_top_shows_the_cluster_through_a_leaders_death_and_gives_the_terminal_ba
         fits_every_size(env)
         follows_a_dead_leader(cluster, env)
         says_when_nobody_answers(cluster, env)
+        quits_in_the_middle_of_a_look(cluster, env)
 
 
 main(globals())

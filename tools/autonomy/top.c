@@ -91,7 +91,8 @@ static enum cli_exit run_looks(struct show *self, uint64_t count)
     arena_init(&kept, CLI_MEMORY_MAX);
     for (uint64_t looks = 0; (count == 0 || looks < count) && !self->quit && !ferror(cli->out);) {
         uint64_t next_ms = clock_monotonic_ms() + self->top.interval_ms;
-        answered = look_once(self, !first, &kept);
+        const bool has_answer = look_once(self, !first, &kept);
+        answered = self->quit ? answered : has_answer; /* who quits cuts the look short */
         looks += first ? 0 : 1;
         first = false;
         if (count == 0 || looks < count)

@@ -79,6 +79,7 @@ def test_each_change_is_seen_refused_and_mended() -> None:
         limits = current / "etc/limits"
         assert "tools 1 is as it was unpacked" in edgectl(host, "verify", "tools")
         assert "nothing to put back" in edgectl(host, "doctor", "--repair")
+        host.wait_verified("tools")  # with nothing to put back, it doesn't wait for the look that it asked for
         for name, (fault, change) in CHANGES.items():
             change(limits)
             said = edgectl(host, "verify", code=1)

@@ -245,13 +245,13 @@ class Node:
         except (OSError, http.client.HTTPException, ValueError):
             return None
 
-    def voters_on_record(self):
-        """Their names, as this node's state has them; none while it doesn't tell."""
+    def record(self):
+        """Members and index as its state has them at this moment, which its status may not show yet; None while it doesn't tell."""
         try:
             answer = self.ask("GET", "/v1/ha/level?consistency=stale", timeout_s=5)
         except (OSError, http.client.HTTPException):
-            return set()
-        return {m["name"] for m in answer.json()["members"] if m["role"] == "voter"} if answer.status == 200 else set()
+            return None
+        return {**answer.json(), "index": int(answer.headers["X-Autonomy-Index"])} if answer.status == 200 else None
 
 
 class Cluster:
@@ -336,7 +336,8 @@ class Cluster:
                       for n in self.nodes if n.name in alive}
             in_contact = all(voters[leader.name].get(name) for name in alive)
             known = in_contact and all(alive <= set(seen) for seen in voters.values())
-            return leader if known and alive <= leader.voters_on_record() else None
+            record = known and leader.record()
+            return leader if record and alive <= {m["name"] for m in record["members"] if m["role"] == "voter"} else None
 
         leader = wait_for("every node a voter in contact", ready)
         if self.security:
@@ -344,23 +345,18 @@ class Cluster:
                 self.security.issue(leader, who)
         return leader
 
-    def leaders_index(self):
-        """What the leader has applied at this moment, which its status may not show yet; 0 if no leader tells."""
-        try:
-            answer = (leader := self.leader()) and leader.ask("GET", "/v1/flags/SANDBOX_MODE?consistency=stale", timeout_s=5)
-        except (OSError, http.client.HTTPException):
-            return 0
-        return int(answer.headers["X-Autonomy-Index"]) if answer and answer.status == 200 else 0
-
     def wait_equal(self):
-        """Every living node applied the same index and has the same digest there. If a leader tells its index, it is at least that one."""
-        acknowledged = self.leaders_index()
+        """Every living node applied the same index and has the same digest there, and it is no older than what any of them has now."""
+        def living():
+            return [n for n in self.nodes if n.process and n.process.poll() is None]
+
+        records = wait_for("the index of each node", lambda: all(found := [n.record() for n in living()]) and found)
+        newest = max(record["index"] for record in records)
 
         def equal():
             statuses = self.statuses().values()
             seen = {(s["applied_index"], s["state_digest"]) for s in statuses}
-            alive = sum(1 for n in self.nodes if n.process and n.process.poll() is None)
-            return len(seen) == 1 and len(statuses) == alive and min(seen)[0] >= acknowledged
+            return len(seen) == 1 and len(statuses) == len(living()) and min(seen)[0] >= newest
         wait_for("equal digests on all nodes", equal)
 
     def client(self):

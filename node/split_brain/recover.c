@@ -45,6 +45,7 @@ struct recovery {
     char name[NAME_BYTES_MAX + 1], url[ADDRESS_BYTES_MAX];
     bool accused;    /* something speaks against it */
     bool name_taken; /* by another member */
+    bool unanswered; /* an order to join anew went out, and it may or may not have taken it */
     bool continues;  /* without this request: what is told is no failure */
 };
 
@@ -236,25 +237,30 @@ static bool has_joined(const struct service *service, const char *name, uint64_t
     return member && member->node_id != old_id && member->connected;
 }
 
+static bool is_late(const struct operation *operation)
+{
+    return clock_now_ms(&operation->service->clock) + LATE_MS >= operation->waiter.deadline_ms;
+}
+
 static void joined_poll(struct operation *operation)
 {
     struct service *self = operation->service;
     const char *name = own(operation)->name;
     if (!leads(self))
         operation->poll = outcome_poll;
-    else if (own(operation)->name_taken)
+    else if (own(operation)->name_taken && !own(operation)->unanswered)
         end(operation, true,
             "%s is archiving its data, but another member has the same name; give the node a new name in its "
             "configuration, and it joins",
             name);
     else if (has_joined(self, name, own(operation)->node_id))
         end(operation, true, "%s has archived its data and joined again", name);
-    else if (clock_now_ms(&self->clock) + LATE_MS >= operation->waiter.deadline_ms) {
+    else if (is_late(operation)) {
         own(operation)->continues = true;
-        end(operation, false,
-            "%s was told to archive its data and join again, and isn't done yet. It continues by itself; see "
-            "autonomy ha members list",
-            name);
+        end(operation, false, "%s was told to archive its data and join again, %s", name,
+            own(operation)->unanswered
+                ? "and didn't answer. Repeat this unless it comes back; see autonomy ha members list"
+                : "and isn't done yet. It continues by itself; see autonomy ha members list");
     }
 }
 
@@ -268,30 +274,35 @@ static void tell_poll(struct operation *operation)
     tell(operation);
 }
 
+/* A node that hangs up may be restarting because of the order, or because it was fenced just before. So it is told again: the
+ * order names its id, and once it has obeyed it has another, which is a conflict. */
 static void on_told(void *context, const struct client_answer *answer)
 {
     struct operation *operation = context;
+    struct recovery *recovery = own(operation);
     const uint64_t now_ms = clock_now_ms(&operation->service->clock);
-    const bool is_away = answer->error != ERROR_OK || answer->status == 503;
+    const bool answered = answer->error == ERROR_OK;
     struct error error = {0};
     json_t *json = NULL;
     operation->call = NULL;
-    if (answer->error != ERROR_OK ? answer->sent
-                                  : answer->status < 300) { /* it may end before it has answered */
-        operation->poll = joined_poll;
-        return;
-    }
-    if (is_away &&
-        now_ms < own(operation)->started_ms + 2 * (uint64_t)STARTS_MS) { /* it was fenced just now */
-        own(operation)->again_ms = now_ms + LOOK_AGAIN_MS;
-        operation->poll = tell_poll;
-        return;
-    }
-    if (answer->error == ERROR_OK && json_parse(answer->body, &json, &error) != ERROR_OK)
+    if (answered && json_parse(answer->body, &json, &error) != ERROR_OK)
         json = NULL;
-    const char *why = answer->error != ERROR_OK ? answer->message : text_of(json, "detail");
-    end(operation, false,
-        "the node was removed from the membership, but it didn't take the order to join again: %.300s", why);
+    const char *code = text_of(json, "code");
+    const bool is_unknown = answered ? strcmp(code, "unknown") == 0 : answer->sent;
+    const bool is_away = !answered || is_unknown || answer->status == 503;
+    const bool has_obeyed = recovery->unanswered && strcmp(code, "conflict") == 0;
+    const bool is_taken = has_obeyed || (answered && answer->status < 300);
+    recovery->unanswered = !is_taken && (recovery->unanswered || is_unknown);
+    if (is_away && now_ms < recovery->started_ms + 2 * (uint64_t)STARTS_MS && !is_late(operation)) {
+        recovery->again_ms = now_ms + LOOK_AGAIN_MS;
+        operation->poll = tell_poll;
+    } else if (is_taken || recovery->unanswered) {
+        operation->poll = joined_poll;
+    } else {
+        end(operation, false,
+            "the node was removed from the membership, but it didn't take the order to join again: %.300s",
+            answered ? text_of(json, "detail") : answer->message);
+    }
     json_decref(json);
 }
 
@@ -303,8 +314,8 @@ static void tell(struct operation *operation)
     for (const struct member_row *row = NULL; (row = members_next(&self->members, row));) {
         if (row->node_id == own(operation)->node_id)
             continue;
-        own(operation)->name_taken =
-            own(operation)->name_taken || strcmp(row->name, own(operation)->name) == 0;
+        if (!own(operation)->unanswered && strcmp(row->name, own(operation)->name) == 0)
+            own(operation)->name_taken = true; /* later it may be the node itself, under its new id */
         if (row->url[0] && json_array_size(urls) < CONFIG_JOIN_MAX)
             json_array_append_new(urls, json_string(row->url));
     }

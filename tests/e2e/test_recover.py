@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
 """A majority that is lost for good: one node is forced to go on alone, and the old ones come back as nobody's rivals."""
+import http.client
+import http.server
 import json
 import os
 import re
 import shutil
 import signal
 import subprocess
+import threading
 import time
 
 from harness import BIN, Cluster, Node, as_root, cli, cli_env, main, wait_for
@@ -284,6 +287,46 @@ def test_node_that_has_no_cluster_yet_is_no_stranger():
         node.start()
         refused = resync(cluster, node, "--force", check=False)
         assert refused.returncode == 1 and "doesn't belong to a cluster yet" in refused.stderr, refused
+
+
+def lose_first_order(node, delivered):
+    """Others reach the node's API through a proxy, which hangs up on the first order to join anew. @return it, and the orders"""
+    orders = []
+
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def pass_on(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
+            is_order = self.path.startswith("/v1/internal/rejoin")
+            is_lost = is_order and not orders
+            orders.extend([body] if is_order else [])
+            if is_lost and not delivered:
+                return
+            try:
+                answer = node.ask(self.command, self.path, body, dict(self.headers))
+            except (OSError, http.client.HTTPException):
+                return
+            if not is_lost:
+                self.send_response_only(answer.status)
+                self.end_headers()
+                self.wfile.write(answer.body)
+        do_GET = do_POST = pass_on
+
+    proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+    threading.Thread(target=proxy.serve_forever, daemon=True).start()
+    node.config.write_text(node.config.read_text().replace("api:\n", f"api:\n  advertise_url: http://127.0.0.1:{proxy.server_port}\n"))
+    return proxy, orders
+
+
+def test_order_to_join_anew_that_got_no_answer_is_repeated_and_obeyed_once():
+    for delivered in (False, True):
+        cluster = Cluster(3, secure=False)
+        node = cluster.nodes[2]
+        proxy, orders = lose_first_order(node, delivered)
+        with cluster:
+            assert "n3 has archived its data and joined again" in resync(cluster, node, "--force").stdout
+            cluster.wait_ready()
+            assert len(orders) > 1 and len(list(node.data.glob("archived-*"))) == 1, orders
+        proxy.shutdown()
 
 
 def test_kill_in_the_middle_leaves_the_old_state_or_the_new_one():

@@ -41,6 +41,13 @@ class Supervisor:
                 when = time.monotonic()
                 self.heard += [(when, *line.split("=", 1)) for line in message.splitlines()]
 
+    def catch_up(self):
+        """Until all that was sent so far is heard."""
+        began = time.monotonic()
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sender:
+            sender.sendto(b"X_MARK=1", self.path)
+        wait_for("its own mark", lambda: self.times("X_MARK", began))
+
     def environment(self, watchdog_s=WATCHDOG_S):
         return {"NOTIFY_SOCKET": self.path, "WATCHDOG_USEC": str(int(watchdog_s * 1e6))}
 
@@ -109,12 +116,14 @@ def test_ready_comes_when_requests_are_answered_and_the_line_says_what_the_node_
         before_ready = [value for when, name, value in supervisor.heard if name == "STATUS" and when < ready[0]]
         assert "starting: http" in before_ready, supervisor.heard
         assert node.stop() == 0
+        supervisor.catch_up()
         assert len(supervisor.times("STOPPING")) == 1 and supervisor.lines()[-1].startswith("stopping"), supervisor.heard
 
 
 def test_a_start_that_fails_is_never_ready_and_says_why():
     with supervised() as (supervisor, node):
         node.stop()
+        supervisor.catch_up()
         del supervisor.heard[:]
         with socket.socket() as taken:
             taken.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -367,10 +367,10 @@ def test_store_with_a_changed_value():
 
 def test_leader_that_does_not_step_down():
     """n1 is cut off, and believes in itself for far longer than the others wait."""
-    cluster = Cluster(3, extra="election_timeout_ms: 300\n")
+    cluster = Cluster(3)
     wires = Wires(cluster)
     first = cluster.nodes[0]
-    first.config.write_text(first.config.read_text().replace("election_timeout_ms: 300\n", "election_timeout_ms: 30000\n"))
+    first.config.write_text(first.config.read_text().replace("election_timeout_ms: 1500\n", "election_timeout_ms: 30000\n"))
     with cluster:
         if cluster.wait_leader() is not first:
             assert cluster.client().change("POST", "/v1/ha/failover", {"reason": "r", "target_node": "n1"}).status == 200

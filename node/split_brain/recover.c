@@ -237,9 +237,10 @@ static bool has_joined(const struct service *service, const char *name, uint64_t
     return member && member->node_id != old_id && member->connected;
 }
 
-static bool is_late(const struct operation *operation)
+/** Is there time for that, and to record an outcome afterwards? */
+static bool has_time(const struct operation *operation, uint64_t ms)
 {
-    return clock_now_ms(&operation->service->clock) + LATE_MS >= operation->waiter.deadline_ms;
+    return clock_now_ms(&operation->service->clock) + ms + LATE_MS < operation->waiter.deadline_ms;
 }
 
 static void joined_poll(struct operation *operation)
@@ -253,9 +254,9 @@ static void joined_poll(struct operation *operation)
             "%s is archiving its data, but another member has the same name; give the node a new name in its "
             "configuration, and it joins",
             name);
-    else if (has_joined(self, name, own(operation)->node_id))
+    else if (!own(operation)->name_taken && has_joined(self, name, own(operation)->node_id))
         end(operation, true, "%s has archived its data and joined again", name);
-    else if (is_late(operation)) {
+    else if (!has_time(operation, 0)) {
         own(operation)->continues = true;
         end(operation, false, "%s was told to archive its data and join again, %s", name,
             own(operation)->unanswered
@@ -270,8 +271,9 @@ static void tell_poll(struct operation *operation)
 {
     if (clock_now_ms(&operation->service->clock) < own(operation)->again_ms)
         return;
-    operation->poll = NULL;
-    tell(operation);
+    operation->poll = leads(operation->service) ? NULL : outcome_poll;
+    if (operation->poll == NULL)
+        tell(operation);
 }
 
 /* A node that hangs up may be restarting because of the order, or because it was fenced just before. So it is told again: the
@@ -290,10 +292,13 @@ static void on_told(void *context, const struct client_answer *answer)
     const char *code = text_of(json, "code");
     const bool is_unknown = answered ? strcmp(code, "unknown") == 0 : answer->sent;
     const bool is_away = !answered || is_unknown || answer->status == 503;
+    const bool is_unread =
+        is_away || answer->status == 401 || answer->status == 403; /* as by one without a state */
     const bool has_obeyed = recovery->unanswered && strcmp(code, "conflict") == 0;
     const bool is_taken = has_obeyed || (answered && answer->status < 300);
-    recovery->unanswered = !is_taken && (recovery->unanswered || is_unknown);
-    if (is_away && now_ms < recovery->started_ms + 2 * (uint64_t)STARTS_MS && !is_late(operation)) {
+    recovery->unanswered = is_unknown || (recovery->unanswered && is_unread);
+    if (is_away && now_ms < recovery->started_ms + 2 * (uint64_t)STARTS_MS &&
+        (!recovery->unanswered || has_time(operation, LOOK_AGAIN_MS + ASK_MS))) {
         recovery->again_ms = now_ms + LOOK_AGAIN_MS;
         operation->poll = tell_poll;
     } else if (is_taken || recovery->unanswered) {
@@ -461,8 +466,7 @@ static void on_older(void *context, const struct client_answer *answer)
     if (json_is_false(leads_on)) {
         end(operation, true, "%s leads epoch %" PRIu64 ", confirmed by a majority; %s has stepped down",
             self->config->name, self->now.term, own(operation)->name);
-    } else if (clock_now_ms(&self->clock) + LOOK_AGAIN_MS + ASK_MS + LATE_MS <
-               operation->waiter.deadline_ms) {
+    } else if (has_time(operation, LOOK_AGAIN_MS + ASK_MS)) {
         own(operation)->again_ms = clock_now_ms(&self->clock) + LOOK_AGAIN_MS;
         operation->poll = promote_poll;
     } else if (leads_on) {

@@ -289,15 +289,15 @@ def test_node_that_has_no_cluster_yet_is_no_stranger():
         assert refused.returncode == 1 and "doesn't belong to a cluster yet" in refused.stderr, refused
 
 
-def lose_first_order(node, delivered):
-    """Others reach the node's API through a proxy, which hangs up on the first order to join anew. @return it, and the orders"""
+def lose_orders(node, count, delivered):
+    """Others reach the node's API through a proxy, which hangs up on so many orders to join anew. @return it, and the orders"""
     orders = []
 
     class Proxy(http.server.BaseHTTPRequestHandler):
         def pass_on(self):
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
             is_order = self.path.startswith("/v1/internal/rejoin")
-            is_lost = is_order and not orders
+            is_lost = is_order and len(orders) < count
             orders.extend([body] if is_order else [])
             if is_lost and not delivered:
                 return
@@ -321,12 +321,21 @@ def test_order_to_join_anew_that_got_no_answer_is_repeated_and_obeyed_once():
     for delivered in (False, True):
         cluster = Cluster(3, secure=False)
         node = cluster.nodes[2]
-        proxy, orders = lose_first_order(node, delivered)
+        proxy, orders = lose_orders(node, 1, delivered)
         with cluster:
             assert "n3 has archived its data and joined again" in resync(cluster, node, "--force").stdout
             cluster.wait_ready()
             assert len(orders) > 1 and len(list(node.data.glob("archived-*"))) == 1, orders
         proxy.shutdown()
+
+
+def test_order_to_join_anew_that_never_gets_an_answer_is_not_said_to_go_on():
+    cluster = Cluster(3, secure=False)
+    proxy, _ = lose_orders(cluster.nodes[2], 1000, delivered=False)
+    with cluster:
+        told = resync(cluster, cluster.nodes[2], "--force", "--timeout", "8s", check=False)
+        assert told.returncode != 0 and "didn't answer. Repeat this" in told.stderr, told
+    proxy.shutdown()
 
 
 def test_kill_in_the_middle_leaves_the_old_state_or_the_new_one():

@@ -236,22 +236,23 @@ class Node:
         # it has no state yet, or is alone and was killed just after the token was issued: as the answer says, root may look
         return self.ask(method, path, body, {**(headers or {}), "Authorization": f"Bearer {self.security.admin}"}, timeout_s)
 
-    def status(self):
+    def look(self, path):
+        """Its answer; None unless that is 200."""
         try:
-            answer = self.ask("GET", "/v1/ha/status", timeout_s=5)
+            answer = self.ask("GET", path, timeout_s=5)
             if answer.status == 401:  # it has a cluster of its own by now, where nobody has a token: root looks
-                answer = self.ask("GET", "/v1/ha/status", None, {"Authorization": f"Bearer {self.security.admin}"}, 5)
-            return answer.json() if answer.status == 200 else None
+                answer = self.ask("GET", path, None, {"Authorization": f"Bearer {self.security.admin}"}, 5)
+            return answer if answer.status == 200 else None
         except (OSError, http.client.HTTPException, ValueError):
             return None
 
+    def status(self):
+        return (answer := self.look("/v1/ha/status")) and answer.json()
+
     def record(self):
         """Members and index as its state has them at this moment, which its status may not show yet; None while it doesn't tell."""
-        try:
-            answer = self.ask("GET", "/v1/ha/level?consistency=stale", timeout_s=5)
-        except (OSError, http.client.HTTPException):
-            return None
-        return {**answer.json(), "index": int(answer.headers["X-Autonomy-Index"])} if answer.status == 200 else None
+        answer = self.look("/v1/ha/level?consistency=stale")
+        return answer and {**answer.json(), "index": int(answer.headers["X-Autonomy-Index"])}
 
 
 class Cluster:

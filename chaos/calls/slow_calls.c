@@ -81,7 +81,7 @@ int listen(int fd, int n)
     return (int)syscall(SYS_listen, fd, n);
 }
 
-/* A node's turn of 100 ms: its status, ticks, reports, monitors and alerts. It stays below the shortest election timeout. */
+/* A node's turn of 100 ms: its status, ticks, reports, monitors and alerts. */
 int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_t repeat)
 {
     static _Thread_local __typeof__(uv_timer_start) *next;

@@ -65,9 +65,7 @@ static bool find_remains(struct inquiry *self, const struct plan *plan, const ch
                plan_exposed(plan) > 0) {
         finding.text = SAY(self, "%s, but not all of its hosts have been looked at.", what);
     } else if (plan_round_waits(self->reader, plan->artifact.name)) {
-        finding.text =
-            SAY(self, "%s, but hosts are being compared with the plans of %s. That ends by itself.", what,
-                plan->artifact.name);
+        finding.text = SAY(self, "%s, but hosts are still being compared with their plans.", what);
         finding.command = SAY(self, "autonomy incident check --incident %" PRIu64, self->incident->id);
     } else {
         return false;

@@ -125,7 +125,7 @@ static void change_of_another_plan_makes_it_unknown_for_a_tick(void **state)
     fleet_settle(&fleet);
     open_with(self, "'plan/bad'");
     publish(self, "next", "3", "1", ONE_STAGE);
-    assert_string_equal(expect(self, "stopped", UNKNOWN, "being compared with the plans of web").command,
+    assert_string_equal(expect(self, "stopped", UNKNOWN, "still being compared with their plans").command,
                         "autonomy incident check --incident 1");
     tick(self);
     expect(self, "stopped", MET, "no host runs 2");

@@ -12,6 +12,8 @@
  * told of its removal tries every 30 s. */
 #define KNOCK_MS         10000u
 #define REMOVED_KNOCK_MS 35000u
+#define FRESHER_MS                                                                                           \
+    50u /* asked again at once, a node tells the same status, which it renews only now and then */
 
 struct judge {
     const struct detect_statement *statements;
@@ -415,7 +417,7 @@ static void judge_clones(const struct judge *self, said *one, said *other)
         return;
     if (!alive_after(self, one, other) || !alive_after(self, other, one)) {
         if (place_of(self, one)->last_here && place_of(self, other)->last_here)
-            ask_again(self, 0);
+            ask_again(self, self->now_ms + FRESHER_MS);
         return;
     }
     struct detect_finding *finding = find(self, DETECT_CLONED_NODE, id_text(self, one->node_id), one, other);
@@ -435,7 +437,7 @@ static void judge_acknowledged(const struct judge *self, said *one, said *other)
             continue;
         if (!later_by(one, other, 0)) {
             if (place_of(self, one)->last_here && !is_settled(self, one, other, 0))
-                ask_again(self, 0);
+                ask_again(self, self->now_ms + FRESHER_MS);
             continue;
         }
         struct detect_finding *finding =

@@ -264,6 +264,9 @@ static void two_processes_of_one_node(void **state)
         self->said[i].name = "n2";
     }
     (void)only(self, DETECT_CLONED_NODE, "n2");
+    self->said[5].age_ms = 1500; /* it tells what it told before: rounds without a pause would all end so */
+    assert_int_equal(judge(self)->finding_count, 0);
+    assert_true(self->report.again && self->report.wait_ms > 0);
 }
 
 /* Goal: a node that starts again, even elsewhere, isn't two. */
@@ -291,7 +294,7 @@ static void node_that_lost_what_it_acknowledged(void **state)
     assert_true(only(self, DETECT_ROLLED_BACK, "n3")->sided);
     self->said[5].age_ms = 1500; /* what it says is older than the question */
     assert_int_equal(judge(self)->finding_count, 0);
-    assert_true(self->report.again);
+    assert_true(self->report.again && self->report.wait_ms > 0);
 }
 
 static void node_that_counts_itself_in(void **state)

@@ -166,11 +166,12 @@ def test_full_disks_on_either_side_only_take_time() -> None:
         contents: dict[str, bytes] = {}
 
         def drop(count: int) -> None:
+            """The last one can't fit into what earlier ones leave when they are deleted, which may be after the disk was filled."""
             folder = pathlib.Path(outbox) / "evidence"
             folder.mkdir(exist_ok=True)
-            for _ in range(count):
+            for size in [20_000] * (count - 1) + [100_000 + 2 * sum(map(len, contents.values()))]:
                 name = f"f-{len(contents)}"
-                contents[name] = os.urandom(20_000)
+                contents[name] = os.urandom(size)
                 (folder / f".{name}").write_bytes(contents[name])
                 (folder / f".{name}").rename(folder / name)
 
@@ -181,7 +182,7 @@ def test_full_disks_on_either_side_only_take_time() -> None:
             drop(5)
             if site is here:
                 wait_for("the reason", lambda: here.status()["outbox_trouble"])
-            assert steady(lambda: here.queue()["deadletter"] == 0 and len(there.arrived()) < len(contents), 3)
+            assert steady(lambda: here.queue()["deadletter"] == 0 and len(there.arrived()) < len(contents), 3), here.queue()
             filler.unlink()
             here.wait_delivered(len(contents))
             assert there.arrived() == contents

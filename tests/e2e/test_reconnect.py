@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import subprocess
+import threading
 
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from test_flags import define, set_flag
@@ -33,6 +34,14 @@ def test_web_client_is_told_when_its_node_has_caught_up() -> None:
             other.start()
         programs.do("wait", "shown", False)
         wait_for("the node to know that it knows", lambda: reach(node) == (1, 0))
+
+
+def test_kill_switch_reaches_a_node_whose_handshake_is_slow() -> None:
+    with Cluster(1, secure=True) as cluster:
+        node = cluster.nodes[0]
+        node.kill(signal.SIGSTOP)  # its host still takes connections
+        threading.Timer(3, node.kill, [signal.SIGCONT]).start()
+        cli(cli_env(cluster), "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors")
 
 
 def test_follower_of_events_hears_of_a_restore() -> None:

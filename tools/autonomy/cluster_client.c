@@ -264,13 +264,14 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
         uint64_t now = clock_monotonic_ms();
         struct transfer *own = &round->asked[url - self->urls];
         round->retry = round->retry || own->curl != NULL;
-        if (url->refused || own->curl != NULL)
+        if ((url->refused && (!url->busy || round->anyone)) || own->curl != NULL)
             continue;
         if (now + round->least_ms > round->deadline_ms)
             return false;
         uint64_t share = share_ms(round->deadline_ms - now, self->url_count - i);
         if (!still_ours(self, url, share)) {
             url->refused = true;
+            url->busy = false;
             continue;
         }
         struct cluster_answer answer;
@@ -279,17 +280,19 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
                                  .path = path,
                                  .body = body,
                                  .timeout_ms = share,
-                                 .patience_ms = share_ms(round->deadline_ms - now, 1)};
+                                 .patience_ms = share_ms(round->deadline_ms - now, 1),
+                                 .waits_for_handshake = url->busy};
         enum attempt kind = ask_node(self, round, own, &answer);
         const bool closed = answer.closed = kind == ATTEMPT_CLOSED,
                    last = round->last && kind != ATTEMPT_UNSENT;
         round->last = round->last || (once && closed);
         url->refused = kind == ATTEMPT_UNSENT || (once && closed);
+        url->busy = answer.busy;
         url->avoid_until_ms = answer.url == url->url ? 0
                               : once && closed       ? UINT64_MAX
                                                      : now + CLUSTER_CLIENT_AVOID_MS;
         round->anyone = round->anyone || answer.status != 0;
-        round->retry = round->retry || kind == ATTEMPT_NOTHING || kind >= ATTEMPT_CLOSED;
+        round->retry = round->retry || answer.busy || kind == ATTEMPT_NOTHING || kind >= ATTEMPT_CLOSED;
         if (kind >= ATTEMPT_CLOSED && change) {
             round->unknown = true;
             snprintf(round->unknown_why, sizeof round->unknown_why, "%s", answer.message);
@@ -346,7 +349,7 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
     if (takes_long(self, method, path))
         self->closed = 0;
     for (uint32_t i = 0; i < self->url_count; i++)
-        self->urls[i].refused = false;
+        self->urls[i].refused = self->urls[i].busy = false;
     bool answered = one_round(self, &round, method, path, body, out);
     /* "Nothing happened" is certain: an attempt that ends before its answer would make it unknown. */
     round.least_ms = CLUSTER_CLIENT_SHARE_MIN_MS;

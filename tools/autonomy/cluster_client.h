@@ -4,6 +4,8 @@
  * members it last saw. One request goes to one node after the other until somebody gives a definite answer or
  * the deadline is over:
  *   - nothing was sent (refused, unknown host): the next node at once;
+ *   - connected, but the handshake took too long: the next node. While nobody else answers, it is asked again, and may
+ * take its whole share;
  *   - 503: nothing happened there; the next node, and round again until the deadline;
  *   - sent, and silence past the node's share of the deadline or 504: the next node, and for a change the
  * outcome stays unknown unless a later node knows better: the same Idempotency-Key makes that safe. Slow isn't
@@ -40,6 +42,7 @@ struct cluster_url {
     const char *url;         /* "http://127.0.0.1:7101", no slash at its end */
     bool remembered;         /* a member seen earlier: asked only when it still belongs to `cluster_id` */
     bool refused;            /* it isn't asked again during this request */
+    bool busy;               /* ... unless nobody else answers: its handshake took too long */
     uint64_t avoid_until_ms; /* it left a request without an answer: it is asked last */
 };
 
@@ -72,6 +75,7 @@ struct cluster_answer {
     enum cli_exit exit;
     bool closed;         /* the connection was, without an answer */
     bool slow;           /* a node took the request, and had not answered when the time was over */
+    bool busy;           /* a host took the connection, and the handshake wasn't over in time */
     long status;         /* HTTP; 0: nobody answered */
     struct json_t *json; /* the body, owned; NULL unless it was JSON */
     char *text;          /* the body as it came, owned; NULL when there was none */

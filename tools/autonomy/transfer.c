@@ -21,9 +21,10 @@ CURL *transfer_prepare(CURL *reused, struct http_call call)
 {
     call.agent = "autonomy/" AUTONOMY_VERSION;
     call.proxy = true;
-    call.connect_ms = call.timeout_ms > 0 && call.timeout_ms < CLUSTER_CLIENT_CONNECT_MAX_MS
-                          ? call.timeout_ms
-                          : CLUSTER_CLIENT_CONNECT_MAX_MS;
+    if (call.connect_ms == 0)
+        call.connect_ms = call.timeout_ms > 0 && call.timeout_ms < CLUSTER_CLIENT_CONNECT_MAX_MS
+                              ? call.timeout_ms
+                              : CLUSTER_CLIENT_CONNECT_MAX_MS;
     user_identity_use(&call);
     CURL *curl = http_call_prepare(reused, &call);
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* at its end nothing waits for a dead name server */
@@ -84,6 +85,7 @@ void transfer_begin(struct transfer *self, struct cluster_client *client)
                            .headers = self->headers,
                            .body = sends ? span_text(self->body ? self->body : "{}") : (struct span){0},
                            .timeout_ms = self->patience_ms > timeout_ms ? self->patience_ms : timeout_ms,
+                           .connect_ms = self->waits_for_handshake ? timeout_ms : 0,
                            .fault = self->error,
                            .answer = &self->response,
                            .context = self});
@@ -167,8 +169,9 @@ static enum attempt read_failure(struct transfer *self)
     struct cluster_answer *out = &self->answer;
     const char *why = self->error[0] ? self->error : curl_easy_strerror(self->result);
     const bool sent = transfer_was_sent(self), late = self->ended && self->result == CURLE_OPERATION_TIMEDOUT;
-    curl_off_t reached_us = 0;
-    curl_easy_getinfo(self->curl, CURLINFO_CONNECT_TIME_T, &reached_us);
+    long connections = 0; /* libcurl tells the time of a connection only once its handshake is over */
+    curl_easy_getinfo(self->curl, CURLINFO_NUM_CONNECTS, &connections);
+    out->busy = !sent && late && connections > 0;
     snprintf(out->message, sizeof out->message, "%s: %s", self->url,
              self->ended ? why : "interrupted before it answered");
     if (self->response.overflow)
@@ -180,8 +183,6 @@ static enum attempt read_failure(struct transfer *self)
             "%s: %s; log in again (autonomy login), and use a URL whose host is in the node's configuration",
             self->url, why);
     /* Before the request's first byte could leave, nothing can have happened. */
-    if (!sent && reached_us > 0 && late)
-        return ATTEMPT_NOTHING; /* a busy host: its handshake may be faster the next time */
     if (!sent)
         return ATTEMPT_UNSENT;
     out->slow = late;

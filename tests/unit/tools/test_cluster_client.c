@@ -125,6 +125,35 @@ static void refused_connection_moves_on(void **state)
     fake_free(server);
 }
 
+/* Goal: a frozen node doesn't delay each round of an election.
+ * Method: a port that takes connections and never shakes hands, before a node that has no leader twice. */
+static void slow_handshake_is_tried_once_while_others_answer(void **state)
+{
+    static const struct fake_reply busy = {503, "{\"detail\":\"no leader\"}", 0};
+    const struct fake_reply replies[] = {busy, busy, {200, "{\"plan_id\":\"p-7\",\"phase\":\"paused\"}", 0}};
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t bytes = sizeof address;
+    char frozen[64];
+    int connections = 0;
+    (void)state;
+    const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, bytes) | listen(listener, 8) |
+                         getsockname(listener, (struct sockaddr *)&address, &bytes),
+                     0);
+    snprintf(frozen, sizeof frozen, "https://127.0.0.1:%u", ntohs(address.sin_port));
+    struct fake_server *server = fake_start(replies, COUNT(replies));
+    struct ran ran = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url",
+                         two_urls(frozen, server->url), "--timeout=30s", NULL);
+    assert_int_equal(ran.exit, CLI_DONE);
+    for (int fd; (fd = accept(listener, NULL, NULL)) >= 0; connections++)
+        close(fd);
+    assert_int_equal(connections, 1);
+    close(listener);
+    ran_done(&ran);
+    fake_stop(server);
+    fake_free(server);
+}
+
 /* Goal: silence past a node's share and a broken connection move on, under the same Idempotency-Key, so that
  * the change can take effect once only. Method: a node that reads and says nothing, one that hangs up, one
  * that answers; the keys are compared. */
@@ -557,6 +586,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(answers_map_to_exit_codes, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(too_late_to_ask_again, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(refused_connection_moves_on, operator_set_up, operator_tear_down),
+        cmocka_unit_test_setup_teardown(slow_handshake_is_tried_once_while_others_answer, operator_set_up,
+                                        operator_tear_down),
         cmocka_unit_test_setup_teardown(read_goes_on_to_one_other_node, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(closed_connections_are_not_asked_for_in_turn, operator_set_up,
                                         operator_tear_down),

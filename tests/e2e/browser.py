@@ -25,6 +25,9 @@ FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--d
 FIND = """const [words, within] = arguments, scope = document.querySelector("dialog[open]") ?? document;
 return [...scope.querySelectorAll("a, button, summary")].find(one => one.textContent.startsWith(words) && one.checkVisibility()
     && (one.closest("li") ?? one).textContent.includes(within)) ?? null"""
+WATCH_TAP = """const [aim] = arguments;
+window.refused = false;
+onclick = event => { window.refused = event.defaultPrevented || !event.composedPath().includes(aim); };"""
 
 
 class Browser:
@@ -103,11 +106,10 @@ class Browser:
         return self.run(FIND, words, within)
 
     def tap(self, words: str, within: str = "") -> None:
-        """Again if its row has just moved, as a person would."""
+        """Again if its row has just moved, or the tap went beside it, as a person would."""
         def taken() -> bool:
-            self.run("window.refused = false; onclick = event => { window.refused = event.defaultPrevented; }")
             found = self.find(words, within)
-            if not (found and self.attempt(found.click)):
+            if not (found and self.attempt(lambda: self.run(WATCH_TAP, found)) and self.attempt(found.click)):
                 return False
             try:
                 return not self.run("return window.refused")

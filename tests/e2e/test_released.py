@@ -208,6 +208,7 @@ def raise_and_migrate(node: Node) -> None:
     if migrates:
         run(node, "migrate", "rehearse")
     run(node, "ha", "level", "raise", "--reason", "all nodes run the new version", "--yes")
+    node.cluster.wait_ready()  # people get their tokens, which the first level doesn't have
     if migrates:
         run(node, "ha", "backup", "create", "--reason", "before the migration")
         run(node, "migrate", "apply", "--reason", "release notes say so", "--yes")

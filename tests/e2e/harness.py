@@ -51,14 +51,15 @@ def claim_port(port: int) -> None:
             PORT_CLAIMS[port] = claim.dup()
 
 
-def free_base_port(nodes):
-    """A base P whose ports P+1..P+n and P+101..P+100+n are free now, below those that outgoing connections are given."""
+def free_base_port(nodes, agents=0):
+    """A base P whose ports P+1..P+n and P+101..P+100+n are free now, below those that outgoing connections are given; for the
+    agents of tools/up also P+201.. and P+301... Any other port may be another test's: edge.free_port() gives single ones."""
     start = (os.getpid() * 211) % 20000
     for base in (10300 + (start + i * 223) % 20000 for i in range(200)):
         try:
-            for i in range(1, nodes + 1):
-                claim_port(base + i)
-                claim_port(base + 100 + i)
+            for row, count in enumerate((nodes, nodes, agents, agents)):
+                for i in range(1, count + 1):
+                    claim_port(base + 100 * row + i)
             return base
         except OSError:
             continue

@@ -7,13 +7,14 @@ import shutil
 import subprocess
 import tempfile
 
+from edge import free_port
 from harness import BIN, Cluster, Node, Skip, cli, cli_env, main, wait_for
 
 
 def move(node: Node) -> None:
     """It comes back with its wire on another port."""
     node.stop()
-    moved = node.wire_port + 400
+    moved = free_port()
     node.config.write_text(node.config.read_text().replace(f":{node.wire_port}\n", f":{moved}\n"))
     node.wire_port = moved
     node.start()

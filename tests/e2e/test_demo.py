@@ -10,7 +10,7 @@ from harness import ROOT, free_base_port, main
 def demo(*words: str) -> str:
     with tempfile.TemporaryDirectory(prefix="autonomy-demo-") as folder:
         done = subprocess.run([str(ROOT / "tools/demo"), "rollback", "--debug", "--agents", "6", "--dir", str(pathlib.Path(folder) / "run"),
-                               "--base-port", str(free_base_port(9)), *words], capture_output=True, text=True, timeout=400, check=False)
+                               "--base-port", str(free_base_port(3, 9)), *words], capture_output=True, text=True, timeout=400, check=False)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
 

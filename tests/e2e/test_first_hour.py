@@ -103,7 +103,7 @@ def test_own_service_own_plan_and_a_bad_release():
         def hosts():
             return [(a["version"], a["state"]) for h in json.loads(type_in("autonomy fleet list --output json")) for a in h["artifacts"]]
 
-        lines[0] += f" --nodes 1 --base-port {free_base_port(1)}" + " --secure" * SECURE + " --release" * ("/release/" in str(BIN))
+        lines[0] += f" --nodes 1 --base-port {free_base_port(1, 2)}" + " --secure" * SECURE + " --release" * ("/release/" in str(BIN))
         try:
             for line in lines[:7]:
                 type_in(line)
@@ -195,8 +195,8 @@ def leader_url(env):
 
 
 def test_development_node_takes_a_port():
-    with Cluster(1) as cluster:  # for its free ports and its folder
-        port = cluster.nodes[0].port + 50
+    with Cluster(1) as cluster:  # for its folder
+        port = free_base_port(1) + 1
         command = [str(BIN / "autonomyd"), "--dev", "--port", str(port), "--data-dir", str(cluster.folder / "dev")]
         env = {"AUTONOMY_ORCHESTRATOR_URL": f"http://127.0.0.1:{port}", "HOME": str(cluster.folder)}
         with subprocess.Popen(command, stderr=subprocess.DEVNULL) as node:

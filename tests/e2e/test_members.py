@@ -6,6 +6,7 @@ import signal
 import subprocess
 import time
 
+from edge import free_port
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "members"}
@@ -219,7 +220,7 @@ def test_a_node_with_another_wire_address_is_found_and_says_so():
     with Cluster(3) as cluster:
         node = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         node.stop()
-        moved = node.wire_port + 50
+        moved = free_port()
         node.config.write_text(node.config.read_text().replace(f"127.0.0.1:{node.wire_port}", f"127.0.0.1:{moved}"))
         node.start()
         cluster.wait_ready()

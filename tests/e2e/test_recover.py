@@ -11,6 +11,7 @@ import subprocess
 import threading
 import time
 
+from edge import free_port
 from harness import BIN, Cluster, Node, as_root, cli, cli_env, main, wait_for
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "recover"}
@@ -182,14 +183,12 @@ def test_rebuilt_namesake_of_a_node_that_comes_back_is_left_alone():
         assert is_in() and not list(new.data.glob("archived-*"))
 
 
-def move(node, by, wire_only=False):
+def move(node, wire_only=False):
     """Other ports from now on: nobody who knew it finds it there any more."""
-    text = node.config.read_text().replace(f"listen: 127.0.0.1:{node.wire_port}\n", f"listen: 127.0.0.1:{node.wire_port + by}\n")
-    node.wire_port += by
-    if not wire_only:
-        text = text.replace(f"listen: 127.0.0.1:{node.port}\n", f"listen: 127.0.0.1:{node.port + by}\n")
-        node.port += by
-    node.config.write_text(text)
+    port, wire_port = node.port if wire_only else free_port(), free_port()
+    text = node.config.read_text().replace(f"listen: 127.0.0.1:{node.wire_port}\n", f"listen: 127.0.0.1:{wire_port}\n")
+    node.config.write_text(text.replace(f"listen: 127.0.0.1:{node.port}\n", f"listen: 127.0.0.1:{port}\n"))
+    node.port, node.wire_port = port, wire_port
 
 
 def fork(cluster, wire_only=False):
@@ -199,7 +198,7 @@ def fork(cluster, wire_only=False):
     for node in cluster.nodes:
         node.kill()
     recover(first, "--cluster-id", cluster_id, *REASON)
-    move(first, 17, wire_only)
+    move(first, wire_only)
     for node in cluster.nodes:
         node.start()
     wait_for("the forced one to lead", lambda: (s := first.status()) and s["write_ready"])

@@ -84,7 +84,7 @@ def test_agents_of_tools_up_relay_to_each_other() -> None:
     where = folder / "run"
     release = ["--release"] if "/release/" in str(BIN) else []
     try:
-        subprocess.run([str(ROOT / "tools/up"), "--dir", str(where), "--nodes", "1", "--agents", "2", "--base-port", str(free_base_port(1)),
+        subprocess.run([str(ROOT / "tools/up"), "--dir", str(where), "--nodes", "1", "--agents", "2", "--base-port", str(free_base_port(1, 2)),
                         *release],
                        check=True, capture_output=True, text=True, timeout=400)
         for here, there in (("a1", "a2"), ("a2", "a1")):

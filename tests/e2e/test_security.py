@@ -22,6 +22,7 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
+from edge import free_port  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
 from harness import BIN, PEOPLE, ROOT, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
 from released import pages  # noqa: E402
@@ -278,7 +279,7 @@ def test_a_certificate_of_ones_own():
     cluster = Cluster(1)
     node, company = cluster.nodes[0], cluster.folder / "company"
     authority, certificate = company_certificate(company, "127.0.0.1")
-    port = node.port + 50
+    port = free_port()
     own = f"tls:\n  listen: 127.0.0.1:{port}\n  certificate: {certificate}\n  key: {company / 'node.key'}\n"
     node.config.write_text(node.config.read_text().replace("tls:\n", own))
     with cluster:

@@ -15,6 +15,7 @@ import subprocess
 import threading
 import time
 
+from edge import free_port
 from harness import BIN, Client, Cluster, Node, cli, cli_env, main, wait_for
 
 KEYS = {"split_brain_detected", "detected_at", "complete", "risk", "recommended_action", "epoch_divergence", "holder_mismatch",
@@ -49,12 +50,12 @@ def records(cluster, event):
     return answer.json()["items"]
 
 
-def extra_node(cluster, name, offset, text=""):
+def extra_node(cluster, name, text=""):
     """A node beside those of the cluster, at ports of its own."""
     node = Node(cluster, 1)
-    node.name, node.folder = name, cluster.folder / f"extra-{name}-{offset}"
+    node.name, node.folder = name, cluster.folder / f"extra-{name}"
     node.data, node.config, node.log_path = node.folder / "data", node.folder / "config.yaml", node.folder / "log"
-    node.port, node.wire_port = cluster.base_port + offset, cluster.base_port + 100 + offset
+    node.port, node.wire_port = free_port(), free_port()
     node.folder.mkdir(parents=True)
     if cluster.security:
         cluster.security.admit(node)
@@ -82,7 +83,7 @@ class Wires:
 
     def add(self, node, side, at=None):
         """`node` advertises a port of ours; whoever is on its side finds it there, and behind that of the node `at`."""
-        port = node.wire_port + 100
+        port = free_port()
         text = node.config.read_text()
         listen = f"  listen: 127.0.0.1:{node.wire_port}\n"
         assert listen in text, text
@@ -90,10 +91,13 @@ class Wires:
         self.nodes[port], self.side[port] = node, side
         self.ports[port, side] = node.wire_port
         if at:
-            self.ports[at.wire_port + 100, side] = node.wire_port
+            self.ports[self.advertised(at), side] = node.wire_port
         listener = socket.create_server(("127.0.0.1", port), backlog=64)
         self.listeners.append(listener)
         threading.Thread(target=self.accept, args=(listener, port), daemon=True).start()
+
+    def advertised(self, node):
+        return next(port for port, one in self.nodes.items() if one is node)
 
     def accept(self, listener, port):
         while True:
@@ -147,7 +151,7 @@ class Wires:
 
     def move(self, node, side):
         """The node is alone with those of that side from now on."""
-        port = node.wire_port + 100
+        port = self.advertised(node)
         with self.lock:
             before, self.side[port] = self.side[port], side
             self.ports[port, side] = self.ports.pop((port, before))
@@ -234,7 +238,7 @@ def test_healthy_nodes_are_never_accused():
 def test_cloned_folder():
     with Cluster(3) as cluster:
         first, _, third = cluster.nodes
-        clone = extra_node(cluster, "n3", 51, f"join:\n  - {first.url}\n")
+        clone = extra_node(cluster, "n3", f"join:\n  - {first.url}\n")
         third.stop()
         shutil.copytree(third.data, clone.data)
         third.start()
@@ -256,7 +260,7 @@ def test_nodes_look_by_themselves():
         first, _, third = cluster.nodes
         third.stop()
         third.config.write_text(third.config.read_text().replace("split_brain_search_ms: 300", "split_brain_search_ms: 0"))
-        clone = extra_node(cluster, "n3", 51, f"join:\n  - {first.url}\n")
+        clone = extra_node(cluster, "n3", f"join:\n  - {first.url}\n")
         shutil.copytree(third.data, clone.data)
         third.start()
         clone.start()
@@ -457,7 +461,7 @@ def test_two_copies_of_a_whole_cluster():
             assert node.stop() == 0
         copies = []
         for node in cluster.nodes:
-            copy = extra_node(cluster, node.name, 50 + node.number, f"join:\n  - {node.url}\n")
+            copy = extra_node(cluster, node.name, f"join:\n  - {node.url}\n")
             shutil.copytree(node.data, copy.data)
             wires.add(copy, "b", at=node)
             copies.append(copy)

@@ -77,7 +77,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
 
 def test_two_at_once_make_one_cluster_and_agents_are_remembered():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
-    first = ["--dir", str(folder), "--base-port", str(free_base_port(1)), "--nodes", "1", "--agents", "1", *PRESET]
+    first = ["--dir", str(folder), "--base-port", str(free_base_port(1, 2)), "--nodes", "1", "--agents", "1", *PRESET]
 
     def agent_is_up():
         """Without waiting: tools/up has."""

@@ -91,8 +91,8 @@ class Loopback:
 
     @staticmethod
     def _free_base():
-        # Above those that the tests' clusters take, whose nodes may be down just now, and below outgoing connections.
-        for base in (30500 + (os.getpid() * 211 + i * 223) % 2000 for i in range(200)):
+        # Below those that the tests take, whose nodes may be down just now, and so below outgoing connections.
+        for base in (2500 + (os.getpid() * 211 + i * 223) % 2000 for i in range(200)):
             sockets = []
             try:
                 for i in range(1, 41):  # nodes, then hosts

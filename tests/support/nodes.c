@@ -23,8 +23,8 @@
 
 #define AWAIT_MS 30000u
 
-/* Below the ports that outgoing connections are given, above those of tests/e2e. */
-#define PORT_FIRST 30700u
+/* Above the ports of chaos/, and below those of tests/e2e and of outgoing connections. */
+#define PORT_FIRST 5000u
 #define PORTS      2000u
 
 void test_sleep_ms(unsigned ms)

@@ -178,6 +178,7 @@ class Load:
     def __enter__(self) -> "Load":
         for thread in self.threads:
             thread.start()
+        wait_for("the first change of each", lambda: all(self.written.values()) or self.errors)
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include "tools/autonomy/cluster_client.h"
@@ -131,16 +132,11 @@ static void slow_handshake_is_tried_once_while_others_answer(void **state)
 {
     static const struct fake_reply busy = {503, "{\"detail\":\"no leader\"}", 0};
     const struct fake_reply replies[] = {busy, busy, {200, "{\"plan_id\":\"p-7\",\"phase\":\"paused\"}", 0}};
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t bytes = sizeof address;
     char frozen[64];
-    int connections = 0;
+    int listener, connections = 0;
     (void)state;
-    const int listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    assert_int_equal(bind(listener, (struct sockaddr *)&address, bytes) | listen(listener, 8) |
-                         getsockname(listener, (struct sockaddr *)&address, &bytes),
-                     0);
-    snprintf(frozen, sizeof frozen, "https://127.0.0.1:%u", ntohs(address.sin_port));
+    snprintf(frozen, sizeof frozen, "https://127.0.0.1:%d", fake_listen(&listener));
+    assert_int_equal(fcntl(listener, F_SETFL, O_NONBLOCK), 0);
     struct fake_server *server = fake_start(replies, COUNT(replies));
     struct ran ran = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url",
                          two_urls(frozen, server->url), "--timeout=30s", NULL);

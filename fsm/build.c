@@ -1,12 +1,12 @@
 /* What this build understands beyond the first level. A cluster's behaviour follows its committed level, not
- * the build: what changes it stands here, or asks for apply->level. Levels 1 and 2 are released and fixed; all
- * that is new since then is level 3. README.md lists the levels and says how one is added. */
+ * the build: what changes it stands here, or asks for apply->level. Levels 1 to 3 are released and fixed; all
+ * that is new since then is level 4. README.md lists the levels and says how one is added. */
 #include "fsm/cluster/migration.h"
 
 static const struct migration migrations[] = {PLAN_MIGRATION};
 
 const struct fsm_build fsm_build = {
-    .level = 3,
+    .level = 4,
     .schema = 2,
     .migrations = migrations,
     .migration_count = sizeof migrations / sizeof migrations[0],

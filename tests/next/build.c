@@ -1,9 +1,9 @@
 /* The build after this one: the same sources but for this file, which stands in fsm/build.c's place. Clusters
  * of both, rolling upgrades, the raise of the level and a migration are tested with it (e2e/test_levels.py).
  *
- * Level 4: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
- * level 4, or doesn't from there on, digests differ. Schema 3: plans are found by their version, key 'Z'
- * version \0 plan_id. From level 4 on new plans are; the migration files those from before.
+ * Level 5: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
+ * level 5, or doesn't from there on, digests differ. Schema 3: plans are found by their version, key 'Z'
+ * version \0 plan_id. From level 5 on new plans are; the migration files those from before.
  *
  * At every level, a flag called "ends.every.node" ends this build when it is defined (e2e/test_skip_entry.py). */
 #include <string.h>
@@ -88,21 +88,21 @@ static const struct command_entry commands[] = {
       .schema = &flag_set_schema,
       .permission = "flags:write",
       .safety_class = "reversible",
-      .level = 4},
+      .level = 5},
      flag_set_next},
     {{.type = 10,
       .name = "rollout.create",
       .schema = &plan_create_schema,
       .permission = "rollout:write",
       .safety_class = "",
-      .level = 4},
+      .level = 5},
      rollout_create_next},
 };
 
 static const struct migration migrations[] = {
     PLAN_MIGRATION,
     {.schema = 3,
-     .level = 4,
+     .level = 5,
      .about = "plans are found by their version",
      .prefixes = "p",
      .move = file_plan,
@@ -110,7 +110,7 @@ static const struct migration migrations[] = {
 };
 
 const struct fsm_build fsm_build = {
-    .level = 4,
+    .level = 5,
     .schema = 3,
     .commands = commands,
     .command_count = sizeof commands / sizeof commands[0],

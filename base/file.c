@@ -155,6 +155,20 @@ enum error_code file_make(const char *path, struct span content, unsigned mode, 
                : code;
 }
 
+enum error_code file_check_replaceable(const char *path, struct error *error)
+{
+    struct stat about;
+    if (lstat(path, &about) != 0 || S_ISREG(about.st_mode))
+        return ERROR_OK; /* if the path can't be examined, writing it says why */
+    const char *kind = S_ISDIR(about.st_mode)    ? "folder"
+                       : S_ISLNK(about.st_mode)  ? "symbolic link"
+                       : S_ISFIFO(about.st_mode) ? "pipe"
+                       : S_ISSOCK(about.st_mode) ? "socket"
+                                                 : "device";
+    return error_set(error, ERROR_INVALID, "%s is a %s, so it won't be replaced; name a regular file", path,
+                     kind);
+}
+
 bool file_is_exposed(const char *path, struct error *warning)
 {
     struct stat about;

@@ -24,6 +24,10 @@ enum error_code file_read_up_to(const char *path, size_t bytes_max, struct bytes
  * @param replace  what is there; else that is ERROR_EXISTS */
 enum error_code file_make(const char *path, struct span content, unsigned mode, bool replace,
                           struct error *error) MUST_USE;
+/** Call this before replacing a file that a user named. The new file is renamed into place, which would destroy a
+ * device, a pipe or a symbolic link of that name.
+ * @return ERROR_INVALID if something other than a regular file is there */
+enum error_code file_check_replaceable(const char *path, struct error *error) MUST_USE;
 
 /** Whether every user of this machine may read a file that holds a secret. A group may: that is how services share one.
  * @param warning  gets a sentence with the `chmod` that mends it */

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/disk.h"
+#include "base/file.h"
 #include "base/path.h"
 #include "base/tarball_artifact.h"
 #include "base/tarball_internal.h"
@@ -59,8 +60,8 @@ enum error_code tarball_begin(const char *path, unsigned mode, bool replace, str
         return error_set(error, ERROR_TOO_BIG, "the path %.100s... is too long", path);
     if (!replace && lstat(path, &status) == 0)
         return error_set(error, ERROR_EXISTS, "%s already exists; choose another file", path);
-    if (stat(path, &status) == 0 && S_ISDIR(status.st_mode))
-        return error_set(error, ERROR_INVALID, "%s is a folder; name the file to write", path);
+    if (file_check_replaceable(path, error) != ERROR_OK)
+        return error->code;
     struct tarball *self = memory_zero(1, sizeof *self);
     *self = (struct tarball){.replace = replace, .archive = archive_write_new()};
     CHECK(self->archive, "out of memory");

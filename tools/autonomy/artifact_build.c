@@ -57,15 +57,16 @@ static enum error_code sign(struct cli *cli, const char *key_path, const char *a
                             const struct signed_artifact *artifact, char signature[SIGNATURE_TEXT_BYTES],
                             struct error *error)
 {
+    const char *path = arena_printf(&cli->arena, "%s.sig", archive);
     struct bytes key;
+    if (file_check_replaceable(path, error) != ERROR_OK)
+        return error->code;
     bytes_init(&key, 0);
     enum error_code code = file_read(key_path, &key, error);
     if (code == ERROR_OK && signature_make(bytes_span(&key), artifact, signature, error) != ERROR_OK)
         code = error_prefix(error, "%s", key_path);
     bytes_forget(&key);
-    return code != ERROR_OK ? code
-                            : file_make(arena_printf(&cli->arena, "%s.sig", archive), span_text(signature),
-                                        0644, true, error);
+    return code != ERROR_OK ? code : file_make(path, span_text(signature), 0644, true, error);
 }
 
 /** Prints what a plan needs. @param key  NULL: it stays unsigned */

@@ -7,12 +7,12 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk.h"
+#include "base/file.h"
 #include "tools/autonomy/audit_internal.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/hints.h"
@@ -231,13 +231,6 @@ static enum cli_exit tell_interrupted(struct export *self, const char *path)
     return CLI_INTERRUPTED;
 }
 
-/* The file is renamed into its place: a device, a pipe or a link there would be gone. */
-static bool is_special(const char *path)
-{
-    struct stat there;
-    return lstat(path, &there) == 0 && !S_ISREG(there.st_mode);
-}
-
 enum cli_exit run_audit_export(struct cli *cli)
 {
     const char *path = cli_value(cli, "output");
@@ -248,10 +241,9 @@ enum cli_exit run_audit_export(struct cli *cli)
     CHECK(known, "the table of flags names a format that is none");
     if (path && (strcmp(path, "json") == 0 || strcmp(path, "text") == 0))
         return cli_fail(cli, CLI_USAGE, "--output takes a file here; the format is --format %s", path);
-    if (path && is_special(path))
-        return cli_fail(cli, CLI_USAGE,
-                        "%s is no regular file; without --output the records go to the standard output",
-                        path);
+    struct error error = {0};
+    if (path && file_check_replaceable(path, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s, or omit --output to print the records", error.message);
     bytes_init(&export.line, 0);
     arena_init(&export.arena, RECORD_ARENA_BYTES);
     if (!path && isatty(fileno(cli->out)))

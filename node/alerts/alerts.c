@@ -179,7 +179,8 @@ static void answer_tested(struct operation *operation)
         operation_answer(operation, 200, json_incref(test->answer));
 }
 
-static void send_test(struct operation *operation, const struct alert_target *target, const char *link)
+static void send_test(struct operation *operation, const struct alert_target *target, struct view *view,
+                      struct arena *arena)
 {
     struct alerts *self = operation_room(operation);
     const struct service *service = self->service;
@@ -193,10 +194,10 @@ static void send_test(struct operation *operation, const struct alert_target *ta
                                 .severity = "info",
                                 .subject = target->name,
                                 .text = "This is a test. Alerts of the cluster arrive here.",
-                                .link = link,
+                                .link = event_link(view, NULL, arena),
                                 .time_ms = clock_wall_ms(&service->clock)};
     bytes_init(&body, 0);
-    event_write(&event, target->form, service->now.cluster_id, &body);
+    event_write(&event, target->form, view, service->now.cluster_id, &body);
     if (!test || !event_post(self->outside, target, id, bytes_span(&body),
                              &(struct event_wait){TEST_MS, on_tested, test})) {
         operation_refuse(operation, 503, "busy", "too many alerts are on their way; retry later");
@@ -228,16 +229,15 @@ void alert_test_run(struct operation *operation)
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets), *found = NULL;
     struct view *view = state_view(self->service->state);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
-    const char *link = event_link(view, NULL, &arena);
-    state_view_close(self->service->state, view);
     for (uint32_t i = 0; i < count; i++)
         if (strcmp(targets[i].name, name) == 0)
             found = &targets[i];
     if (found)
-        send_test(operation, found, link);
+        send_test(operation, found, view, &arena);
     else
         operation_refuse(operation, 404, "alert_target_not_found", "there is no alert target \"%.128s\"",
                          name);
+    state_view_close(self->service->state, view);
     arena_done(&arena);
 }
 

@@ -1,5 +1,6 @@
 #include "node/alerts/event.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -10,6 +11,8 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "fsm/cluster/label.h"
+
+#define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
 
 void event_lost_id(const char *term, char out[EVENT_ID_BYTES])
 {
@@ -54,14 +57,26 @@ const char *event_link(struct view *view, const struct audit_record *record, str
                         resource);
 }
 
-static json_t *cloud_event(const struct event *event, const char *cluster_id)
+/* Receivers print these sentences. The event's record keeps the exact text. */
+static json_t *printable_sentence(const char *text)
+{
+    char *copy = strdup(text);
+    CHECK(copy != NULL, "out of memory");
+    text_disarm(copy);
+    json_t *json = json_string(copy);
+    free(copy);
+    return json;
+}
+
+static json_t *cloud_event(const struct event *event, const char *cluster, const char *cluster_id)
 {
     char time[TIME_TEXT_BYTES], source[CLUSTER_ID_BYTES + 16];
     time_format(event->time_ms, time);
     snprintf(source, sizeof source, "/clusters/%s", cluster_id);
-    json_t *data = json_pack("{s:s, s:s}", "severity", event->severity, "text", event->text);
+    json_t *data = json_pack("{s:s, s:s, s:o}", "severity", event->severity, "cluster", cluster, "text",
+                             printable_sentence(event->text));
     if (event->now)
-        json_object_set_new(data, "now", json_string(event->now));
+        json_object_set_new(data, "now", printable_sentence(event->now));
     if (event->link)
         json_object_set_new(data, "link", json_string(event->link));
     if (event->record)
@@ -74,18 +89,47 @@ static json_t *cloud_event(const struct event *event, const char *cluster_id)
     return json;
 }
 
-static json_t *text_only(const struct event *event)
+/* Slack reads & < > as markup. Mattermost also reads @name as a mention, and [label](url) as a link. The text stays
+ * on one line, so that it can't pass for another alert or for the alert's link. */
+static void append_for_chat(struct bytes *out, const char *text)
 {
-    json_t *text = json_sprintf("[%s] %s%s%s", event->severity, event->text, event->link ? "\n" : "",
-                                event->link ? event->link : "");
-    json_t *json = json_object();
-    json_object_set_new(json, "text", text);
+    for (const char *at = text; *at != '\0';) {
+        const size_t steering = text_steering(at);
+        const bool mentions = *at == '@' && (at == text || !isalnum((unsigned char)at[-1]));
+        if (steering > 0)
+            bytes_append_text(out, isspace((unsigned char)*at) ? " " : "?");
+        else if (strchr("&<>", *at))
+            bytes_append_text(out, *at == '&' ? "&amp;" : *at == '<' ? "&lt;" : "&gt;");
+        else
+            bytes_append(out, at, 1);
+        if (mentions || (at[0] == ']' && at[1] == '('))
+            bytes_append_text(out, ZERO_WIDTH_SPACE);
+        at += steering > 0 ? steering : 1;
+    }
+}
+
+static json_t *text_only(const struct event *event, const char *cluster)
+{
+    struct bytes text;
+    bytes_init(&text, 0);
+    bytes_printf(&text, "[%s] %s: ", event->severity, cluster);
+    append_for_chat(&text, event->text);
+    if (event->link) {
+        bytes_append_text(&text, "\n");
+        append_for_chat(&text, event->link);
+    }
+    json_t *json = json_pack("{s:s%}", "text", (const char *)text.data, text.length);
+    bytes_done(&text);
     return json;
 }
 
-void event_write(const struct event *event, uint32_t form, const char *cluster_id, struct bytes *out)
+void event_write(const struct event *event, uint32_t form, struct view *view, const char *cluster_id,
+                 struct bytes *out)
 {
-    json_t *json = form == ALERT_TEXT ? text_only(event) : cloud_event(event, cluster_id);
+    char cluster[NAME_BYTES_MAX + 1];
+    const struct cluster_label label = label_read(view_reader(view));
+    label_name(&label, cluster_id, cluster);
+    json_t *json = form == ALERT_TEXT ? text_only(event, cluster) : cloud_event(event, cluster, cluster_id);
     char *text = json_dumps(json, JSON_COMPACT);
     CHECK(text != NULL, "texts of the state are UTF-8");
     bytes_append(out, text, strlen(text));

@@ -24,8 +24,10 @@ void event_lost_id(const char *term, char out[EVENT_ID_BYTES]);
 /** Where the console shows what a record is about; in the arena.
  * @param record  NULL: its first screen @return NULL: the cluster has no URL */
 const char *event_link(struct view *view, const struct audit_record *record, struct arena *arena);
-/** @param cluster_id  what its source is */
-void event_write(const struct event *event, uint32_t form, const char *cluster_id, struct bytes *out);
+/** Appends the request body. Markup and control characters in the event's text are made harmless.
+ * @param view  for the cluster's name */
+void event_write(const struct event *event, uint32_t form, struct view *view, const char *cluster_id,
+                 struct bytes *out);
 /** "X-Autonomy-Signature: sha256=..." */
 void event_sign(const char *secret, struct span body, char out[EVENT_SIGNATURE_BYTES]);
 

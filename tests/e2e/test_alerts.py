@@ -118,7 +118,7 @@ def alerts_arrive_signed_and_in_order(alerts: Alerts) -> None:
         file.write(SECRET + "\n")
         file.flush()
         alerts.add("signed", "--secret-file", file.name, "--topics", "kill-switch")
-    alerts.run("cluster", "set", "--url", "https://autonomy.example.com", "--reason", "a test")
+    alerts.run("cluster", "set", "--name", "shop", "--url", "https://autonomy.example.com", "--reason", "a test")
     began = alerts.target("signed")["delivered"]
     term = alerts.term()
     told = alerts.run("alerts", "targets", "test", "signed")
@@ -162,7 +162,7 @@ def text_is_what_chat_systems_take(alerts: Alerts) -> None:
     alerts.switch()
     wait_for("two texts", lambda: len({event["text"] for event in alerts.receiver.events(f"/services/{HIDDEN}")}) == 2)
     first = alerts.receiver.events(f"/services/{HIDDEN}")[0]
-    sentence = f"[critical] Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"
+    sentence = f"[critical] shop: Kill switch DISABLE_NEW was activated by {actor(alerts)}: round {alerts.switched}"
     assert first == {"text": f"{sentence}\n{CONSOLE}#/switch/DISABLE_NEW"}, first
     assert "127.0.0.1" in alerts.run("alerts", "targets", "list").stdout
     alerts.run("alerts", "targets", "remove", "chat", "--reason", "enough")

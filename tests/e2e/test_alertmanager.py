@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Prometheus' own Alertmanager, with the configuration of docs/alerts.md: an alert that fires halts a rollout once, however often it is
-told."""
+"""Prometheus' own Alertmanager, with the configuration of docs/alerts.md: an alert halts its rollout without delay, whatever else is firing.
+
+Only the address and the paths of the printed configuration are replaced."""
+import datetime
 import http.client
 import json
 import pathlib
@@ -13,8 +15,7 @@ from typing import Any
 from harness import ROOT, Cluster, Skip, free_base_port, main, wait_for
 
 UNPACKED = ROOT / "build/prometheus-alertmanager"  # by tools/test
-PLAN = {"plan_id": "p", "artifact": {"name": "checkout", "version": "2"}, "publish": True,
-        "stages": [{"stage_id": "canary", "gates": [{"kind": "manual"}]}]}
+STORM = 600  # alerts of 2 KiB each: together more than a request body may hold
 
 
 def command() -> list[str]:
@@ -43,14 +44,14 @@ class Alertmanager:
         else:
             configuration = configuration[:configuration.index("        http_config")]
         file = folder / "alertmanager.yml"
-        file.write_text(configuration.replace("route:\n", "route:\n  group_interval: 1s\n  repeat_interval: 1s\n"))
+        file.write_text(configuration)
         self.port = free_base_port(1) + 1
         self.log = (folder / "alertmanager.log").open("w")
         self.process = subprocess.Popen([*program, f"--config.file={file}", f"--storage.path={folder}/data", "--cluster.listen-address=",
                                          f"--web.listen-address=127.0.0.1:{self.port}"], stdout=self.log, stderr=subprocess.STDOUT)
 
     def ask(self, method: str, path: str, body: Any = None) -> str:
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=10)
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
         connection.request(method, path, json.dumps(body), {"Content-Type": "application/json"})
         answer = connection.getresponse()
         text = answer.read().decode()
@@ -68,27 +69,49 @@ class Alertmanager:
         found = re.search(rf'^alertmanager_{name}{{integration="webhook".*}} (\d+)$', self.ask("GET", "/metrics"), re.M)
         return int(found[1]) if found else 0
 
+    def fire(self, labels: list[dict[str, str]]) -> None:
+        now = datetime.datetime.now(datetime.timezone.utc)
+        times = {"startsAt": now.isoformat(), "endsAt": (now + datetime.timedelta(hours=1)).isoformat()}
+        self.ask("POST", "/api/v2/alerts", [{"labels": one, "annotations": {"description": "x" * 2048}, **times} for one in labels])
+
     def stop(self) -> None:
         self.process.terminate()
         self.process.wait()
         self.log.close()
 
 
+def publish(cluster: Cluster, plan_id: str, artifact: str) -> None:
+    plan = {"plan_id": plan_id, "artifact": {"name": artifact, "version": "2"}, "publish": True,
+            "stages": [{"stage_id": "canary", "gates": [{"kind": "manual"}]}]}
+    assert cluster.client().change("POST", "/v1/rollouts", plan).status == 201
+
+
+def halts(cluster: Cluster) -> list[Any]:
+    return cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollout.stage.halted").json()["items"]
+
+
 def test_alertmanager_halts_a_rollout() -> None:
+    """Each wait is far shorter than Alertmanager's default group_interval of five minutes."""
     with Cluster(3) as cluster, tempfile.TemporaryDirectory() as folder:
         cluster.wait_ready()
         manager = Alertmanager(pathlib.Path(folder), cluster)
         try:
-            client = cluster.client()
             rule = {"match": {"alertname": "HighErrorRate"}, "artifact": "{labels.service}", "reason": "a test"}
-            assert client.change("PUT", "/v1/alerts/rules/errors", rule).status == 201
-            assert client.change("POST", "/v1/rollouts", PLAN).status == 201
+            assert cluster.client().change("PUT", "/v1/alerts/rules/errors", rule).status == 201
+            publish(cluster, "p", "checkout")
+            publish(cluster, "q", "search")
             wait_for("Alertmanager", manager.is_ready)
-            manager.ask("POST", "/api/v2/alerts", [{"labels": {"alertname": "HighErrorRate", "service": "checkout"}}])
-            wait_for("several notifications", lambda: manager.count("notifications_total") >= 3)
+            manager.fire([{"alertname": "DiskFillsUp", "service": "wiki"}])
+            wait_for("the other alert to be sent", lambda: manager.count("notifications_total"))
+            manager.fire([{"alertname": "HighErrorRate", "service": "checkout"}])
+            wait_for("a halt while another alert fires", lambda: halts(cluster))
+            storm = [{"alertname": "HighErrorRate", "service": "checkout", "instance": f"a{i}"} for i in range(STORM)]
+            manager.fire([*storm, {"alertname": "HighErrorRate", "service": "search", "instance": "z"}])  # a group would list it last
+            wait_for("a halt among many alerts", lambda: len(halts(cluster)) > 1)
+            wait_for("all notifications", lambda: manager.count("notifications_total") >= STORM + 3)
             assert manager.count("notifications_failed_total") == 0
-            halts = cluster.wait_leader().ask("GET", "/v1/audit?event_type=rollout.stage.halted").json()["items"]
-            assert len(halts) == 1 and halts[0]["actor"] == "alertmanager" and "HighErrorRate" in halts[0]["reason"], halts
+            found = halts(cluster)
+            assert len(found) == 2 and all(one["actor"] == "alertmanager" and "HighErrorRate" in one["reason"] for one in found), found
         finally:
             manager.stop()
 

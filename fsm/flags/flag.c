@@ -8,6 +8,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/monitor.h"
 
 const char *const flag_type_names[FLAG_TYPE_COUNT] = {"bool", "string", "integer", "object", "number"};
 const char *const flag_reason_names[3] = {
@@ -527,12 +528,48 @@ static bool set_disable_new(struct apply *apply, bool on, const char *reason)
     return false;
 }
 
+/* The threshold isn't built in, because clusters may have defined it themselves, with any type and default. */
+static bool define_threshold(struct apply *apply, const char *reason)
+{
+    const struct flag_define request = {
+        .key = FLAG_ERROR_THRESHOLD,
+        .type = FLAG_STRING,
+        .fallback = flag_value_string(apply->arena, ""),
+        .description = "The error rate at which health monitors roll back, such as 0.15; empty: not set."};
+    struct flag flag;
+    if (flag_read(apply_reader(apply), request.key, apply->arena, &flag))
+        return true;
+    if (!flag_define_one(apply, &request, reason, &flag))
+        return false;
+    apply->code = RESULT_OK; /* the answer is that of the setting */
+    return true;
+}
+
+/* Monitors ignore a threshold that they can't read, so accepting one would be a false success. */
+static bool check_threshold(struct apply *apply, struct span value)
+{
+    struct monitor_settings settings = {0};
+    struct error error = {0};
+    const char *text = flag_value_describe(apply, value);
+    if (text[0] == '\0' ||
+        monitor_setting_read(&settings, FLAG_ERROR_THRESHOLD, text, apply->arena, &error) == ERROR_OK)
+        return true;
+    apply_refuse_with(apply, RESULT_INVALID, "path", "value",
+                      "value: " FLAG_ERROR_THRESHOLD
+                      " takes a rate above 0 and up to 1, such as 0.15, 15%% or 1500bps");
+    return false;
+}
+
 /* @param flag  as it is then */
 static bool set_one(struct apply *apply, const struct flag_change *change, const char *reason,
                     struct flag *flag)
 {
     struct span value;
-    if (!check_change(apply, change, flag, &value))
+    const bool is_threshold =
+        apply->level >= LEVEL_THRESHOLD_FLAG && strcmp(change->key, FLAG_ERROR_THRESHOLD) == 0;
+    if (is_threshold && !define_threshold(apply, reason))
+        return false;
+    if (!check_change(apply, change, flag, &value) || (is_threshold && !check_threshold(apply, value)))
         return false;
     if (strcmp(flag->key, FLAG_DISABLE_NEW) == 0)
         return set_disable_new(apply, flag_value_true(value, apply->arena), reason) &&

@@ -118,10 +118,26 @@ static json_t *typed_value(struct cli *cli, const char *key, const char *type, j
     return NULL;
 }
 
+static bool is_undefined(struct cli *cli, struct cluster_client *client, const char *key)
+{
+    struct cluster_answer answer;
+    cluster_client_send(client, "GET", key_path(cli, key, ""), NULL, &answer);
+    const bool undefined = strcmp(answer.code, "flag_not_found") == 0;
+    cluster_answer_done(&answer);
+    return undefined;
+}
+
 /* Asks for the flag's type, and reads the text as that. */
 static enum cli_exit read_change(struct cli *cli, const char *key, const char *text, json_t **value)
 {
     json_t *flag = NULL;
+    struct cluster_client *client = cli_client(cli);
+    if (client == NULL)
+        return CLI_USAGE;
+    if (strcmp(key, "ROLLBACK_ERROR_THRESHOLD") == 0 && is_undefined(cli, client, key)) {
+        *value = json_string(text); /* the cluster defines it as a string flag */
+        return CLI_DONE;
+    }
     enum cli_exit exit = cli_call(cli, "GET", key_path(cli, key, ""), NULL, &flag);
     if (exit != CLI_DONE)
         return exit;

@@ -569,11 +569,44 @@ static void bad_page_is_refused(void **state)
     view_close(view);
 }
 
+/* Goal: from level 4 the monitors' threshold needs no definition, and takes only what a monitor can read.
+ * Method: set it at levels 3 and 4; a refused first setting must leave no flag behind. */
+static void threshold_is_defined_by_its_first_setting(void **state)
+{
+    static const char *const wrong[] = {"\"15\"", "\"0\"", "\"0,15\"", "\"high\""};
+    struct fixture *fixture = *state;
+    fixture_found(fixture, 3);
+    assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_FLAG_NOT_FOUND);
+    fixture_raise(fixture, LEVEL_THRESHOLD_FLAG);
+    for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
+        assert_result(set(fixture, FLAG_ERROR_THRESHOLD, wrong[i]), RESULT_INVALID);
+    assert_int_equal(fixture_count(fixture, "flags.defined", AUDIT_SUCCESS), 0);
+    assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_OK);
+    assert_string_equal(flag_at(fixture, FLAG_ERROR_THRESHOLD, "value"), "\"0.15\"");
+    assert_string_equal(flag_at(fixture, FLAG_ERROR_THRESHOLD, "default"), "\"\"");
+    assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"25%\""), RESULT_OK);
+    assert_int_equal(fixture_count(fixture, "flags.defined", AUDIT_SUCCESS), 1);
+    assert_result(set(fixture, "OTHER_THRESHOLD", "\"0.15\""), RESULT_FLAG_NOT_FOUND);
+}
+
+/* Goal: a cluster's own definition of the threshold stays.
+ * Method: define it with a default, then set it. */
+static void threshold_keeps_its_own_definition(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture_found(fixture, LEVEL_THRESHOLD_FLAG);
+    assert_result(define(fixture, FLAG_ERROR_THRESHOLD, "string", "\"0.3\""), RESULT_CREATED);
+    assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_OK);
+    assert_string_equal(flag_at(fixture, FLAG_ERROR_THRESHOLD, "default"), "\"0.3\"");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         plan_test(built_in_flags_need_no_definition),
         plan_test(set_value_holds),
+        plan_test(threshold_is_defined_by_its_first_setting),
+        plan_test(threshold_keeps_its_own_definition),
         plan_test(values_are_never_coerced),
         plan_test(wrong_type_is_explained),
         plan_test(definition_can_be_changed),

@@ -11,7 +11,8 @@
 
 #include "base/logger.h"
 
-enum { NOW, BEFORE, NUMBERS }; /* in the file */
+/* In the file: the entry being applied, the one at which the previous run crashed, and the one at which any run last did. */
+enum { NOW, BEFORE, LAST_CRASH, NUMBERS };
 
 #define FILE_BYTES 4096u
 #define PATH_BYTES 1200u
@@ -103,6 +104,8 @@ void applying_open(struct applying *self, const char *data_dir)
                   " go_on=\"if every node ends there, stop all of them, and run on each: autonomyd "
                   "recover skip-entry %" PRIu64 " --config FILE --dry-run\"",
                   ended, ended);
+    if (ended != 0)
+        atomic_store(&self->file[LAST_CRASH], ended);
     atomic_store(&self->file[BEFORE], ended);
     atomic_store(&self->file[NOW], 0);
     atomic_store(&watched, self->file);
@@ -119,18 +122,33 @@ void applying_close(struct applying *self)
     self->file = NULL;
 }
 
-void applying_warn(const char *data_dir)
+/* @return false: there is no such file, or it can't be read */
+static bool read_numbers(const char *data_dir, uint64_t numbers[NUMBERS])
 {
-    uint64_t numbers[NUMBERS] = {0};
     char path[PATH_BYTES];
     snprintf(path, sizeof path, "%s/applying", data_dir);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
-        return;
-    if (read(fd, numbers, sizeof numbers) == (ssize_t)sizeof numbers && numbers[NOW] != 0)
+        return false;
+    const bool whole = read(fd, numbers, NUMBERS * sizeof *numbers) == (ssize_t)(NUMBERS * sizeof *numbers);
+    close(fd);
+    return whole;
+}
+
+uint64_t applying_last_crash(const char *data_dir)
+{
+    uint64_t numbers[NUMBERS];
+    if (!read_numbers(data_dir, numbers))
+        return 0;
+    return numbers[NOW] != 0 ? numbers[NOW] : numbers[BEFORE] != 0 ? numbers[BEFORE] : numbers[LAST_CRASH];
+}
+
+void applying_warn(const char *data_dir)
+{
+    uint64_t numbers[NUMBERS];
+    if (read_numbers(data_dir, numbers) && numbers[NOW] != 0)
         printf("The last run ended while it applied entry %" PRIu64
                ". If every node ends there, forcing a quorum doesn't help:\nautonomyd recover skip-entry "
                "%" PRIu64 " --config FILE --dry-run\n",
                numbers[NOW], numbers[NOW]);
-    close(fd);
 }

@@ -16,5 +16,7 @@ struct applying {
 void applying_open(struct applying *self, const char *data_dir);
 void applying_close(struct applying *self);
 
+/** The entry at which a stopped node crashed most recently. @return 0: no crash is on record */
+uint64_t applying_last_crash(const char *data_dir);
 /** At a node that is stopped: prints it when the last run ended while it applied an entry. */
 void applying_warn(const char *data_dir);

@@ -73,8 +73,30 @@ static void entry_that_ends_runs_is_named(void **state)
     assert_int_equal(disk_remove(folder, &error), ERROR_OK);
 }
 
+/* Goal: the last crash stays on record through runs that never reach the entry, as when there is no quorum.
+ * Method: no file, a clean run, a crash, two clean runs, another crash. */
+static void last_crash_outlasts_clean_runs(void **state)
+{
+    char folder[] = "/tmp/autonomy-applying-XXXXXX", said[OUTPUT_BYTES];
+    struct error error;
+    (void)state;
+    assert_non_null(mkdtemp(folder));
+    assert_int_equal(applying_last_crash(folder), 0);
+    run(folder, 0, 0, said);
+    assert_int_equal(applying_last_crash(folder), 0);
+    run(folder, 4711, SIGKILL, said);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(applying_last_crash(folder), 4711);
+        run(folder, 0, 0, said);
+    }
+    run(folder, 4712, SIGKILL, said);
+    assert_int_equal(applying_last_crash(folder), 4712);
+    assert_int_equal(disk_remove(folder, &error), ERROR_OK);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(entry_that_ends_runs_is_named)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(entry_that_ends_runs_is_named),
+                                       cmocka_unit_test(last_crash_outlasts_clean_runs)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two builds in one cluster: nodes are replaced one by one under load, back and forth, until the level is raised.
 
-autonomyd-next is the same program one level further: from level 4 on a flag that is set leaves one more record, so that a node
+autonomyd-next is the same program one level further: from level 5 on a flag that is set leaves one more record, so that a node
 which behaves by its build instead of by the committed level shows as another digest.
 """
 import threading
@@ -10,6 +10,7 @@ from harness import Client, Cluster, cli, cli_env, main, make_records, wait_for
 from released import pages
 
 OLD, NEXT = "autonomyd", "autonomyd-next"
+LEVEL, NEXT_LEVEL = 4, 5
 SMALL = "snapshot_entries: 256\ntrailing_entries: 64\n"
 
 
@@ -70,7 +71,7 @@ def replace(node, program):
     node.program = program
     node.start()
     cluster.wait_ready()
-    wait_for(f"{node.name} to report its build", lambda: understood(cluster)[node.name] == (4 if program == NEXT else 3))
+    wait_for(f"{node.name} to report its build", lambda: understood(cluster)[node.name] == (NEXT_LEVEL if program == NEXT else LEVEL))
 
 
 def replace_all(cluster, program, load):
@@ -101,15 +102,15 @@ def test_upgrade_downgrade_and_raise_under_load():
             assert not records_of_next(cluster), "the next build behaves by the committed level"
             replace_all(cluster, OLD, load)  # until the raise every step can be taken back
             replace_all(cluster, NEXT, load)
-            assert "from level 3 to 4" in raise_level(cluster, "--dry-run").stdout
+            assert f"from level {LEVEL} to {NEXT_LEVEL}" in raise_level(cluster, "--dry-run").stdout
             assert not events(cluster, "system.level.raised")
             raise_level(cluster)
             load.goes_on()
         load.check()
         cluster.wait_equal()
-        assert records_of_next(cluster), "level 4 holds"
+        assert records_of_next(cluster), "the next level holds"
         raised = events(cluster, "system.level.raised")
-        assert [(r["outcome"], r["fields"]["level"]) for r in raised] == [("success", "4")], raised
+        assert [(r["outcome"], r["fields"]["level"]) for r in raised] == [("success", str(NEXT_LEVEL))], raised
         assert "nothing to raise" in raise_level(cluster).stdout
         old_build_stays_out(cluster)
 
@@ -121,8 +122,8 @@ def old_build_stays_out(cluster):
     node.program = OLD
     node.start()
     assert node.process.wait(60) == 1, node.log()[-2000:]
-    assert "level 4, this build understands" in node.log().splitlines()[-1], node.log()[-2000:]
-    joiner = {"node_id": 4711, "name": "n9", "address": "127.0.0.1:9", "level": 3}
+    assert f"level {NEXT_LEVEL}, this build understands" in node.log().splitlines()[-1], node.log()[-2000:]
+    joiner = {"node_id": 4711, "name": "n9", "address": "127.0.0.1:9", "level": LEVEL}
     answer = cluster.wait_leader().ask("POST", "/v1/ha/members", joiner, as_node="n9")
     assert answer.status == 409 and answer.json()["code"] == "level_too_low", answer
     node.program = NEXT
@@ -148,7 +149,7 @@ def test_the_stored_state_is_migrated_as_the_runbook_says():
         plans(cluster, 20)
         for node in cluster.nodes:
             replace(node, NEXT)
-        assert "Not yet: at level 3" in migrate(cluster, "plan").stdout
+        assert f"Not yet: at level {LEVEL}" in migrate(cluster, "plan").stdout
         assert "records" in migrate(cluster, "rehearse", "--reason", "before the raise").stdout.lower()
         first, again = [cluster.client().change("POST", "/v1/ha/migration/rehearsal", {"reason": "asked twice"}, key="twice", start=i)
                         for i in range(2)]
@@ -177,9 +178,9 @@ def test_an_old_member_holds_the_level_also_when_it_is_away():
         replace(first, NEXT)
         replace(leader, NEXT)
         refused = raise_level(cluster, check=False)
-        assert refused.returncode == 1 and f"{last.name} understands level 3" in refused.stderr, refused
+        assert refused.returncode == 1 and f"{last.name} understands level {LEVEL}" in refused.stderr, refused
         last.stop()
-        answer = cluster.wait_leader().ask("POST", "/v1/ha/level", {"level": 4, "reason": "too early"})
+        answer = cluster.wait_leader().ask("POST", "/v1/ha/level", {"level": NEXT_LEVEL, "reason": "too early"})
         assert answer.status == 409 and answer.json()["code"] == "level_too_low" and last.name in answer.json()["detail"], answer
         assert [r["outcome"] for r in events(cluster, "system.level.raised")] == ["denied"]
         last.start()

@@ -221,6 +221,8 @@ def refused_settings(settings: Dict[str, List[str]]) -> List[str]:
             chosen: Json = {path: values[min(i, len(values) - 1)] for path, values in settings.items()}
             chosen.update({"data_dir": f"{folder}/data", "wire.listen": "127.0.0.1:7201", "join": settings["join"]})
             chosen.update({path: file for path, file in keys.items() if chosen.get(path)})
+            if "audit.compress" in chosen:  # no release compresses segments of the largest size
+                chosen["audit.compress"] = "true" if i == 0 else "false"
             config.write_text(json.dumps(nested(chosen), indent=1))  # which is YAML, too
             run = subprocess.run([str(BIN / "autonomyd"), "--check-config", "--config", str(config)], capture_output=True, text=True,
                                  check=False, timeout=60)

@@ -98,9 +98,10 @@ def without(item: Json, *names: str) -> Json:
 
 
 def plan(node: Node, plan_id: str) -> Json:
-    """A plan without what moves with the clock (a soak that ends) and without sentences that are made for the answer."""
+    """A plan without what moves with the clock (a soak or a healthy time that ends) and without sentences that are made for the answer."""
     found: Json = ask(node, f"/v1/rollouts/{plan_id}")
     for stage in found["stages"]:
+        stage.pop("unproven", None)
         stage["gates"] = [without(g, "detail", *(["passed"] if g["kind"] == "time_soak" else [])) for g in stage["gates"]]
     if found["revert"]:
         del found["revert"]["message"]
@@ -128,6 +129,16 @@ def look(node: Node) -> Json:
         "epochs": [epoch for epoch in ask(node, "/v1/ha/epochs?limit=1000")["items"] if epoch["ended_at"]],
         "backups": list(pages(node, "/v1/ha/backups")),
         "hosts": [without(host, "silent_since") for host in pages(node, "/v1/hosts")],
+    }
+
+
+def look_at_level_3(node: Node) -> Json:
+    """The records that came with level 3."""
+    incidents = list(pages(node, "/v1/incidents"))
+    return {
+        "label": ask(node, "/v1/cluster"),
+        "incidents": {row["title"]: {**row, "attached": {one["name"]: one for one in row["attached"]}} for row in incidents},
+        "alert_rules": ask(node, "/v1/alerts/rules")["items"],
     }
 
 

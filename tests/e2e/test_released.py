@@ -18,7 +18,7 @@ from typing import Any, Callable, Dict, Iterator, List
 
 from edge import edgectl, get
 from harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
-from released import ask, content, differences, look, pages, printed_fields, releases, trail, unpack
+from released import ask, content, differences, look, look_at_level_3, pages, printed_fields, releases, trail, unpack
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
 
 THIS, NEXT = "autonomyd", "autonomyd-next"
@@ -71,7 +71,8 @@ def let_go(node: Node, difference: str) -> bool:
 def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = False) -> None:
     """All is there as it was, but for what stands under `besides`; and the audit trail says the same, hash by hash."""
     was = content(release)
-    found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, look(node)))
+    now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
+    found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
     found = [one for one in found if not (migrated and let_go(node, one))]
     assert not found, "\n".join(found)
     was, now = was["audit"], ask(node, "/v1/audit/verify")
@@ -147,7 +148,10 @@ def test_a_backup_of_a_release_is_restored() -> None:
         for words in (["verify", backup], ["restore", backup, "--new-cluster", node.data]):
             subprocess.run([str(BIN / THIS), "backup", *map(str, words)], check=True, capture_output=True, timeout=PATIENCE_S)
         with cluster:
-            check(node, release, "cluster_id", "members")
+            check(node, release, "cluster_id", "members", "label")
+            if ask(node, "/v1/ha/level")["level"] >= 3:  # a restored copy does no work until it is activated
+                run(node, "ha", "backup", "activate", "--reason", "the old cluster is gone", "--yes")
+                check(node, release, "cluster_id", "members")
             go_on(node)
 
 

@@ -43,7 +43,7 @@ sys.path.insert(0, str(HERE.parent / "e2e"))
 from harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # noqa: E402 pylint: disable=wrong-import-position
 from interface import PRINTED, SERVED, printed  # noqa: E402 pylint: disable=wrong-import-position
 from edge import get  # noqa: E402 pylint: disable=wrong-import-position
-from released import ask, look, printed_fields  # noqa: E402 pylint: disable=wrong-import-position
+from released import ask, look, look_at_level_3, printed_fields  # noqa: E402 pylint: disable=wrong-import-position
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, Pair, version  # noqa: E402 pylint: disable=wrong-import-position
 
 Json = Dict[str, Any]
@@ -112,6 +112,18 @@ def fill_definitions(operator: Operator) -> None:
     """A file of flags with rules, as programs ask for them; a plan that is watched."""
     operator.do("POST", "/v1/flag-definitions", {**FILE, "reason": "a file of a team"})
     operator.plan("watched", [stage("canary", nodes("edge-9")), stage("all")], "7", "mail", "6", monitor={"preset": "staging"})
+
+
+def fill_level_3(operator: Operator) -> None:
+    """The cluster's label, incidents and an alert rule."""
+    run = operator.run
+    run("cluster", "set", "--name", "shop-eu", "--colour", "blue", "--reason", "production")
+    run("incident", "open", "carts are lost")
+    run("incident", "note", "the payment provider sees it, too")
+    run("incident", "attach", "review=https://wiki.example.com/carts")
+    run("incident", "close", "--cause", "a leak in the new worker", "--reason", "the review is on Monday")
+    run("incident", "open", "search is slow")
+    run("alerts", "rules", "add", "errors", "--match", "alertname=HighErrorRate", "--artifact", "{labels.service}", "--reason", "stop bad releases")
 
 
 def fill_switches(operator: Operator) -> None:
@@ -322,8 +334,10 @@ def main(out: Optional[pathlib.Path]) -> None:
         fill_plans_rolled_back(operator)
         fill_switches(operator)
         fill_definitions(operator)
+        fill_level_3(operator)
         agents = fill_hosts(operator, out)
-        picture = {"build": version, "node": node.name, **look(node), "audit": ask(node, "/v1/audit/verify"), "agents": agents}
+        picture = {"build": version, "node": node.name, **look(node), **look_at_level_3(node), "audit": ask(node, "/v1/audit/verify"),
+                   "agents": agents}
         node.kill()
         keep(node.data, out / "killed.tar.xz")
         node.start()

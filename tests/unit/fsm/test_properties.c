@@ -272,22 +272,31 @@ static void any_difference_shows_in_the_digest(void **state)
 }
 
 /* Goal: the state machine is the same on every compiler, machine and day. A change of this digest is a
- * change of behaviour: nodes of the old and the new build diverge, so once nodes run in the field it
- * needs a new level; before, write the new digest down, in the commit that changes the behaviour.
- * Method: one fixed log, its digest as it was. */
+ * change of behaviour: nodes of the old and the new build would diverge, so it needs a new level.
+ * Method: a fixed log for each released level, and the digest that a release computed for it. */
 static void digest_of_a_fixed_log_never_changes(void **state)
 {
     (void)state;
-    static const char *const golden = "2751d6dfa4829c4d70c977bf0504db413712dd717eb66e8a925fcb7358e43af7";
-    struct fsm_random random = {0};
-    struct fixture_log *log = random_log(2026, 400, &random);
-    struct fixture *fixture = fixture_over(log);
-    fixture_apply(fixture, 400);
-    char text[2 * DIGEST_BYTES + 1];
-    hex_encode(fixture_describe(fixture).digest, DIGEST_BYTES, text);
-    assert_string_equal(text, golden);
-    fixture_free_keep_log(fixture);
-    fixture_log_free(log);
+    static const struct {
+        uint32_t level, entries;
+        const char *digest;
+    } released[] = {
+        {1, 400, "2751d6dfa4829c4d70c977bf0504db413712dd717eb66e8a925fcb7358e43af7"},
+        {2, 4000, "8d0ef91eac538c71dc8f084ac86a26ccdb78a3b5c331ee26165246daeb0dde85"},
+        {3, 4000, "889262c8b90e75d53fd48dca56f619a2364215638e32bb3bda3e2ad46f4619a8"},
+    };
+    for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
+        struct fsm_random random = {.level = released[i].level};
+        struct fixture_log *log = random_log(2026, released[i].entries, &random);
+        struct fixture *fixture = fixture_over(log);
+        for (uint32_t applied = 0; applied < released[i].entries; applied += 400)
+            fixture_apply(fixture, 400);
+        char text[2 * DIGEST_BYTES + 1];
+        hex_encode(fixture_describe(fixture).digest, DIGEST_BYTES, text);
+        assert_string_equal(text, released[i].digest);
+        fixture_free_keep_log(fixture);
+        fixture_log_free(log);
+    }
 }
 
 int main(void)

@@ -84,6 +84,9 @@ rocksdb_options_t *kv_options_make(const struct kv_options *wanted)
     rocksdb_options_set_info_log_level(options, INFO_LOG_HEADERS_ONLY);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_compression(options, rocksdb_no_compression);
+    /* RocksDB 8.4 changed this default. With dynamic levels, the sizes and compression of levels_plan() would
+     * apply to other levels than they name. */
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 0);
     tables_plan(options, wanted, memory);
     rocksdb_options_set_write_buffer_size(options, memory / (WRITE_BUFFERS + 1));
     rocksdb_options_set_max_write_buffer_number(options, WRITE_BUFFERS);

@@ -509,19 +509,33 @@ static void there_is_no_info_log(void **state)
     assert_false(disk_exists(log));
 }
 
-static bool hinted;
-static void look_for_hints(void *context, const char *name)
+struct option_search {
+    const char *folder, *name;
+    char value[512];
+};
+
+static void search_options_file(void *context, const char *name)
 {
+    struct option_search *search = context;
     char path[512], line[512];
     if (strncmp(name, "OPTIONS-", 8) != 0)
         return;
-    snprintf(path, sizeof(path), "%s/%s", (const char *)context, name);
+    snprintf(path, sizeof(path), "%s/%s", search->folder, name);
     FILE *file = fopen(path, "r");
     assert_non_null(file);
     while (fgets(line, sizeof(line), file))
-        if (strstr(line, "memtable_insert_with_hint_prefix_extractor="))
-            hinted = !strstr(line, "=nullptr");
+        if (strstr(line, search->name))
+            snprintf(search->value, sizeof search->value, "%s", strchr(line, '=') + 1);
     fclose(file);
+}
+
+/** Whether RocksDB recorded this value for an option of the open store. Fails if it doesn't know the option. */
+static bool option_is(struct fixture *f, const char *name, const char *value)
+{
+    struct option_search search = {.folder = f->folder, .name = name};
+    assert_int_equal(disk_list(f->folder, search_options_file, &search, &f->error), ERROR_OK);
+    assert_string_not_equal(search.value, "");
+    return strncmp(search.value, value, strlen(value)) == 0;
 }
 
 /* Goal: this RocksDB knows the option that only a text can set: without it applying takes half as long again.
@@ -530,9 +544,20 @@ static void memtable_remembers_where_it_inserted(void **state)
 {
     struct fixture *f = *state;
     open_store(f, &without_wal);
-    hinted = false;
-    assert_int_equal(disk_list(f->folder, look_for_hints, f->folder, &f->error), ERROR_OK);
-    assert_true(hinted);
+    assert_false(option_is(f, "memtable_insert_with_hint_prefix_extractor=", "nullptr"));
+}
+
+/* Goal: levels have the same sizes with every RocksDB, although Debian 13's has another default than 12's.
+ * Method: open both kinds of store, and read the options that RocksDB recorded. */
+static void level_sizes_are_fixed(void **state)
+{
+    struct fixture *f = *state;
+    open_store(f, &without_wal);
+    assert_true(option_is(f, "level_compaction_dynamic_level_bytes=", "false"));
+    kv_close(f->kv);
+    snprintf(f->folder, sizeof(f->folder), "%s/log", f->root);
+    open_store(f, &with_wal);
+    assert_true(option_is(f, "level_compaction_dynamic_level_bytes=", "false"));
 }
 
 static unsigned tables_checked;
@@ -591,6 +616,7 @@ int main(int count, char **arguments)
         KV_TEST(flush_and_reads_run_beside_writes),
         KV_TEST(there_is_no_info_log),
         KV_TEST(memtable_remembers_where_it_inserted),
+        KV_TEST(level_sizes_are_fixed),
         KV_TEST(tables_have_the_format_that_all_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -91,7 +91,7 @@ static void bad_lines_get_their_code(void **state)
     static const struct {
         const char *line;
         int code;   /* 0: no answer */
-        bool is_id; /* the answer has id 7, else null */
+        bool is_id; /* the answer has id 7, else no id */
     } rows[] = {
         {"hello", -32700, false},
         {"{\"jsonrpc\":\"2.0\",\"id\":7,\"method\":", -32700, false},
@@ -134,7 +134,7 @@ static void bad_lines_get_their_code(void **state)
         assert_int_equal(code_of(answer), rows[i].code);
         if (rows[i].code)
             assert_true(rows[i].is_id ? json_integer_value(json_object_get(answer, "id")) == 7
-                                      : json_is_null(json_object_get(answer, "id")));
+                                      : json_object_get(answer, "id") == NULL);
         json_decref(answers);
     }
 }

@@ -45,11 +45,12 @@ static void send(struct mcp_server *server, json_t *message)
     json_decref(message);
 }
 
-/* @param id  NULL: nobody knows whose it is  @param data  taken over; may be NULL */
+/* @param id  NULL: unreadable. MCP then omits the id, where plain JSON-RPC sends null
+ * @param data  taken over; may be NULL */
 static void refuse(struct mcp_server *server, json_t *id, int code, const char *message, json_t *data)
 {
     json_t *error = json_pack("{s:i, s:s, s:o*}", "code", code, "message", message, "data", data);
-    send(server, json_pack("{s:s, s:O?, s:o}", "jsonrpc", "2.0", "id", id, "error", error));
+    send(server, json_pack("{s:s, s:O*, s:o}", "jsonrpc", "2.0", "id", id, "error", error));
 }
 
 void mcp_refuse_line(struct mcp_server *server)

@@ -246,6 +246,9 @@ const char *flag_snapshot_switch(const struct flag_snapshot *self, const char *k
 
 /* --- evaluating --- */
 
+/* OFREP has no reason for "no rule matched". STATIC would tell clients that the context doesn't matter. */
+#define FLAG_REASON_FALLBACK "UNKNOWN"
+
 struct verdict {
     struct choice choice;
     const char *reason;
@@ -275,7 +278,7 @@ static struct verdict target(const struct compiled *self, const struct flag_aske
             ? outcome.problem
             : arena_printf(asker->arena, "targeting ended with \"%.64s\", and there is no such variant",
                            outcome.result);
-    return (struct verdict){.choice = self->fallback, .reason = "DEFAULT", .problem = problem};
+    return (struct verdict){.choice = self->fallback, .reason = FLAG_REASON_FALLBACK, .problem = problem};
 }
 
 static struct verdict judge(const struct held *held, const struct flag_asker *asker)
@@ -290,7 +293,7 @@ static struct verdict judge(const struct held *held, const struct flag_asker *as
     if (flag->logic != NULL)
         return target(flag, asker);
     return (struct verdict){.choice = flag->fallback,
-                            .reason = flag->fallback.value != NULL ? "STATIC" : "DEFAULT"};
+                            .reason = flag->fallback.value != NULL ? "STATIC" : FLAG_REASON_FALLBACK};
 }
 
 static void append_quoted(struct bytes *out, const char *text)

@@ -6,7 +6,7 @@
  *   2. an active kill switch covers it: its safe value (DISABLED);
  *   3. somebody has set a value: that one (STATIC);
  *   4. its targeting names a variant: that one (TARGETING_MATCH);
- *   5. its default: without targeting STATIC, else DEFAULT. Without a default there is no value.
+ *   5. its default: without targeting STATIC, else UNKNOWN. Without a default there is no value (UNKNOWN).
  * A mistake in targeting leads to 5 as well, and `metadata.problem` says what it was.
  *
  * Threads: one makes a snapshot; from then on it is only read, by any number of them. */

@@ -31,7 +31,7 @@ const struct schema ofrep_context_schema = SHAPE("evaluation context", context_f
 
 static const struct field answer_fields[] = {
     SHAPE_TEXT("key"),
-    SHAPE_TEXT("reason", .help = "STATIC, TARGETING_MATCH, DEFAULT or DISABLED"),
+    SHAPE_TEXT("reason", .help = "STATIC, TARGETING_MATCH, DISABLED, or UNKNOWN if no rule matched"),
     SHAPE_ANY("value", .help = "without one, the default in the program's code holds", OR_LEFT_OUT),
     SHAPE_TEXT("variant", OR_LEFT_OUT),
     SHAPE_ANY("metadata",

@@ -44,6 +44,7 @@ def evaluate(node: Node, key: str, context: dict[str, Any] | None = None) -> Any
 
     answer = wait_for("the node to catch up", ask)
     assert answer.status == 200, answer
+    assert answer.json()["reason"] in ("STATIC", "TARGETING_MATCH", "SPLIT", "DISABLED", "UNKNOWN"), "OFREP allows no other reason"
     return answer.json()
 
 
@@ -122,6 +123,14 @@ def news(node: Node, last: str = "") -> Iterator[list[dict[str, str]]]:
         if connection.sock:
             connection.sock.close()
         connection.close()
+
+
+def test_no_match_has_a_reason_that_ofrep_allows() -> None:
+    with Cluster(1) as cluster:
+        define(cluster, {"flags": {"beta": {"variants": {"on": True, "off": False}, "defaultVariant": "off",
+                                            "targeting": {"if": [{"var": "beta"}, "on", None]}}}})
+        assert evaluate(cluster.nodes[0], "beta")["reason"] == "UNKNOWN"
+        assert json.loads(cli(cli_env(cluster), "flags", "evaluate", "beta", "--output", "json").stdout)["reason"] == "DEFAULT"
 
 
 def test_official_clients_evaluate_and_hear_of_changes() -> None:

@@ -193,6 +193,9 @@ enum cli_exit run_flags_evaluate(struct cli *cli)
         arena_printf(&cli->arena, "/ofrep/v1/evaluate/flags/%s", cli_escape(cli, cli->positional[0]));
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", path, body, &answer);
+    const char *reason = json_string_value(json_object_get(answer, "reason"));
+    if (reason != NULL && strcmp(reason, "UNKNOWN") == 0) /* OFREP lacks the more helpful word */
+        json_object_set_new(answer, "reason", json_string("DEFAULT"));
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
     else if (exit == CLI_DONE)

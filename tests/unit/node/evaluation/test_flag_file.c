@@ -116,7 +116,7 @@ static void only_careful_flags_fall_back(void **state)
          true},
         {"{\"flags\": {\"f\": {\"variants\": {\"a\": 1}, \"defaultVariant\": \"a\", \"safe\": null, "
          "\"on_lease_loss\": \"safe\"}}}",
-         "{\"key\":\"f\",\"reason\":\"DEFAULT\",\"metadata\":{\"leaseLost\":true}}", true},
+         "{\"key\":\"f\",\"reason\":\"UNKNOWN\",\"metadata\":{\"leaseLost\":true}}", true},
         {"{\"flags\": {\"f\": {" VARIANTS ", \"on_lease_loss\": \"hold\"}}}",
          "{\"key\":\"f\",\"reason\":\"STATIC\",\"value\":true,\"variant\":\"on\",\"metadata\":{}}", false},
         {"{\"flags\": {\"f\": {" VARIANTS "}}}",

@@ -7,11 +7,12 @@ target_link_libraries(autonomy_cli PUBLIC autonomy_fsm autonomy_disk autonomy_ta
 add_executable(autonomy autonomy/main.c)
 target_link_libraries(autonomy PRIVATE autonomy_cli)
 
-# The load generator: a closed loop over HTTP, run by tools/bench.
+# The load generator: a closed loop over HTTP, gRPC or ZooKeeper's protocol, run by tools/bench.
 file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/load/*.c)
 list(FILTER sources EXCLUDE REGEX "/main\\.c$")
 add_library(autonomy_load STATIC ${sources})
-target_link_libraries(autonomy_load PUBLIC autonomy_base)
+autonomy_package(NGHTTP2 libnghttp2>=1.47)
+target_link_libraries(autonomy_load PUBLIC autonomy_base PkgConfig::NGHTTP2)
 add_executable(autonomy_bench load/main.c)
 target_link_libraries(autonomy_bench PRIVATE autonomy_load)
 

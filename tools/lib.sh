@@ -15,7 +15,7 @@ packages() {
     [ "$(debian_version)" -ge 13 ] && msgpack=libmsgpack-c-dev
     printf '%s\n' gcc cmake ninja-build ccache pkg-config python3 libc6-dev \
         libraft-dev libuv1-dev "$msgpack" librocksdb-dev libmicrohttpd-dev libcurl4-gnutls-dev libjansson-dev \
-        libyaml-dev libgnutls28-dev libsystemd-dev libarchive-dev zlib1g-dev libcmocka-dev \
+        libyaml-dev libgnutls28-dev libsystemd-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
         ca-certificates curl jq util-linux procps
     if [ "${1:-}" = tests ]; then
         printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \

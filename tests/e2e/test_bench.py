@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """tools/bench measures what it says: a short run ends without errors, its figures agree, and failures are counted as such."""
+import base64
+import contextlib
 import http.server
 import json
 import os
@@ -9,8 +11,10 @@ import shutil
 import subprocess
 import tempfile
 import threading
+import urllib.request
 
-from harness import BIN, ROOT, Cluster, Skip, main
+from edge import free_port
+from harness import BIN, ROOT, Cluster, Skip, main, wait_for
 
 WORKLOADS = ("flag-set", "plan-create", "read", "stale-read", "mixed")
 PRESET = "release" if "/release/" in str(BIN) else "dev"
@@ -121,9 +125,49 @@ def test_failures_are_counted_and_never_as_operations():
     assert figures["failures"]["connect"] == figures["failures"]["timeout"] == 0, figures
 
 
-def test_compare_prints_ratios():
+def need_etcd():
+    os.environ["PATH"] += f":{ROOT}/build/etcd/usr/bin"
     if not shutil.which("etcd"):
-        raise Skip("etcd-server is not installed; tools/bench compare installs it")
+        raise Skip("NOT CHECKED: no etcd; tools/test unpacks Debian's, or install the package etcd-server")
+
+
+def test_grpc_calls_count_only_if_etcd_did_them():
+    """etcd refuses a call with HTTP status 200, too. Its JSON gateway shows what it really stored."""
+    need_etcd()
+    url, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
+
+    def ask(path, **body):
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"{url}/v3/{path}", json.dumps(body).encode(), timeout=30) as answer:
+            return json.load(answer)
+        return None
+
+    def stored(prefix):
+        key, end = (base64.b64encode(text.encode()).decode() for text in (f"{prefix}/", f"{prefix}0"))
+        return [len(base64.b64decode(row["value"])) for row in ask("kv/range", key=key, range_end=end)["kvs"]]
+
+    def load(workload, check=True):
+        return bench("--url", url, "--workload", workload, "--connections", "20", "--value-bytes", "8192", "--warmup", "0", "--duration", "500ms",
+                     "--output", "json", check=check)
+
+    with tempfile.TemporaryDirectory() as folder, subprocess.Popen(
+            ["etcd", "--data-dir", folder, "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peer,
+             "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"], stderr=subprocess.DEVNULL) as etcd:
+        try:
+            wait_for("etcd", lambda: ask("kv/range", key="eA=="))
+            figures = json.loads(load("etcd-txn").stdout)
+            sane(figures, 20, 1)
+            assert stored("audit") == [300] * figures["operations"] and set(stored("flag")) == {8192}
+            assert ask("auth/user/add", name="root", password="secret") and ask("auth/role/add", name="root")
+            assert ask("auth/user/grant", user="root", role="root") and ask("auth/enable")
+            refused = json.loads(load("etcd-put", check=False).stdout)
+            assert refused["operations"] == 0 < refused["errors"], refused
+            assert "refused 64 calls" in load("etcd-read", check=False).stderr
+        finally:
+            etcd.kill()
+
+
+def test_compare_prints_ratios():
+    need_etcd()
     run = bench("compare", "--clients", "4", "--pairs", "txn,put,read,stale-read", "--rounds", "1", "--duration", "500ms", "--output", "json")
     rows = json.loads(run.stdout)["rows"]
     assert {(r["pair"], r["connections"]) for r in rows} == {(p, 4) for p in ("txn", "put", "read", "stale-read")}, rows

@@ -16,7 +16,7 @@ static gnutls_certificate_credentials_t nothing(void)
     return credentials;
 }
 
-void channel_open(struct channel *self, int fd, bool secure)
+void channel_open(struct channel *self, int fd, bool secure, bool http2)
 {
     *self = (struct channel){.fd = fd, .shaking = secure};
     if (!secure)
@@ -26,6 +26,9 @@ void channel_open(struct channel *self, int fd, bool secure)
         "a session");
     tls_must(gnutls_set_default_priority(self->session), "priorities");
     tls_must(gnutls_credentials_set(self->session, GNUTLS_CRD_CERTIFICATE, nothing()), "credentials");
+    const gnutls_datum_t protocol = {(unsigned char *)"h2", 2};
+    if (http2)
+        tls_must(gnutls_alpn_set_protocols(self->session, &protocol, 1, 0), "ALPN");
     gnutls_transport_set_int(self->session, fd);
 }
 

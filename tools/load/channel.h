@@ -15,8 +15,9 @@ struct channel {
     bool shaking;
 };
 
-/** @param fd  taken over */
-void channel_open(struct channel *self, int fd, bool secure);
+/** @param fd     taken over
+ * @param http2  with TLS, ask the server for HTTP/2 */
+void channel_open(struct channel *self, int fd, bool secure, bool http2);
 /** What send() returns, errno too. */
 ssize_t channel_send(struct channel *self, const void *data, size_t length);
 ssize_t channel_receive(struct channel *self, void *out, size_t room);

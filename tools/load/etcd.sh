@@ -22,7 +22,7 @@ start_rival() {
     need_etcd
     base=$(free_base 1 2 3 101 102 103)
     for i in 1 2 3; do cluster+=${cluster:+,}e$i=$scheme://127.0.0.1:$((base + 100 + i)); done
-    say "starting three etcd under $work/etcd"
+    say "starting three servers of $(etcd --version | sed -n 1p) under $work/etcd"
     mkdir -p "$work/etcd"
     for i in 1 2 3; do
         env -i PATH="$PATH" etcd --name "e$i" --data-dir "$work/etcd/e$i" --initial-cluster "$cluster" \

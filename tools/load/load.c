@@ -17,17 +17,18 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "tools/load/channel.h"
+#include "tools/load/grpc.h"
 #include "tools/load/response.h"
 
-#define REQUEST_BYTES_MAX (64u * 1024u)
-#define RECEIVE_BYTES     65536u
-#define RETRY_US          20000u /* between attempts at a node that doesn't answer */
-#define LOOK_US           50000u /* between looks for what has timed out */
-#define EVENTS_MAX        256
+#define RECEIVE_BYTES 65536u
+#define RETRY_US      20000u /* between attempts at a node that doesn't answer */
+#define LOOK_US       50000u /* between looks for what has timed out */
+#define EVENTS_MAX    256
 
 enum state { CLOSED, CONNECTING, SENDING, WAITING, IDLE };
 
 struct connection {
+    struct load *load;
     struct channel channel;
     enum state state;
     uint32_t target;
@@ -38,6 +39,8 @@ struct connection {
     struct bytes request;
     struct response response;
     struct bytes answer; /* kept for the workload */
+    struct grpc *grpc;   /* NULL with other protocols. `since_us` is then the time of the latest answer */
+    uint32_t clients;    /* how many share it */
 };
 
 struct load {
@@ -45,6 +48,8 @@ struct load {
     struct load_result *result;
     int epoll;
     struct connection *connections;
+    uint32_t connection_count;
+    struct bytes message;       /* of the gRPC call that is being made */
     uint64_t number;            /* of the next request */
     uint64_t from_us, until_us; /* the measured time */
     uint64_t last_us;           /* the last counted answer */
@@ -68,6 +73,8 @@ static void drop(struct load *self, struct connection *connection, uint64_t retr
 {
     (void)self;
     channel_close(&connection->channel); /* which takes it out of the epoll */
+    grpc_free(connection->grpc);
+    connection->grpc = NULL;
     connection->state = CLOSED;
     connection->since_us = retry_us;
 }
@@ -77,7 +84,7 @@ static void failed(struct load *self, struct connection *connection, enum load_f
 {
     uint64_t now = clock_monotonic_us();
     if (failure == LOAD_CONNECT || connection->since_us >= self->from_us)
-        self->result->failures[failure]++;
+        self->result->failures[failure] += connection->clients;
     explain(self, load_failure_name(failure), why);
     drop(self, connection, now + RETRY_US);
 }
@@ -115,6 +122,69 @@ static void push(struct load *self, struct connection *connection)
     connection->state = WAITING;
 }
 
+static void count_answer(struct load *self, uint64_t began_us, uint64_t now, uint32_t status)
+{
+    if (began_us >= self->from_us) {
+        self->result->statuses[status]++;
+        self->last_us = now;
+        if (status < 300)
+            histogram_add(&self->result->latency, now - began_us);
+    }
+    if (status >= 300) {
+        char text[24];
+        snprintf(text, sizeof text, "status %u", status);
+        explain(self, text, "see the server's log");
+    }
+}
+
+/* --- gRPC: many clients on one connection --- */
+
+static void start_call(struct load *self, struct connection *connection)
+{
+    const struct workload *workload = &self->setting->workload;
+    connection->since_us = clock_monotonic_us();
+    if (connection->since_us >= self->until_us)
+        return;
+    bytes_clear(&self->message);
+    workload->request(workload, self->number++, &self->message);
+    grpc_call(connection->grpc, workload->grpc_method, bytes_span(&self->message), connection->since_us);
+}
+
+static void on_call_done(void *context, uint64_t began_us, uint32_t status)
+{
+    struct connection *connection = context;
+    count_answer(connection->load, began_us, clock_monotonic_us(), status);
+    start_call(connection->load, connection);
+}
+
+/* Sends until the session has nothing more, or the socket is full. */
+static void push_calls(struct load *self, struct connection *connection)
+{
+    while (connection->state == WAITING) {
+        bytes_clear(&connection->request);
+        connection->sent = 0;
+        grpc_output(connection->grpc, &connection->request);
+        if (connection->request.length == 0) {
+            connection->state = grpc_pending(connection->grpc) > 0 ? WAITING : IDLE;
+            return;
+        }
+        push(self, connection);
+    }
+}
+
+static void start_calls(struct load *self, struct connection *connection)
+{
+    connection->grpc = grpc_new(&(struct grpc_options){.secure = self->setting->secure,
+                                                       .token = self->setting->workload.authorization,
+                                                       .done = on_call_done,
+                                                       .context = connection});
+    for (uint32_t i = 0; i < connection->clients; i++)
+        start_call(self, connection);
+    connection->state = WAITING;
+}
+
+/* --- connections --- */
+
 static void next_request(struct load *self, struct connection *connection)
 {
     uint64_t now = clock_monotonic_us();
@@ -146,7 +216,8 @@ static void begin(struct load *self, struct connection *connection)
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     CHECK(fd >= 0, "socket: %s", strerror(errno));
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    channel_open(&connection->channel, fd, self->setting->secure);
+    channel_open(&connection->channel, fd, self->setting->secure,
+                 self->setting->workload.grpc_method != NULL);
     connection->since_us = clock_monotonic_us();
     if (connect(fd, (const struct sockaddr *)to, sizeof *to) != 0 && errno != EINPROGRESS) {
         failed(self, connection, LOAD_CONNECT, strerror(errno));
@@ -165,7 +236,10 @@ static void connected(struct load *self, struct connection *connection)
         return;
     }
     watch(self, connection, EPOLL_CTL_MOD, EPOLLIN);
-    next_request(self, connection);
+    if (self->setting->workload.grpc_method != NULL)
+        start_calls(self, connection);
+    else
+        next_request(self, connection);
 }
 
 static void answered(struct load *self, struct connection *connection)
@@ -173,20 +247,11 @@ static void answered(struct load *self, struct connection *connection)
     uint64_t now = clock_monotonic_us();
     uint32_t status = connection->response.status;
     const bool is_greeted = connection->is_greeting && status < 300;
-    if (connection->since_us >= self->from_us && !is_greeted) {
-        self->result->statuses[status]++;
-        self->last_us = now;
-        if (status < 300)
-            histogram_add(&self->result->latency, now - connection->since_us);
-    }
+    if (!is_greeted)
+        count_answer(self, connection->since_us, now, status);
     if (status < 300 && self->setting->workload.answer != NULL)
         self->setting->workload.answer(&self->setting->workload, connection->number,
                                        bytes_span(&connection->answer));
-    if (status >= 300) {
-        char text[16];
-        snprintf(text, sizeof text, "status %u", status);
-        explain(self, text, "see the server's log");
-    }
     if (connection->response.keep_alive) {
         next_request(self, connection);
         return;
@@ -208,6 +273,12 @@ static void pull(struct load *self, struct connection *connection)
     if (n <= 0) {
         failed(self, connection, LOAD_CLOSED,
                n == 0 ? "the server closed it before its answer" : strerror(errno));
+        return;
+    }
+    if (connection->grpc != NULL) {
+        const char *why = grpc_input(connection->grpc, self->buffer, (size_t)n);
+        if (why != NULL)
+            failed(self, connection, LOAD_MALFORMED, why);
         return;
     }
     switch (self->setting->workload.feed(&connection->response, self->buffer, (size_t)n)) {
@@ -235,13 +306,15 @@ static void serve(struct load *self, const struct epoll_event *event)
         push(self, connection);
     else if (connection->state != CLOSED)
         pull(self, connection);
+    if (connection->grpc != NULL)
+        push_calls(self, connection);
 }
 
 /* @return how many wait for an answer */
 static uint32_t look(struct load *self, uint64_t now)
 {
     uint32_t waiting = 0;
-    for (uint32_t i = 0; i < self->setting->connections; i++) {
+    for (uint32_t i = 0; i < self->connection_count; i++) {
         struct connection *connection = &self->connections[i];
         bool busy =
             connection->state == CONNECTING || connection->state == SENDING || connection->state == WAITING;
@@ -321,20 +394,29 @@ enum error_code load_run(const struct load_setting *setting, struct load_result 
     self->from_us = clock_monotonic_us() + setting->warmup_ms * 1000;
     self->until_us = self->from_us + setting->duration_ms * 1000;
     self->last_us = self->until_us;
-    self->connections = memory_zero(setting->connections, sizeof *self->connections);
-    for (uint32_t i = 0; i < setting->connections; i++) {
+    const bool shared =
+        setting->workload.grpc_method != NULL && setting->connections > setting->targets_count;
+    const uint32_t count = self->connection_count = shared ? setting->targets_count : setting->connections;
+    self->connections = memory_zero(count, sizeof *self->connections);
+    bytes_init(&self->message, LOAD_REQUEST_BYTES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
         self->connections[i] =
-            (struct connection){.channel.fd = -1, .state = CLOSED, .target = i % setting->targets_count};
-        bytes_init(&self->connections[i].request, REQUEST_BYTES_MAX);
-        bytes_init(&self->connections[i].answer, REQUEST_BYTES_MAX);
+            (struct connection){.load = self,
+                                .channel.fd = -1,
+                                .state = CLOSED,
+                                .target = i % setting->targets_count,
+                                .clients = setting->connections / count + (i < setting->connections % count)};
+        bytes_init(&self->connections[i].request, LOAD_REQUEST_BYTES_MAX);
+        bytes_init(&self->connections[i].answer, LOAD_REQUEST_BYTES_MAX);
     }
     enum error_code code = turn_until_done(self, error);
     out->elapsed_us = (self->last_us > self->until_us ? self->last_us : self->until_us) - self->from_us;
-    for (uint32_t i = 0; i < setting->connections; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         drop(self, &self->connections[i], 0);
         bytes_done(&self->connections[i].request);
         bytes_done(&self->connections[i].answer);
     }
+    bytes_done(&self->message);
     free(self->connections);
     close(self->epoll);
     free(self);

@@ -1,4 +1,5 @@
 /* The load: each connection sends a request, waits for the whole answer, sends the next (a closed loop).
+ * With gRPC, all clients of a server share one connection, which is cheapest for the server.
  *
  * One thread and one epoll; a request costs two system calls (send, recv) and a share of a third. Not
  * libcurl's multi interface: it looks up, allocates and parses more for each transfer, and the generator
@@ -13,10 +14,11 @@
 #include "tools/load/histogram.h"
 #include "tools/load/workload.h"
 
-#define LOAD_CONNECTIONS_MAX 4096u
-#define LOAD_TARGETS_MAX     15u
-#define LOAD_PIDS_MAX        16u
-#define LOAD_TIMEOUT_MS      10000u /* for one answer; also how long the end waits for the last ones */
+#define LOAD_CONNECTIONS_MAX   4096u
+#define LOAD_TARGETS_MAX       15u
+#define LOAD_PIDS_MAX          16u
+#define LOAD_REQUEST_BYTES_MAX (64u * 1024u)
+#define LOAD_TIMEOUT_MS        10000u /* for one answer; also how long the end waits for the last ones */
 
 enum load_failure { LOAD_CONNECT, LOAD_CLOSED, LOAD_MALFORMED, LOAD_TIMEOUT, LOAD_FAILURES };
 

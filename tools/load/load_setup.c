@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "tools/load/channel.h"
+#include "tools/load/grpc.h"
 #include "tools/load/load.h"
 #include "tools/load/response.h"
 
@@ -75,6 +76,67 @@ static enum error_code exchange(const struct workload *workload, struct channel 
     return ERROR_OK;
 }
 
+static void count_failure(void *context, uint64_t tag, uint32_t status)
+{
+    (void)tag;
+    *(uint32_t *)context += status != 200;
+}
+
+/* Sends what the session has to send, or else waits for the server's next bytes. */
+static enum error_code carry_grpc(struct grpc *session, struct channel *channel, struct bytes *buffer,
+                                  struct error *error)
+{
+    char received[4096];
+    bytes_clear(buffer);
+    grpc_output(session, buffer);
+    if (buffer->length > 0)
+        return send_all(channel, buffer, error);
+    const ssize_t n = channel_receive(channel, received, sizeof received);
+    const char *why = n < 0 ? strerror(errno) : n == 0 ? "closed" : grpc_input(session, received, (size_t)n);
+    return why == NULL ? ERROR_OK : error_set(error, ERROR_UNAVAILABLE, "no answer: %s", why);
+}
+
+static enum error_code prepare_by_grpc(const struct load_setting *setting, struct channel *channel,
+                                       struct bytes *buffer, struct error *error)
+{
+    const struct workload *workload = &setting->workload;
+    uint32_t failures = 0;
+    enum error_code code = ERROR_OK;
+    struct grpc *session = grpc_new(&(struct grpc_options){.secure = setting->secure,
+                                                           .token = workload->authorization,
+                                                           .done = count_failure,
+                                                           .context = &failures});
+    for (uint64_t i = 0; i < WORKLOAD_KEYS; i++) {
+        bytes_clear(buffer);
+        workload->prepare[0](workload, i, buffer);
+        grpc_call(session, workload->grpc_prepare_method, bytes_span(buffer), i);
+    }
+    while (code == ERROR_OK && grpc_pending(session) > 0)
+        code = carry_grpc(session, channel, buffer, error);
+    grpc_free(session);
+    if (code == ERROR_OK && failures > 0)
+        return error_set(error, ERROR_CONFLICT, "the server refused %u calls of the preparation", failures);
+    return code;
+}
+
+static enum error_code prepare_in_turn(const struct workload *workload, struct channel *channel,
+                                       struct bytes *request, struct error *error)
+{
+    enum error_code code = ERROR_OK;
+    if (workload->greet != NULL) {
+        workload->greet(request);
+        code = exchange(workload, channel, request, error);
+    }
+    for (uint64_t i = 0; code == ERROR_OK && i < 2u * WORKLOAD_KEYS; i++) {
+        if (workload->prepare[i / WORKLOAD_KEYS] == NULL)
+            break;
+        bytes_clear(request);
+        workload->prepare[i / WORKLOAD_KEYS](workload, i % WORKLOAD_KEYS, request);
+        code = exchange(workload, channel, request, error);
+    }
+    return code;
+}
+
 enum error_code load_prepare(const struct load_setting *setting, struct error *error)
 {
     const struct workload *workload = &setting->workload;
@@ -89,20 +151,12 @@ enum error_code load_prepare(const struct load_setting *setting, struct error *e
     if (connect(fd, (const struct sockaddr *)&setting->targets[0], sizeof setting->targets[0]) != 0)
         code = error_set(error, ERROR_UNAVAILABLE, "connecting: %s", strerror(errno));
     struct channel channel;
-    channel_open(&channel, fd, setting->secure);
+    channel_open(&channel, fd, setting->secure, workload->grpc_method != NULL);
     struct bytes request;
-    bytes_init(&request, WORKLOAD_VALUE_BYTES_MAX * 4);
-    if (code == ERROR_OK && workload->greet != NULL) {
-        workload->greet(&request);
-        code = exchange(workload, &channel, &request, error);
-    }
-    for (uint64_t i = 0; code == ERROR_OK && i < 2u * WORKLOAD_KEYS; i++) {
-        if (workload->prepare[i / WORKLOAD_KEYS] == NULL)
-            break;
-        bytes_clear(&request);
-        workload->prepare[i / WORKLOAD_KEYS](workload, i % WORKLOAD_KEYS, &request);
-        code = exchange(workload, &channel, &request, error);
-    }
+    bytes_init(&request, LOAD_REQUEST_BYTES_MAX);
+    if (code == ERROR_OK)
+        code = workload->grpc_method != NULL ? prepare_by_grpc(setting, &channel, &request, error)
+                                             : prepare_in_turn(workload, &channel, &request, error);
     bytes_done(&request);
     channel_close(&channel);
     return code;

@@ -127,87 +127,75 @@ static void fleet(const struct workload *self, uint64_t number, struct bytes *ou
         fleet_request(self, number, out);
 }
 
-static void base64(struct bytes *out, const char *text)
+/* --- etcd: the protocol buffers of its KV service --- */
+
+enum { KEY = 1, PUT_VALUE = 2, RANGE_SERIALIZABLE = 7, TXN_SUCCESS = 2, OPERATION_PUT = 2 }; /* fields */
+
+static void append_field(struct bytes *out, uint8_t field, struct span content)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    size_t length = strlen(text);
-    for (size_t i = 0; i < length; i += 3) {
-        size_t have = length - i < 3 ? length - i : 3;
-        uint32_t three = 0;
-        for (size_t j = 0; j < 3; j++)
-            three = three << 8 | (j < have ? (uint8_t)text[i + j] : 0u);
-        char four[4] = {digits[three >> 18 & 63], digits[three >> 12 & 63],
-                        have > 1 ? digits[three >> 6 & 63] : '=', have > 2 ? digits[three & 63] : '='};
-        bytes_append(out, four, sizeof four);
-    }
+    uint8_t head[12] = {(uint8_t)(field << 3 | 2)}; /* 2: a length follows, seven bits at a time */
+    size_t used = 1, length = content.bytes;
+    for (; length > 127; length >>= 7)
+        head[used++] = (uint8_t)(length | 128);
+    head[used++] = (uint8_t)length;
+    bytes_append(out, head, used);
+    bytes_append(out, content.data, content.bytes);
 }
 
-static void etcd_pair(struct bytes *body, const char *key, const char *text)
+static void append_flag_key(struct bytes *out, uint64_t number)
 {
-    bytes_append_text(body, "{\"key\":\"");
-    base64(body, key);
-    bytes_append_text(body, "\",\"value\":\"");
-    base64(body, text);
-    bytes_append_text(body, "\"}");
-}
-
-static void etcd_key(char out[32], uint64_t number)
-{
-    snprintf(out, 32, "flag/bench-%" PRIu64, number % WORKLOAD_KEYS);
+    char key[32];
+    snprintf(key, sizeof key, "flag/bench-%" PRIu64, number % WORKLOAD_KEYS);
+    append_field(out, KEY, span_text(key));
 }
 
 static void etcd_put(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
-    char key[32], text[WORKLOAD_VALUE_BYTES_MAX + 1];
-    etcd_key(key, number);
+    char text[WORKLOAD_VALUE_BYTES_MAX + 1];
     value(text, self->value_bytes, number);
-    bytes_init(&body, BODY_BYTES_MAX);
-    etcd_pair(&body, key, text);
-    frame(self, out, "POST", "/v3/kv/put", &body);
-    bytes_done(&body);
+    append_flag_key(out, number);
+    append_field(out, PUT_VALUE, span_text(text));
+}
+
+static void etcd_put_record(const struct workload *self, uint64_t number, struct bytes *out)
+{
+    char key[64], record[WORKLOAD_RECORD_BYTES + 1];
+    snprintf(key, sizeof key, "audit/%s-%" PRIu64, self->run, number);
+    value(record, WORKLOAD_RECORD_BYTES, number);
+    append_field(out, KEY, span_text(key));
+    append_field(out, PUT_VALUE, span_text(record));
 }
 
 static void etcd_txn(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
-    char key[32], record_key[64], text[WORKLOAD_VALUE_BYTES_MAX + 1], record[WORKLOAD_RECORD_BYTES + 1];
-    etcd_key(key, number);
-    snprintf(record_key, sizeof record_key, "audit/%s-%" PRIu64, self->run, number);
-    value(text, self->value_bytes, number);
-    value(record, WORKLOAD_RECORD_BYTES, number);
-    bytes_init(&body, BODY_BYTES_MAX);
-    bytes_append_text(&body, "{\"success\":[{\"requestPut\":");
-    etcd_pair(&body, key, text);
-    bytes_append_text(&body, "},{\"requestPut\":");
-    etcd_pair(&body, record_key, record);
-    bytes_append_text(&body, "}]}");
-    frame(self, out, "POST", "/v3/kv/txn", &body);
-    bytes_done(&body);
-}
-
-static void etcd_range(const struct workload *self, uint64_t number, const char *more, struct bytes *out)
-{
-    struct bytes body;
-    char key[32];
-    etcd_key(key, number);
-    bytes_init(&body, BODY_BYTES_MAX);
-    bytes_append_text(&body, "{\"key\":\"");
-    base64(&body, key);
-    bytes_printf(&body, "\"%s}", more);
-    frame(self, out, "POST", "/v3/kv/range", &body);
-    bytes_done(&body);
+    struct bytes put, operation;
+    bytes_init(&put, BODY_BYTES_MAX);
+    bytes_init(&operation, BODY_BYTES_MAX);
+    for (int i = 0; i < 2; i++) {
+        bytes_clear(&put);
+        bytes_clear(&operation);
+        (i == 0 ? etcd_put : etcd_put_record)(self, number, &put);
+        append_field(&operation, OPERATION_PUT, bytes_span(&put));
+        append_field(out, TXN_SUCCESS, bytes_span(&operation));
+    }
+    bytes_done(&put);
+    bytes_done(&operation);
 }
 
 static void etcd_read(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    etcd_range(self, number, "", out);
+    (void)self;
+    append_flag_key(out, number);
 }
 
 static void etcd_read_stale(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    etcd_range(self, number, ",\"serializable\":true", out);
+    const uint8_t serializable[] = {RANGE_SERIALIZABLE << 3, true};
+    etcd_read(self, number, out);
+    bytes_append(out, serializable, sizeof serializable);
 }
+
+/* --- ZooKeeper --- */
 
 /* A node can be created only once, so each run has its own. */
 struct flag_znode {
@@ -263,7 +251,8 @@ static void znode_read_stale(const struct workload *self, uint64_t number, struc
     zookeeper_get(path, out);
 }
 
-#define ZOOKEEPER .prepare = {znode_create}, .greet = zookeeper_open_session, .feed = zookeeper_feed
+#define ETCD(method) .grpc_method = "/etcdserverpb.KV/" method, .grpc_prepare_method = "/etcdserverpb.KV/Put"
+#define ZOOKEEPER    .prepare = {znode_create}, .greet = zookeeper_open_session, .feed = zookeeper_feed
 
 static const struct workload workloads[] = {
     {.name = "flag-set",
@@ -290,16 +279,19 @@ static const struct workload workloads[] = {
      .answer = fleet_answer},
     {.name = "etcd-txn",
      .help = "etcd: one transaction of two puts, the second of 300 bytes",
-     .request = etcd_txn},
-    {.name = "etcd-put", .help = "etcd: one put", .request = etcd_put},
+     .request = etcd_txn,
+     ETCD("Txn")},
+    {.name = "etcd-put", .help = "etcd: one put", .request = etcd_put, ETCD("Put")},
     {.name = "etcd-read",
      .help = "etcd: reads a key, linearizable",
      .prepare = {etcd_put},
-     .request = etcd_read},
+     .request = etcd_read,
+     ETCD("Range")},
     {.name = "etcd-stale-read",
      .help = "etcd: reads a key, serializable",
      .prepare = {etcd_put},
-     .request = etcd_read_stale},
+     .request = etcd_read_stale,
+     ETCD("Range")},
     {.name = "zookeeper-txn",
      .help = "ZooKeeper: one multi, which sets a node and creates one of 300 bytes",
      .request = znode_txn,

@@ -25,6 +25,8 @@ struct workload {
     void (*greet)(struct bytes *out);
     /** Reads answers; workload_find() makes it response_feed() where a workload names none. */
     enum response_verdict (*feed)(struct response *self, const char *data, size_t bytes);
+    /* With gRPC, `request` and `prepare` encode only the message for these methods. NULL: not gRPC. */
+    const char *grpc_method, *grpc_prepare_method;
     uint32_t value_bytes;
     uint32_t hosts;          /* of the workload `fleet`, */
     uint64_t plan_every_ms;  /* and how often it gets a plan; 0: never */

@@ -210,9 +210,9 @@ static enum error_code make_environment(struct keeper *self, struct error *error
         set_variable(self, "LISTEN_PID", arena_printf(&self->arena, "%d", (int)getpid()));
         set_variable(self, "LISTEN_FDS", arena_printf(&self->arena, "%" PRIu32, self->sockets.count));
     }
-    if (self->probe.address[0])
-        set_variable(self, "NOTIFY_SOCKET", self->probe.address);
-    if (self->probe.address[0] && worker->probe.watchdog_ms > 0)
+    if (self->probe.socket.address[0])
+        set_variable(self, "NOTIFY_SOCKET", self->probe.socket.address);
+    if (self->probe.socket.address[0] && worker->probe.watchdog_ms > 0)
         set_variable(self, "WATCHDOG_USEC",
                      arena_printf(&self->arena, "%" PRIu64, worker->probe.watchdog_ms * 1000));
     for (size_t i = 0; i < worker->environment_count; i++)
@@ -389,7 +389,7 @@ static void await_after_stop(struct keeper *self, struct keeper *ended, char fai
     if (command == 0) {
         leave_parent(ended, self->output_end, keeper);
         sockets_close(&ended->sockets);
-        ended->probe.address[0] = '\0';
+        ended->probe.socket.address[0] = '\0';
         execute_command(ended, worker->after_stop, worker->after_stop_count);
     }
     if (command < 0) {
@@ -547,6 +547,7 @@ static void run(struct keeper *self)
         tell_changes(self);
     }
     (void)kill_processes(self);
+    keeper_probe_done(&self->probe);
     write_status(self);
     sockets_send(&self->sockets, self->run);
 }

@@ -18,6 +18,7 @@
  *   lock        whose lock tells the keeper's pid
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
  *   after_stop  whether that command has yet to run
+ *   notify      the worker's NOTIFY_SOCKET, unless that is in /run (notify_socket.h)
  *   sockets     where the agent awaits those of a keeper that ends
  *   log, log.1  what it said (keeper_log.h); log.before is the run before
  *

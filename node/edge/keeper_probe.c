@@ -3,12 +3,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -48,17 +46,11 @@ static void note_result(struct keeper_probe *self, const char *fault, uint32_t f
 static const char not_ready[] = "it hasn't said READY=1", stopping[] = "it has said STOPPING=1",
                   silent[] = "it hasn't said WATCHDOG=1 in time";
 
-/** The kernel chooses an abstract address: that needs no room on a disk, and fits however long the folder's path is. */
 static void open_socket(struct keeper_probe *self)
 {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    self->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    self->fd = notify_socket_open(&self->socket, self->run);
     self->fault = not_ready;
-    if (self->fd >= 0 && setsockopt(self->fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
-        bind(self->fd, (const struct sockaddr *)&address, sizeof address.sun_family) == 0 &&
-        getsockname(self->fd, (struct sockaddr *)&address, &(socklen_t){sizeof address}) == 0) {
-        snprintf(self->address, sizeof self->address, "@%.8s", address.sun_path + 1);
-    } else {
+    if (self->fd < 0) {
         self->fault = "there is no NOTIFY_SOCKET";
         snprintf(self->said, sizeof self->said, "%s", strerror(errno));
     }
@@ -79,7 +71,7 @@ static void take_assignment(struct keeper_probe *self, const char *line)
     }
 }
 
-/** Anybody on the host can send to the address. A helper such as systemd-notify may have ended by now, so the user counts, too. */
+/** Every user who can reach the socket may send to it. A helper such as systemd-notify may have ended by now, so the user counts, too. */
 static bool is_trusted(const struct keeper_probe *self, const struct msghdr *message)
 {
     const struct cmsghdr *head = CMSG_FIRSTHDR(message);
@@ -209,9 +201,9 @@ void keeper_probe_reap(struct keeper_probe *self, int how)
 void keeper_probe_begin(struct keeper_probe *self)
 {
     keeper_probe_end(self);
-    close_fd(self);
+    keeper_probe_done(self);
     *self->result = (struct probe_result){0};
-    self->said[0] = self->address[0] = '\0';
+    self->said[0] = '\0';
     self->tries = 0;
     if (self->wanted->kind == PROBE_NOTIFY)
         open_socket(self);
@@ -227,6 +219,12 @@ void keeper_probe_end(struct keeper_probe *self)
         close_fd(self);
     self->runner = 0; /* it is ended with the worker's processes */
     self->due_ms = 0;
+}
+
+void keeper_probe_done(struct keeper_probe *self)
+{
+    close_fd(self);
+    notify_socket_remove(&self->socket);
 }
 
 void keeper_probe_read(struct keeper_probe *self)

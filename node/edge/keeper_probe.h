@@ -11,6 +11,7 @@
 
 #include "base/artifact.h"
 #include "node/edge/keeper.h"
+#include "node/edge/notify_socket.h"
 
 struct keeper_probe {
     const struct artifact_probe *wanted;
@@ -20,9 +21,9 @@ struct keeper_probe {
     void *context;
     struct probe_result *result;
 
-    int fd;            /* to be polled: the socket, or what the command prints; -1: none */
-    uint64_t due_ms;   /* when keeper_probe_tick() has work, monotonic; 0: never */
-    char address[16];  /* for NOTIFY_SOCKET; "": none */
+    int fd;          /* to be polled: the socket, or what the command prints; -1: none */
+    uint64_t due_ms; /* when keeper_probe_tick() has work, monotonic; 0: never */
+    struct notify_socket socket;
     char said[96];     /* the worker's STATUS, or how the command's output begins */
     const char *fault; /* why a worker that notifies isn't well; NULL: it is */
     pid_t runner;      /* 0: none */
@@ -33,6 +34,8 @@ struct keeper_probe {
 void keeper_probe_begin(struct keeper_probe *self);
 /** The worker has ended, or is to end: nothing is asked any more. */
 void keeper_probe_end(struct keeper_probe *self);
+/** The keeper exits: removes the socket's file. */
+void keeper_probe_done(struct keeper_probe *self);
 /** `fd` can be read. */
 void keeper_probe_read(struct keeper_probe *self);
 /** Does what is due. */

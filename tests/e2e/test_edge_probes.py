@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Probes by TCP, by a command and by sd_notify, and versions that take long to start."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -7,10 +8,12 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
+import urllib.request
 from typing import Any
 
 from edge import Archive, Host, Json, edgectl, free_port, manifest, steady, text_of
-from harness import Skip, main, wait_for
+from harness import BIN, Skip, main, wait_for
 from test_edge_faults import restart
 
 
@@ -107,12 +110,58 @@ def test_worker_says_when_it_is_ready() -> None:
         say(host, "STOPPING=1")
         wait_unwell(host, "it has said STOPPING=1")
         variables = dict(line.partition("=")[::2] for line in (data / "env").read_text().splitlines())
-        assert variables["NOTIFY_SOCKET"].startswith("@") and "WATCHDOG_USEC" not in variables, variables
+        assert variables["NOTIFY_SOCKET"] != str(host.folder / "supervisor") and "WATCHDOG_USEC" not in variables, variables
         host.kill()
         say(host, "READY=1")
         restart(host)
         host.end_worker("web")
         wait_unwell(host, "it hasn't said READY=1")
+
+
+AS_NOBODY = ("setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups", "--pdeathsig=keep")
+
+
+def check_puma_comes_up(host: Host, *through: str) -> pathlib.Path:
+    """Also after a keeper was killed and left the socket's file. Returns NOTIFY_SOCKET, which is removed with the worker."""
+    if not shutil.which("puma") or subprocess.run(["ruby", "-rsd_notify", "-e", ""], check=False).returncode != 0:
+        raise Skip("NOT CHECKED: puma and ruby-sd-notify are not installed")
+    port, app = free_port(), host.folder / "config.ru"
+    app.write_text('run ->(env) { [200, {}, [ENV["NOTIFY_SOCKET"]]] }')
+    app.chmod(0o644)
+    script = f"cd /; exec {' '.join(through)} puma --config - --bind tcp://127.0.0.1:{port} {app}"
+    edgectl(host, "activate", pack(host, "1", script, probe={"notify": True}))
+    first = host.wait_well("web")["worker"]["pid"]
+    keeper, = host.processes("keeper")
+    os.kill(keeper, signal.SIGKILL)
+    wait_for("the next worker", lambda: (now := status(host))["well"] and now["worker"]["pid"] != first)
+    with urllib.request.urlopen(f"http://127.0.0.1:{port}/") as answer:
+        path = pathlib.Path(answer.read().decode())
+    file = path.resolve()
+    assert file.is_socket(), path
+    edgectl(host, "activate", pack(host, "2", "exec sleep 1000", probe={"command": ["true"]}))
+    assert not file.exists(), file
+    return path
+
+
+def test_puma_comes_up_as_another_user_than_the_agent() -> None:
+    if os.geteuid() != 0:
+        raise Skip("NOT CHECKED: changing the user needs root")
+    with Host([]) as host:
+        host.folder.chmod(0o755)
+        host.state.chmod(0o700)
+        check_puma_comes_up(host, *AS_NOBODY)
+
+
+def test_puma_comes_up_under_an_agent_that_is_not_root_however_long_its_folder() -> None:
+    for name, begins in (("short", tempfile.gettempdir()), ("long" * 18, "/proc")):
+        host = Host([], pathlib.Path(tempfile.mkdtemp(prefix=name)))
+        program = pathlib.Path(shutil.copy(BIN / "edged", host.folder))
+        if os.geteuid() == 0:
+            shutil.chown(host.folder, "nobody")
+        with contextlib.ExitStack() as stack:
+            stack.push(host)
+            host.start(through=AS_NOBODY if os.geteuid() == 0 else (), program=program)
+            assert check_puma_comes_up(host).is_relative_to(begins)
 
 
 def test_word_of_a_stranger_does_not_count() -> None:
@@ -130,7 +179,7 @@ def test_word_of_a_stranger_does_not_count() -> None:
 
 def test_watchdog_that_is_not_fed_is_told() -> None:
     feeds = """import os, socket, time
-out, address = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), "\\0" + os.environ["NOTIFY_SOCKET"][1:]
+out, address = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM), os.environ["NOTIFY_SOCKET"]
 out.sendto(b"READY=1\\nSTATUS=serving", address)
 while True:
     out.sendto(b"WATCHDOG=1", address)

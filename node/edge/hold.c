@@ -16,17 +16,13 @@
 
 /* --- the rules --- */
 
-uint32_t hold_minutes_to_window(const struct hours *windows, size_t count, uint32_t minute)
+bool hold_waits_for_window(const struct hours *windows, size_t count, struct hours_time *time)
 {
-    uint32_t least = 0;
-    for (size_t i = 0; i < count; i++) {
-        const uint32_t minutes = (windows[i].from_minute + HOURS_DAY_MINUTES - minute) % HOURS_DAY_MINUTES;
-        if (hours_contain(&windows[i], minute))
-            return 0;
-        if (least == 0 || minutes < least)
-            least = minutes;
-    }
-    return least;
+    for (uint32_t minutes = 0; count > 0 && minutes < HOURS_SEARCH_MINUTES; minutes++, hours_advance(time))
+        for (size_t i = 0; i < count; i++)
+            if (hours_contain(&windows[i], time))
+                return minutes > 0;
+    return count > 0;
 }
 
 const char *hold_overruled(const struct hold *self, uint32_t restarts, uint64_t unwell_ms_max,
@@ -98,12 +94,11 @@ void hold_for(struct unit *self, const char *id, enum hold_cause cause, const ch
 static bool is_outside_window(struct unit *self, const char *id)
 {
     const struct edge_settings *settings = self->owner.settings;
-    const uint32_t minute = hours_minute(clock_utc_ms()),
-                   minutes = hold_minutes_to_window(settings->window, settings->window_count, minute);
+    struct hours_time opens = hours_time_at(clock_utc_ms());
     char time[HOURS_TEXT_BYTES], reason[HOLD_REASON_BYTES];
-    if (minutes == 0)
+    if (!hold_waits_for_window(settings->window, settings->window_count, &opens))
         return false;
-    hours_format(minute + minutes, time);
+    hours_format(opens.minute, time);
     snprintf(reason, sizeof reason, "outside the window; it goes on at %s", time);
     tell(self, id, HOLD_WINDOW, reason);
     self->hold.unwell_since_ms = 0; /* nobody follows it meanwhile */

@@ -54,8 +54,8 @@ void hold_end(struct unit *self);
 
 /* --- pure --- */
 
-/** @param minute  of the day  @return in how many minutes the next window opens; 0: one is open, or there is none */
-uint32_t hold_minutes_to_window(const struct hours *windows, size_t count, uint32_t minute);
+/** @param time  now; moves on to when a window is open  @return false: one is open now, or there is none */
+bool hold_waits_for_window(const struct hours *windows, size_t count, struct hours_time *time);
 /** @param restarts  as in struct keeper_status  @param unwell_ms_max  how long a worker may take to be well again
  * @return why the command has no say any more; NULL: it has */
 const char *hold_overruled(const struct hold *self, uint32_t restarts, uint64_t unwell_ms_max,

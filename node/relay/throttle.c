@@ -39,41 +39,43 @@ static uint64_t lower_rate(uint64_t a, uint64_t b)
     return a == RELAY_PAUSED || b == RELAY_PAUSED ? RELAY_PAUSED : a == 0 ? b : b == 0 ? a : least(a, b);
 }
 
-static uint64_t rate_at(const struct relay_bandwidth *rows, size_t count, uint32_t minute, uint64_t otherwise)
+static uint64_t rate_at(const struct relay_bandwidth *rows, size_t count, const struct hours_time *at,
+                        uint64_t otherwise)
 {
     for (size_t i = 0; i < count; i++)
-        if (hours_contain(&rows[i].hours, minute))
+        if (hours_contain(&rows[i].hours, at))
             return rows[i].bytes_per_second;
     return otherwise;
 }
 
-static uint64_t host_rate(const struct throttle *self, uint32_t minute)
+static uint64_t host_rate(const struct throttle *self, const struct hours_time *at)
 {
     const struct relay_settings *settings = self->settings;
-    const uint64_t rate = rate_at(settings->bandwidth, settings->bandwidth_count, minute, self->rate);
+    const uint64_t rate = rate_at(settings->bandwidth, settings->bandwidth_count, at, self->rate);
     return self->ordered ? lower_rate(rate, self->rate) : rate;
 }
 
-static uint64_t own_rate(const struct throttle *self, size_t peer, uint32_t minute)
+static uint64_t own_rate(const struct throttle *self, size_t peer, const struct hours_time *at)
 {
     const struct relay_peer *to = &self->settings->peers[peer];
-    return rate_at(to->bandwidth, to->bandwidth_count, minute, to->bytes_per_second);
+    return rate_at(to->bandwidth, to->bandwidth_count, at, to->bytes_per_second);
 }
 
-static uint64_t peer_rate(const struct throttle *self, size_t peer, uint32_t minute)
+static uint64_t peer_rate(const struct throttle *self, size_t peer, const struct hours_time *at)
 {
-    return lower_rate(host_rate(self, minute), own_rate(self, peer, minute));
+    return lower_rate(host_rate(self, at), own_rate(self, peer, at));
 }
 
-static uint32_t minute_now(const struct throttle *self)
+static struct hours_time time_now(const struct throttle *self)
 {
-    return hours_minute(clock_wall_ms(&self->clock));
+    return hours_time_at(clock_wall_ms(&self->clock));
 }
 
 uint64_t throttle_rate(struct throttle *self, size_t peer)
 {
     pthread_mutex_lock(&self->lock);
-    const uint64_t rate = peer_rate(self, peer, minute_now(self));
+    const struct hours_time now = time_now(self);
+    const uint64_t rate = peer_rate(self, peer, &now);
     pthread_mutex_unlock(&self->lock);
     return rate;
 }
@@ -104,8 +106,8 @@ uint64_t throttle_take(struct throttle *self, size_t peer, uint64_t wanted, uint
     struct bucket *buckets[] = {&self->peers[peer], &self->host};
     uint64_t granted = wanted;
     pthread_mutex_lock(&self->lock);
-    const uint32_t minute = minute_now(self);
-    const uint64_t rates[] = {own_rate(self, peer, minute), host_rate(self, minute)};
+    const struct hours_time now = time_now(self);
+    const uint64_t rates[] = {own_rate(self, peer, &now), host_rate(self, &now)};
     for (size_t i = 0; i < 2; i++) {
         fill_bucket(buckets[i], rates[i], clock_now_ms(&self->clock));
         granted = offer_tokens(buckets[i], rates[i], granted, wait_ms);
@@ -203,13 +205,12 @@ bool throttle_holds(struct throttle *self, size_t peer, uint64_t bytes, char why
     pthread_mutex_lock(&self->lock);
     pass_hours(self);
     const uint64_t wait_ms = quota_wait_ms(self, bytes);
-    const uint32_t minute = hours_minute(clock_wall_ms(&self->clock) + wait_ms);
-    while (paused < HOURS_DAY_MINUTES &&
-           peer_rate(self, peer, (minute + paused) % HOURS_DAY_MINUTES) == RELAY_PAUSED)
-        paused++;
+    struct hours_time resumes = hours_time_at(clock_wall_ms(&self->clock) + wait_ms);
+    for (; paused < HOURS_SEARCH_MINUTES && peer_rate(self, peer, &resumes) == RELAY_PAUSED; paused++)
+        hours_advance(&resumes);
     pthread_mutex_unlock(&self->lock);
-    hours_format(minute + paused, time);
-    if (paused == HOURS_DAY_MINUTES)
+    hours_format(resumes.minute, time);
+    if (paused == HOURS_SEARCH_MINUTES)
         snprintf(why, THROTTLE_WHY_BYTES, "`bandwidth` pauses it all day");
     else if (wait_ms > 0)
         snprintf(why, THROTTLE_WHY_BYTES, "the quota %s; it goes on at %s",
@@ -222,7 +223,8 @@ bool throttle_holds(struct throttle *self, size_t peer, uint64_t bytes, char why
 void throttle_look(struct throttle *self, struct throttle_view *out)
 {
     pthread_mutex_lock(&self->lock);
-    const uint64_t rate = host_rate(self, minute_now(self));
+    const struct hours_time now = time_now(self);
+    const uint64_t rate = host_rate(self, &now);
     pass_hours(self);
     fill_bucket(&self->host, rate, clock_now_ms(&self->clock));
     *out = (struct throttle_view){.rate = rate,

@@ -5,13 +5,14 @@ import os
 import pathlib
 import re
 import signal
+import subprocess
 import time
 from collections.abc import Callable
 from typing import Any
 
 import edge
 from edge import Archive, Host, Json, Probes, edgectl, manifest, steady
-from harness import Cluster, cli, cli_env, main, wait_for
+from harness import Cluster, Skip, cli, cli_env, main, wait_for
 from test_edge_fleet import enrol, fleet, on_record, publish
 
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.
@@ -111,6 +112,25 @@ def test_update_waits_while_busy_and_then_for_the_window() -> None:
         wait_for("the window on record", lambda: told() == f"outside the window; it goes on at {opens}")
         set_window(host, is_open=True)
         wait_runs(host, "3")
+
+
+def test_window_follows_a_change_of_the_time_zone() -> None:
+    """The agent gets an /etc of its own, in which the link is replaced as timedatectl does it."""
+    if subprocess.run(["unshare", "-rm", "true"], check=False).returncode != 0:
+        raise Skip("NOT CHECKED: this user can't create a mount namespace")
+    hour = time.gmtime().tm_hour + 6
+    with edge.fleet(window=[{"from": f"{hour % 24}:00", "to": f"{(hour + 2) % 24}:00"}]) as (plane, host):
+        etc = host.folder / "etc"
+        etc.mkdir()
+        (etc / "localtime").symlink_to("/usr/share/zoneinfo/Etc/UTC")
+        host.stop()
+        host.start(through=("unshare", "-rm", "sh", "-c", f'mount --bind {etc} /etc && exec env -u TZ "$@"', "sh"))
+        edgectl(host, "activate", str(version(host.folder, "1").path))
+        plane.want(version(host.folder, "2").offer("o2"))
+        wait_for("the wait", lambda: "outside the window" in (status(host)["waits"] or ""))
+        (etc / "new").symlink_to("/usr/share/zoneinfo/Etc/GMT-6")
+        (etc / "new").rename(etc / "localtime")
+        wait_runs(host, "2")
 
 
 def test_person_on_the_host_does_not_wait() -> None:

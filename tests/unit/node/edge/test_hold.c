@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -13,17 +15,27 @@
 #define START_MS         1000u
 #define UNWELL_MS        60000u
 
+static uint64_t minutes_to_window(const struct hours *windows, size_t count, uint32_t minute)
+{
+    assert_int_equal(setenv("TZ", "UTC0", 1), 0);
+    tzset();
+    struct hours_time time = hours_time_at(minute * 60000ull);
+    const bool waits = hold_waits_for_window(windows, count, &time);
+    assert_int_equal(waits, time.wall_ms / 60000 > minute);
+    return time.wall_ms / 60000 - minute;
+}
+
 static void nearest_window_counts_also_past_midnight(void **state)
 {
     const struct hours windows[] = {{.from_minute = AT(12, 0), .to_minute = AT(13, 0)},
                                     {.from_minute = AT(23, 30), .to_minute = AT(2, 0)}};
     (void)state;
-    assert_int_equal(hold_minutes_to_window(NULL, 0, AT(5, 0)), 0);
-    assert_int_equal(hold_minutes_to_window(windows, 2, AT(12, 0)), 0);
-    assert_int_equal(hold_minutes_to_window(windows, 2, AT(1, 59)), 0);
-    assert_int_equal(hold_minutes_to_window(windows, 2, AT(2, 0)), AT(10, 0));
-    assert_int_equal(hold_minutes_to_window(windows, 2, AT(13, 0)), AT(10, 30));
-    assert_int_equal(hold_minutes_to_window(windows, 1, AT(13, 0)), AT(23, 0));
+    assert_int_equal(minutes_to_window(NULL, 0, AT(5, 0)), 0);
+    assert_int_equal(minutes_to_window(windows, 2, AT(12, 0)), 0);
+    assert_int_equal(minutes_to_window(windows, 2, AT(1, 59)), 0);
+    assert_int_equal(minutes_to_window(windows, 2, AT(2, 0)), AT(10, 0));
+    assert_int_equal(minutes_to_window(windows, 2, AT(13, 0)), AT(10, 30));
+    assert_int_equal(minutes_to_window(windows, 1, AT(13, 0)), AT(23, 0));
 }
 
 static void only_a_sound_version_may_hold(void **state)

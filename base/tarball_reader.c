@@ -110,6 +110,17 @@ enum error_code tarball_reader_fault(const struct tarball_reader *self, struct e
     return ERROR_CORRUPT;
 }
 
+/** libarchive composes the names (NFC) that it reads as UTF-8, and has no option against that. But it keeps one converter
+ * for each pair of character sets, and the one that it makes for writing UTF-8 only copies. This makes that one first. */
+static void keep_name_bytes(struct archive *archive)
+{
+    struct archive_entry *entry = archive_entry_new2(archive);
+    CHECK(entry, "out of memory");
+    archive_entry_copy_pathname(entry, "name");
+    (void)archive_entry_pathname_utf8(entry);
+    archive_entry_free(entry);
+}
+
 /** Begins before the first entry. */
 static enum error_code rewind_archive(struct tarball_reader *self, struct error *error)
 {
@@ -119,6 +130,8 @@ static enum error_code rewind_archive(struct tarball_reader *self, struct error 
     self->offset = 0;
     self->bytes = 0;
     self->head_bytes_left = UINT64_MAX;
+    if (!self->bounds->composes_names)
+        keep_name_bytes(self->archive);
     choose_format(self);
     if (archive_read_open(self->archive, self, NULL, read_input, NULL) == ARCHIVE_OK)
         return ERROR_OK;

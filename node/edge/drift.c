@@ -47,8 +47,8 @@ static bool put_back(const char *fresh, const char *version, const char *name)
     return disk_remove(to, &error) == ERROR_OK && rename(from, to) == 0; /* a folder stood there */
 }
 
-/** Unpacks the archive once more, and takes from it what was changed. @return how many are as they were again */
-static uint32_t mend(struct unit *self, const char *version, char *changed, struct error *error)
+static enum error_code unpack_again(const struct unit *self, const char *fresh, bool composes_names,
+                                    struct error *error)
 {
     const struct edge_limits *limits = &self->owner.settings->limits;
     const struct tarball_bounds bounds = {.bytes = limits->unpacked_bytes,
@@ -57,18 +57,37 @@ static uint32_t mend(struct unit *self, const char *version, char *changed, stru
                                           .links_to = self->owner.settings->links_to,
                                           .links_to_count = self->owner.settings->links_to_count,
                                           .name = self->name,
-                                          .version = self->journal.now.version};
-    char archive[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES], *rest = NULL;
-    struct error ignored = {0};
-    uint32_t count = 0;
+                                          .version = self->journal.now.version,
+                                          .composes_names = composes_names};
+    char archive[PATH_TEXT_BYTES];
     path_join(archive, self->archives, self->journal.now.sha256);
-    path_join(fresh, self->versions, FRESH);
     if (disk_remove(fresh, error) == ERROR_OK && disk_folder_make(fresh, error) == ERROR_OK &&
         tarball_unpack(archive, fresh, &bounds, error) == ERROR_OK)
+        return ERROR_OK;
+    return error_prefix(error, "%s", archive); /* for the log */
+}
+
+static void note_fault(void *context, const struct seal_entry *entry)
+{
+    bool *differs = context;
+    *differs = *differs || entry->fault;
+}
+
+/** Unpacks the archive once more, and takes from it what was changed. @return how many are as they were again */
+static uint32_t mend(struct unit *self, const char *version, const char *seal, char *changed,
+                     struct error *error)
+{
+    char fresh[PATH_TEXT_BYTES], *rest = NULL;
+    struct error ignored = {0};
+    uint32_t count = 0;
+    bool differs = false;
+    path_join(fresh, self->versions, FRESH);
+    enum error_code code = unpack_again(self, fresh, false, error);
+    if (code == ERROR_OK && seal_look(fresh, seal, note_fault, &differs, &ignored) == ERROR_OK && differs)
+        code = unpack_again(self, fresh, true, error); /* an agent before 0.4.0 sealed this version */
+    if (code == ERROR_OK)
         for (const char *name = strtok_r(changed, "\n", &rest); name; name = strtok_r(NULL, "\n", &rest))
             count += put_back(fresh, version, name);
-    if (error->code != ERROR_OK)
-        (void)error_prefix(error, "%s", archive); /* for the log */
     (void)!disk_remove(fresh, &ignored);
     return count;
 }
@@ -114,7 +133,7 @@ static void look(struct unit *self)
         char *names = (char *)changed.data, *copy = strdup(names);
         for (const char *at = names; (at = strchr(at, '\n')); at++)
             count++;
-        const uint32_t mended = mend(self, version, names, &error);
+        const uint32_t mended = mend(self, version, seal, names, &error);
         tell(self, copy, count, mended, &error);
         free(copy);
     } else if (error.code != ERROR_OK && error.code != ERROR_NOT_FOUND) {

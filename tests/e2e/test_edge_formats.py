@@ -20,6 +20,7 @@ from harness import BIN, main, wait_for
 Entry = tuple[str, int, bytes]  # name, mode with its kind, content or where a link leads
 FILE, LINK = stat.S_IFREG | 0o644, stat.S_IFLNK | 0o777
 SCRIPT = b'#!/bin/sh\necho "$EDGED_VERSION" >"$EDGED_DATA/ran"\nexec sleep 1000\n'
+COMPOSED, DECOMPOSED = "caf\u00e9-\ud55c", "cafe\u0301-\u1112\u1161\u11ab"
 UNIX, DOS, NTFS = 3, 0, 10  # on which system a zip archive was made
 
 
@@ -102,6 +103,40 @@ def test_zip_archive_keeps_modes_and_links() -> None:
         assert modes == [0o700, 0o600, 0o644, 0o755], modes
         assert os.readlink(current / "again") == "keys/secret"
         check_files_are_put_back(host, "again", "keys/secret")
+
+
+def spelled(version: str, name: str) -> list[Entry]:
+    return [about(version), (f"{name}/{name}.txt", FILE, b"text"), ("link", LINK, f"{name}/{name}.txt".encode())]
+
+
+def test_names_arrive_byte_for_byte() -> None:
+    """macOS writes accents as characters of their own (NFD). A name and its composed twin are two files."""
+    with fleet() as (plane, host):
+        current, source = host.artifact("tools") / "current", host.folder / "source"
+        for version in ("zip", "tar", "built"):
+            entries = [*spelled(version, DECOMPOSED), (COMPOSED, FILE, b"twin"),
+                       (f"{DECOMPOSED}/{DECOMPOSED}.lnk", LINK, f"{DECOMPOSED}.txt".encode())]
+            archive = write(host.folder / f"{version}.archive", (zipped if version == "zip" else tarred)(*entries))
+            if version == "built":
+                source.mkdir()
+                subprocess.run(["tar", "-xf", archive, "-C", source], check=True)
+                autonomy("build", source, "--archive", archive)
+                with tarfile.open(archive) as built:
+                    assert set(built.getnames()) == {DECOMPOSED, *(entry[0] for entry in entries)}
+            assert not refusal(plane, offer_of(archive, version))
+            assert set(os.listdir(current)) == {"artifact.yaml", "link", COMPOSED, DECOMPOSED}, version
+            assert (current / "link").read_text() == (current / DECOMPOSED / f"{DECOMPOSED}.lnk").read_text() == "text"
+        check_files_are_put_back(host, "link", f"{DECOMPOSED}/{DECOMPOSED}.txt")
+
+
+def test_version_whose_names_an_older_agent_composed_stays_as_it_is() -> None:
+    """Agents before 0.4.0 left composed names in the folder and the seal, and decomposed ones in the archive."""
+    with fleet() as (plane, host):
+        offer = offer_of(write(host.folder / "1.tgz", tarred(*spelled("1", COMPOSED))), "1")
+        assert not refusal(plane, offer)
+        (host.artifact("tools") / "archives" / offer["sha256"]).write_bytes(tarred(*spelled("1", DECOMPOSED)))
+        check_files_are_put_back(host, "link")
+        check_files_are_put_back(host, f"{COMPOSED}/{COMPOSED}.txt")
 
 
 def test_zip_archive_from_windows_runs() -> None:

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 #include "base/disk.h"
@@ -51,7 +52,7 @@ static ptrdiff_t host_of(const struct receiver *self, const struct serve_request
 {
     const char *proof = serve_header(request, "Authorization");
     char digest[AGENT_IDENTITY_DIGEST_BYTES];
-    if (strncmp(proof, BEARER, sizeof BEARER - 1) != 0)
+    if (strncasecmp(proof, BEARER, sizeof BEARER - 1) != 0)
         return -1;
     agent_identity_digest(proof + sizeof BEARER - 1, digest);
     for (size_t i = 0; i < self->settings->accept.host_count; i++)

@@ -235,6 +235,8 @@ static enum MHD_Result send_answer(struct serve_request *request)
         (void)MHD_add_response_header(response, "Content-Type", request->type);
     if (request->tag[0])
         (void)MHD_add_response_header(response, "ETag", request->tag);
+    if (request->status == MHD_HTTP_UNAUTHORIZED)
+        (void)MHD_add_response_header(response, "WWW-Authenticate", "Bearer");
     const enum MHD_Result result = MHD_queue_response(request->connection, request->status, response);
     MHD_destroy_response(response);
     return result;

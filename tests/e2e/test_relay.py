@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Files that a site drops arrive whole at another agent, once, whatever they are called and whoever is at the other end."""
+import contextlib
 import hashlib
+import http.client
 import itertools
 import json
 import os
@@ -233,6 +235,17 @@ def test_encrypted_with_a_pin_and_refused_without_proof() -> None:
         token.write_text(f"{TOKEN} {pin}\n")
         here.wait_delivered(1)
         assert there.arrived() == {"secret": b"for the hub"}
+
+
+def test_401_names_the_scheme_which_may_come_in_any_case() -> None:
+    with pair() as (_, _, link):
+        def ask(proof: str) -> tuple[int, str | None]:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", link.port)) as connection:
+                connection.request("GET", "/", headers={"Authorization": proof, "X-Relay-Agent": "0" * 32})
+                answer = connection.getresponse()
+                return answer.status, answer.headers["WWW-Authenticate"]
+        assert ask("") == ask("Bearer wrong") == (401, "Bearer")
+        assert ask(f"bearer {TOKEN}") == (404, None)
 
 
 def test_invitation_says_what_both_sides_write() -> None:

@@ -7,9 +7,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/content_md5.h"
 #include "base/file.h"
 #include "base/hash.h"
 #include "node/relay/courier.h"
+#include "node/relay/courier_s3.h"
 #include "node/relay/endpoint.h"
 
 #define ANSWER_KEPT_BYTES 4096u
@@ -26,6 +28,7 @@ struct content {
     int fd;
     uint64_t at;
     struct hash *hash;
+    char md5[CONTENT_MD5_BYTES]; /* "": none is sent */
     bool damaged;
 };
 
@@ -98,22 +101,39 @@ static enum error_code add_headers(struct courier_request *request, struct error
     return code;
 }
 
-static enum error_code add_password(struct courier_request *request, struct error *error)
+static enum error_code add_signature(struct content *content, const char *url, const char *key,
+                                     struct error *error)
 {
-    const struct relay_peer *peer = request->peer;
-    char provider[NAME_BYTES_MAX + sizeof "aws:amz::s3"];
+    struct courier_request *request = &content->request;
+    char sha256[SEGMENT_ID_TEXT_BYTES];
+    struct bytes signed_url;
+    const struct s3_put put = {.url = url,
+                               .region = request->peer->s3_region,
+                               .key = key,
+                               .sha256 = sha256,
+                               .wall_ms = clock_utc_ms()};
+    hex_encode(content->segment->digest.data, content->segment->digest.bytes, sha256);
+    bytes_init(&signed_url, 0);
+    const enum error_code code = s3_sign(&put, &request->headers, &signed_url, error);
+    if (code == ERROR_OK)
+        curl_easy_setopt(request->courier->curl, CURLOPT_URL, (const char *)signed_url.data);
+    bytes_forget(&signed_url);
+    return code;
+}
+
+static enum error_code add_password(struct content *content, const char *url, struct error *error)
+{
+    const struct relay_peer *peer = content->request.peer;
     struct bytes line;
     bytes_init(&line, 0);
     enum error_code code = endpoint_secret_read(peer->password_file, &line, error);
     if (code == ERROR_OK && !strchr((const char *)line.data, ':'))
         code = error_set(error, ERROR_INVALID, "%s must have %s", peer->password_file,
                          peer->s3_region ? "KEY_ID:SECRET_KEY" : "USER:PASSWORD");
-    if (code == ERROR_OK)
-        curl_easy_setopt(request->courier->curl, CURLOPT_USERPWD, (const char *)line.data);
-    if (code == ERROR_OK && peer->s3_region) {
-        snprintf(provider, sizeof provider, "aws:amz:%s:s3", peer->s3_region);
-        curl_easy_setopt(request->courier->curl, CURLOPT_AWS_SIGV4, provider);
-    }
+    if (code == ERROR_OK && peer->s3_region)
+        code = add_signature(content, url, (const char *)line.data, error);
+    else if (code == ERROR_OK)
+        curl_easy_setopt(content->request.courier->curl, CURLOPT_USERPWD, (const char *)line.data);
     bytes_forget(&line);
     return code;
 }
@@ -127,17 +147,13 @@ static bool lack_proof(const struct error *error, struct courier_result *out)
 }
 
 /** Secrets go to the origin in the settings only. A signature for S3 holds for one request to one host, and tells none. */
-static bool begin_request(struct courier *self, size_t peer, uint32_t patience, const char *url,
-                          struct courier_request *request, struct courier_result *out)
+static bool add_proofs(struct content *content, const char *url, struct courier_result *out)
 {
-    const struct relay_peer *to = &self->pace->settings->peers[peer];
+    const struct relay_peer *to = content->request.peer;
     const bool is_own = endpoint_same_origin(to->url, url);
     struct error error = {0};
-    if (!courier_begin(self, peer, patience, url, request, out))
-        return false;
-    curl_easy_setopt(self->curl, CURLOPT_WRITEFUNCTION, keep_beginning);
-    if ((to->headers_file && is_own && add_headers(request, &error) != ERROR_OK) ||
-        (to->password_file && (is_own || to->s3_region) && add_password(request, &error) != ERROR_OK))
+    if ((to->headers_file && is_own && add_headers(&content->request, &error) != ERROR_OK) ||
+        (to->password_file && (is_own || to->s3_region) && add_password(content, url, &error) != ERROR_OK))
         return lack_proof(&error, out);
     return true;
 }
@@ -159,8 +175,10 @@ void courier_probe_endpoint(struct courier *self, size_t peer, uint32_t patience
 
 /* --- one file --- */
 
-static void describe_file(struct courier_request *request, const struct segment *segment)
+static void describe_file(struct content *content)
 {
+    struct courier_request *request = &content->request;
+    const struct segment *segment = content->segment;
     char hex[SEGMENT_ID_TEXT_BYTES], date[40];
     const time_t seconds = (time_t)(segment->modified_ms / 1000);
     struct tm parts;
@@ -169,12 +187,10 @@ static void describe_file(struct courier_request *request, const struct segment 
     if (seconds > 0 && gmtime_r(&seconds, &parts) &&
         strftime(date, sizeof date, "%a, %d %b %Y %H:%M:%S GMT", &parts) > 0)
         http_call_header(&request->headers, "Last-Modified: %s", date);
-    hex_encode(segment->digest.data, segment->digest.bytes, hex);
-    if (request->peer->s3_region) /* libcurl would sign an empty `Expect` that it doesn't send */
-        http_call_header(&request->headers, "x-amz-content-sha256: %s", hex);
-    else
-        http_call_header(&request->headers, "Expect:%s",
-                         segment->bytes >= ASK_FIRST_BYTES ? " 100-continue" : "");
+    if (content->md5[0])
+        http_call_header(&request->headers, "Content-MD5: %s", content->md5);
+    http_call_header(&request->headers, "Expect:%s",
+                     segment->bytes >= ASK_FIRST_BYTES ? " 100-continue" : "");
 }
 
 /** courier_end() has to follow. @return whether there is an answer: a refusal counts though the connection broke after it */
@@ -182,9 +198,12 @@ static bool put_content(struct courier *self, uint32_t patience, const char *url
                         struct courier_result *out)
 {
     (void)begin_anew(content, 0, SEEK_SET);
-    if (!begin_request(self, self->peer, patience, url, &content->request, out))
+    if (!courier_begin(self, self->peer, patience, url, &content->request, out))
         return false;
-    describe_file(&content->request, content->segment);
+    describe_file(content);
+    if (!add_proofs(content, url, out)) /* last: a signature covers the other headers */
+        return false;
+    curl_easy_setopt(self->curl, CURLOPT_WRITEFUNCTION, keep_beginning);
     curl_easy_setopt(self->curl, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(self->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)content->segment->bytes);
     curl_easy_setopt(self->curl, CURLOPT_READFUNCTION, give);
@@ -227,7 +246,8 @@ static void hide_secrets(const struct courier_request *request, char reason[ENDP
     (void)curl_easy_getinfo(request->courier->curl, CURLINFO_EFFECTIVE_URL, &url);
     endpoint_hide(reason, url ? strchr(url, '?') : NULL);
     for (const struct curl_slist *header = request->headers; header; header = header->next)
-        endpoint_hide(reason, strchr(header->data, ':'));
+        if (strncmp(header->data, S3_AUTHORIZATION, strlen(S3_AUTHORIZATION)) != 0)
+            endpoint_hide(reason, strchr(header->data, ':'));
 }
 
 static const char *describe_answer(const struct courier_request *request, struct arena *arena)
@@ -249,7 +269,9 @@ static bool judge_answer(const struct courier_request *request, struct parcel *p
 {
     static const long never[] = {400, 405, 410, 411, 413, 414, 415, 422, 451},
                       later[] = {401, 403, 408, 425, 429, 502, 503, 504, 507};
-    const long status = request->status;
+    const long status = request->peer->s3_region
+                            ? s3_usual_status(request->status, bytes_span(&request->answer))
+                            : request->status;
     curl_off_t pause_s = 0;
     if (status >= 200 && status < 300) {
         parcel->fate = PARCEL_DELIVERED;
@@ -260,7 +282,7 @@ static bool judge_answer(const struct courier_request *request, struct parcel *p
     parcel->fate = PARCEL_REFUSED;
     for (size_t i = 0; i < sizeof never / sizeof never[0]; i++)
         if (never[i] == status &&
-            !(status == 400 && request->peer->s3_region)) /* S3's word for a wrong region, too */
+            !(status == 400 && request->peer->s3_region)) /* S3 also says this of a bucket's settings */
             parcel->fate = PARCEL_NEVER;
     for (size_t i = 0; i < sizeof later / sizeof later[0]; i++)
         if (later[i] == status)
@@ -271,6 +293,7 @@ static bool judge_answer(const struct courier_request *request, struct parcel *p
     out->retry_after_ms =
         pause_s <= 0 ? 0 : (uint64_t)(pause_s < RETRY_AFTER_S_MAX ? pause_s : RETRY_AFTER_S_MAX) * 1000;
     out->contact = CONTACT_LATER;
+    out->denied = out->denied || status == 403;
     text_print(out->why, sizeof out->why, "%s", parcel->why);
     return false;
 }
@@ -353,6 +376,9 @@ static bool send_parcel(struct courier *self, uint32_t patience, struct parcel *
         return true;
     }
     struct content content = {.segment = segment, .fd = fd, .hash = hash_new()};
+    /* Object Lock demands a checksum, and not every store that speaks S3 accepts x-amz-checksum-sha256. */
+    if (self->pace->settings->peers[self->peer].s3_region)
+        (void)content_md5(fd, SEGMENT_STORE_HEAD_BYTES, &self->pace->break_off, content.md5);
     bytes_init(&url, 0);
     const bool go_on =
         endpoint_url(&self->pace->settings->peers[self->peer], segment, &url, &error) == ERROR_OK

@@ -12,7 +12,7 @@
 
 /* --- where --- */
 
-static void append_escaped(struct bytes *url, struct span text)
+void endpoint_escape(struct span text, struct bytes *url)
 {
     for (size_t i = 0; i < text.bytes; i++) {
         const unsigned char c = ((const unsigned char *)text.data)[i];
@@ -43,7 +43,7 @@ enum error_code endpoint_url(const struct relay_peer *peer, const struct segment
     bytes_append_text(out, peer->url);
     if (segment) {
         bytes_printf(out, "/%s/", segment->stream);
-        append_escaped(out, segment->name);
+        endpoint_escape(segment->name, out);
     }
     if (peer->query)
         bytes_printf(out, "?%s", peer->query);

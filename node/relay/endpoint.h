@@ -14,6 +14,8 @@
 
 #define ENDPOINT_REASON_BYTES 160u
 
+/** Appends a path with percent escapes for everything except letters, digits and `-._~/`. */
+void endpoint_escape(struct span text, struct bytes *url);
 /** URL/STREAM/NAME?QUERY, with a NUL. @param segment  NULL: the URL itself @param out  bytes_forget() it */
 enum error_code endpoint_url(const struct relay_peer *peer, const struct segment *segment, struct bytes *out,
                              struct error *error) MUST_USE;

@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 import threading
 import time
+import urllib.parse
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -152,8 +153,11 @@ def s3_signature(put: Put, secret: str) -> str:
     """As Amazon's documents describe it."""
     fields = dict(part.strip().split("=", 1) for part in put.headers["Authorization"].removeprefix("AWS4-HMAC-SHA256 ").split(","))
     scope = fields["Credential"].split("/", 1)[1]
-    headers = "".join(f"{name}:{put.headers[name]}\n" for name in fields["SignedHeaders"].split(";"))
-    request = "\n".join(["PUT", put.path, "", headers, fields["SignedHeaders"], put.headers["x-amz-content-sha256"]])
+    names = sorted(fields["SignedHeaders"].split(";"))
+    assert {name.lower() for name in put.headers if name.lower().startswith("x-amz-")} | {"host"} <= set(names), names
+    headers = "".join(f"{name}:{put.headers[name]}\n" for name in names)
+    path = urllib.parse.quote(urllib.parse.unquote_to_bytes(put.path))
+    request = "\n".join(["PUT", path, "", headers, ";".join(names), put.headers["x-amz-content-sha256"]])
     key = f"AWS4{secret}".encode()
     for part in [*scope.split("/"), f"AWS4-HMAC-SHA256\n{put.headers['x-amz-date']}\n{scope}\n{hashlib.sha256(request.encode()).hexdigest()}"]:
         key = hmac.digest(key, part.encode(), "sha256")
@@ -172,6 +176,36 @@ def test_s3_gets_a_signature_over_the_content_also_where_it_redirects() -> None:
         assert all(put.content is not None and put.headers["x-amz-content-sha256"] == hashlib.sha256(put.content).hexdigest()
                    for put in there.puts)
         assert len(there.puts) == 2
+
+
+def s3_error(status: int, code: str) -> Answer:
+    return Answer(status, body=f'<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>{code}</Code></Error>'.encode())
+
+
+def test_s3_with_kms_object_lock_and_a_session_token_that_expires() -> None:
+    """One refusal would make a dead letter. The large file is refused before it is sent, the empty one after."""
+    def decide(put: Put) -> Answer:
+        if not put.headers["Authorization"].endswith(s3_signature(put, SECRET)):
+            return s3_error(403, "SignatureDoesNotMatch")
+        return Answer(200) if put.headers["x-amz-security-token"] == "renewed" else s3_error(400, "ExpiredToken")
+    headers = "x-amz-server-side-encryption: aws:kms\nx-amz-server-side-encryption-aws-kms-key-id: alias/reports\nx-amz-security-token: "
+    contents = {"empty": b"", "large": os.urandom(300_000)}
+    files = {"password_file": "KEY7:wrong", "headers_file": headers + SECRET}
+    with Server(decide) as server, sending_to(f"{server.url}/bucket/site=web-1", files, {"s3_region": "eu-central-1"}, retries=1) as site:
+        def wait_denied(why: str) -> None:
+            wait_for(why, lambda: (peer := peer_of(site))["denied"] and peer["why"] == f"it answers {why}")
+        for name, content in contents.items():
+            site.drop(name, content)
+        wait_denied("403: SignatureDoesNotMatch")
+        (site.folder / "password_file").write_text(f"KEY7:{SECRET}")
+        site.relay("resume")
+        wait_denied("400: ExpiredToken")
+        (site.folder / "headers_file").write_text(headers + "renewed")
+        site.relay("resume")
+        site.wait_delivered(2)
+        stored = {put.path: (put.content, put.headers["Content-MD5"]) for put in server.puts if put.headers["x-amz-security-token"] == "renewed"}
+        assert stored == {f"/bucket/site%3Dweb-1/evidence/{name}": (content, base64.b64encode(hashlib.md5(content).digest()).decode())
+                          for name, content in contents.items()}, list(stored)
 
 
 def test_redirects_keep_the_file_and_give_no_secret_away() -> None:

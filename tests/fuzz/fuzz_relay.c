@@ -3,7 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/http_call.h"
 #include "fuzz/fuzz.h"
+#include "node/relay/courier_s3.h"
 #include "node/relay/endpoint.h"
 #include "node/relay/frame.h"
 #include "node/relay/record.h"
@@ -111,13 +113,24 @@ static void check_record(struct span text, struct arena *arena)
     bytes_done(&again);
 }
 
-static void check_header(void *context, const char *line)
+static void check_header(void *headers, const char *line)
 {
-    (void)context;
     CHECK(strchr(line, ':') && !strchr(line, '\n'), "a header of %zu bytes", strlen(line));
+    http_call_header(headers, "%s", line);
 }
 
-/* As an endpoint's refusal, as where it redirects to, and as a file of headers. */
+static void check_signing(const char *url, struct curl_slist **headers)
+{
+    const struct s3_put put = {.url = url, .region = "eu-1", .key = "id:secret", .sha256 = "00"};
+    struct error error = {0};
+    struct bytes sent;
+    bytes_init(&sent, 0);
+    if (s3_sign(&put, headers, &sent, &error) == ERROR_OK)
+        CHECK(!strpbrk((const char *)sent.data, " \r\n"), "a URL of %zu bytes", sent.length);
+    bytes_done(&sent);
+}
+
+/* As an endpoint's refusal, as where it redirects to, as a file of headers, and as a path to sign. */
 static void check_endpoint_text(struct span text, struct arena *arena)
 {
     static const struct relay_peer peer = {.url = "https://hub.example"};
@@ -129,9 +142,14 @@ static void check_endpoint_text(struct span text, struct arena *arena)
     memcpy(copy, text.data, text.bytes);
     copy[text.bytes] = '\0';
     CHECK(!endpoint_may_follow(&peer, copy) || strncmp(copy, "https://", 8) == 0, "a way from https to http");
-    const enum error_code code = endpoint_headers_parse(copy, check_header, NULL, &error);
+    (void)s3_usual_status(400, text);
+    const char *url = arena_printf(arena, "https://hub.example/%.*s", (int)strcspn(copy, "\n"), copy);
+    struct curl_slist *headers = NULL;
+    const enum error_code code = endpoint_headers_parse(copy, check_header, &headers, &error);
     if (code != ERROR_OK)
         check_error(&error, code);
+    check_signing(url, &headers);
+    curl_slist_free_all(headers);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)

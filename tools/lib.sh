@@ -20,7 +20,7 @@ packages() {
     if [ "${1:-}" = tests ]; then
         printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
-            man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle sudo \
+            man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify python3-prometheus-client tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib \
             chromium chromium-driver python3-selenium fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy

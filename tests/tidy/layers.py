@@ -70,6 +70,7 @@ OWNERS = {
     r"zlib\.h": ["base/gzip.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
+    r"nghttp2/.*": ["tools/load/grpc.c"],
     r"gnutls/.*": ["base/hash.c", "base/content_md5.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "base/jwt.c", "tools/load/channel.c"],
     r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "fsm/moment.c", "node/*.c", "node/*/*.c", "node/http/*",
                             "node/edge/unit_internal.h", "node/relay/*.h", "chaos/calls/slow_calls.c"],

@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/path.h"
 #include "base/schema/schema.h"
+#include "base/selector.h"
 #include "base/tarball_rules.h"
 #include "base/variables.h"
 
@@ -50,11 +51,11 @@ static const struct schema limits_schema = SCHEMA("worker limits", struct artifa
 static const struct field metrics_fields[] = {
     ROW(artifact_metrics, url, FIELD_TEXT, .required = true, .max = 1024,
         .help = "where the worker shows its counters"),
-    ROW(artifact_metrics, errors, FIELD_TEXT, .required = true, .max = 256,
+    ROW(artifact_metrics, errors, FIELD_TEXT, .required = true, .max = SELECTOR_BYTES_MAX,
         .help = "the one that counts failed requests"),
-    ROW(artifact_metrics, requests, FIELD_TEXT, .required = true, .max = 256,
+    ROW(artifact_metrics, requests, FIELD_TEXT, .required = true, .max = SELECTOR_BYTES_MAX,
         .help = "the one that counts all"),
-    ROW(artifact_metrics, duration, FIELD_TEXT, .max = 256,
+    ROW(artifact_metrics, duration, FIELD_TEXT, .max = SELECTOR_BYTES_MAX,
         .help = "a histogram of how long they take, in seconds"),
     ROW(artifact_metrics, slow_after, FIELD_TEXT, .max = 16,
         .help = "a request that takes longer counts as failed: 500ms"),
@@ -398,6 +399,37 @@ enum error_code artifact_read(const char *folder, struct arena *arena, struct ar
         code = artifact_parse(bytes_span(&text), arena, out, error);
     bytes_done(&text);
     return code;
+}
+
+/* --- counters --- */
+
+const char *const artifact_counter_names[COUNTERS] = {"errors", "requests", "duration"};
+
+const char *artifact_counter(const struct artifact_metrics *metrics, enum counter counter)
+{
+    const char *const texts[COUNTERS] = {metrics->errors, metrics->requests, metrics->duration};
+    return texts[counter];
+}
+
+enum error_code artifact_selector_init(const struct artifact_metrics *metrics, enum counter counter,
+                                       struct selector *out, struct error *error)
+{
+    const char *text = artifact_counter(metrics, counter);
+    return counter == COUNTER_DURATION ? selector_init_histogram(out, text, error)
+                                       : selector_init(out, text, error);
+}
+
+enum error_code artifact_check_counters(const struct artifact *self, struct error *error)
+{
+    for (enum counter i = 0; i < COUNTERS; i++) {
+        struct selector selector;
+        if (artifact_counter(&self->worker.metrics, i) == NULL)
+            continue;
+        if (artifact_selector_init(&self->worker.metrics, i, &selector, error) != ERROR_OK)
+            return error_prefix(error, ARTIFACT_FILE ": worker.metrics.%s", artifact_counter_names[i]);
+        selector_done(&selector);
+    }
+    return ERROR_OK;
 }
 
 /* --- a host's own values --- */

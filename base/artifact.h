@@ -2,7 +2,7 @@
  *
  * An artifact is a folder that a host activates whole: files, perhaps a worker that runs from them, perhaps a
  * check that must pass first. The command line reads the file before it packs the folder, the agent after it
- * has unpacked it, so both refuse the same things.
+ * has unpacked it, so both refuse the same things, except for artifact_check_counters().
  *
  * Threads: any. */
 #pragma once
@@ -23,6 +23,7 @@
 #define ARTIFACT_LISTEN_MAX        16u
 
 struct field_pair;
+struct selector;
 
 enum probe_kind { PROBE_NONE, PROBE_HTTP, PROBE_TCP, PROBE_COMMAND, PROBE_NOTIFY };
 
@@ -47,7 +48,10 @@ struct artifact_limits {
     uint64_t cpu_percent; /* of one core */
 };
 
-/** Counters that the worker shows in Prometheus' text format; of each name all samples are added up. */
+enum counter { COUNTER_ERRORS, COUNTER_REQUESTS, COUNTER_DURATION, COUNTERS };
+extern const char *const artifact_counter_names[COUNTERS]; /* their fields in `metrics` */
+
+/** Counters that the worker shows in Prometheus' text format. Each is a selector, and its series are added up. */
 struct artifact_metrics {
     const char *url; /* NULL: it shows none */
     const char *errors, *requests;
@@ -101,6 +105,13 @@ enum error_code artifact_read(const char *folder, struct arena *arena, struct ar
 /** The same of text that was read elsewhere. */
 enum error_code artifact_parse(struct span text, struct arena *arena, struct artifact *out,
                                struct error *error) MUST_USE;
+/** The selector of a counter as written; NULL if the artifact has none. */
+const char *artifact_counter(const struct artifact_metrics *metrics, enum counter counter);
+/** Parses that selector, which must exist. The caller ends it with selector_done(). */
+enum error_code artifact_selector_init(const struct artifact_metrics *metrics, enum counter counter,
+                                       struct selector *out, struct error *error) MUST_USE;
+/** Refuses selectors that can't be parsed. Only for packing: earlier releases packed any text, and those artifacts must still run. */
+enum error_code artifact_check_counters(const struct artifact *self, struct error *error) MUST_USE;
 /** Puts a host's own values in the place of ${NAME} in commands and URLs, so that one archive fits hosts that differ.
  * They stand in the environment as ARTIFACT_VALUE "NAME". @return ERROR_INVALID: the host has none of that name */
 #define ARTIFACT_VALUE "EDGED_VALUE_"

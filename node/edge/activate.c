@@ -66,6 +66,7 @@ enum error_code activate_load(struct unit *self, const struct release *release, 
     memcpy(self->loaded, release->sha256, sizeof self->loaded);
     self->probe = (struct probe_result){0};
     self->probe_at_ms = 0;
+    self->sample_at_ms = 0; /* else the last version's counts would be reported as this one's */
     return ERROR_OK;
 }
 

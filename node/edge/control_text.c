@@ -308,6 +308,21 @@ static void check_after_stop(struct doctor *self, const struct unit_report *repo
     check(self, name, false, mend, "its last run failed: %s", after_stop.failure);
 }
 
+static void check_metrics(struct doctor *self, const struct unit_report *report)
+{
+    const struct worker_sample *sample = &report->sample;
+    char name[NAME_BYTES_MAX + 32];
+    for (enum counter i = 0; i < COUNTERS; i++) {
+        snprintf(name, sizeof name, "metrics.%s of %s", artifact_counter_names[i], report->name);
+        if (sample->matched.text[i][0])
+            check(self, name, true, "", "%s", sample->matched.text[i]);
+    }
+    snprintf(name, sizeof name, "metrics of %s", report->name);
+    if (sample->unmeasured[0])
+        check(self, name, false, "correct `metrics` in its artifact.yaml, or the program's metrics page",
+              "unmeasured: %s", sample->unmeasured);
+}
+
 static void check_artifact(void *context, const struct unit_report *report)
 {
     struct doctor *self = context;
@@ -331,11 +346,7 @@ static void check_artifact(void *context, const struct unit_report *report)
             check(self, name, report->well, mend, "%s %s%s%s", report->now.version,
                   report->well ? "runs" : "isn't well", report->why[0] ? ": " : "", report->why);
     }
-    if (report->sample.unmeasured[0]) {
-        snprintf(name, sizeof name, "metrics of %s", report->name);
-        check(self, name, false, "mend `metrics` in its artifact.yaml, or what the program shows there", "%s",
-              report->sample.unmeasured);
-    }
+    check_metrics(self, report);
     check_after_stop(self, report);
 }
 

@@ -9,6 +9,8 @@
 #include "base/artifact.h"
 #include "node/edge/keeper.h"
 
+#define COUNTERS_MATCHED_BYTES 1024u
+
 struct worker_counts { /* since the worker started */
     uint64_t errors, requests, slow;
 };
@@ -20,14 +22,23 @@ struct warm_up {
     struct worker_counts before;
 };
 
-/** Adds up all samples of a counter in Prometheus' text format; what isn't a number is left out.
- * @return false: there is no such counter, nor one of its name with other labels or yet without a sample */
-bool counters_sum(const char *text, const char *name, uint64_t *out);
-/** How many a histogram has above a number of seconds, or above its next limit. @return false: there is no such histogram */
-bool counters_above(const char *text, const char *name, double seconds, uint64_t *out);
-/** Asks the worker, for two seconds at most. @return false: nobody knows how many requests failed; `why` says so */
-bool counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
-                   char why[KEEPER_REASON_BYTES]);
+/** The series behind each count, in words for `edgectl doctor`; "" for a counter that wasn't read. */
+struct matched_series {
+    char text[COUNTERS][COUNTERS_MATCHED_BYTES];
+};
+
+/** Measures the artifact's counters on a metrics page. Any error means that the worker is unmeasured.
+ *
+ * Slow requests are those above the first bucket limit from `slow_after` on.
+ *
+ * @param page     is changed in place
+ * @param matched  is also written on failure, up to the counter that failed */
+enum error_code counters_parse(const struct artifact_metrics *metrics, struct bytes *page,
+                               struct worker_counts *out, struct matched_series *matched,
+                               struct error *error) MUST_USE;
+/** Fetches the worker's page, for two seconds at most, and parses it. */
+enum error_code counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
+                              struct matched_series *matched, struct error *error) MUST_USE;
 /** Leaves out what the worker counted in its first `warm_up`.
  * @param began_ms  when it began, by the steady clock */
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,

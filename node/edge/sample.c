@@ -69,7 +69,7 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     pid_t processes[GROUP_LISTED_MAX] = {status->worker}; /* without a group it stands for all */
     struct group group;
     struct memory memory = {0};
-    char why[KEEPER_REASON_BYTES];
+    struct error error = {0};
     *out = (struct worker_sample){0};
     if (status->worker <= 0)
         return;
@@ -83,8 +83,6 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     if (status->memory_bytes > 0)
         out->memory_mb = status->memory_bytes / MB;
     out->counts = metrics->url != NULL;
-    if (out->counts && !counters_read(metrics, &out->counted, why)) {
-        snprintf(out->unmeasured, sizeof out->unmeasured, "%.60s: %.64s", metrics->url, why);
-        utf8_mend(out->unmeasured);
-    }
+    if (out->counts && counters_read(metrics, &out->counted, &out->matched, &error) != ERROR_OK)
+        (void)text_print(out->unmeasured, sizeof out->unmeasured, "%s", error.message);
 }

@@ -14,6 +14,7 @@
 
 struct worker_sample {
     struct worker_counts counted;
+    struct matched_series matched;
     uint64_t memory_mb;                  /* of all its processes; what they share counts once */
     uint64_t fd_used, fd_limit;          /* of the one that has the fewest left */
     bool counts;                         /* its artifact names counters, */

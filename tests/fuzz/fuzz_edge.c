@@ -164,16 +164,31 @@ static void check_names(const char *text, struct arena *arena)
     CHECK(lowest >= 0 && !(target && target[0] == '/'), "%s -> %s leaves its folder", path, target);
 }
 
-/* A worker's metrics: the same twice, and nothing is counted of a name that isn't there. */
-static void check_counter(const char *text)
+/* A worker's metrics page. Its first line is also tried as a selector for the rest. Nothing is measured of a name that isn't there. */
+static void check_counter(struct span text, struct arena *arena)
 {
-    uint64_t count = 0, again = 0;
-    const bool found = counters_sum(text, "a_total", &count);
-    CHECK(found == counters_sum(text, "a_total", &again) && count == again && count < 9000000000000001ull,
-          "a counter of %llu", (unsigned long long)count);
-    CHECK(strstr(text, "a_total") || (!found && count == 0), "%llu of nothing", (unsigned long long)count);
-    CHECK(counters_above(text, "a_total", 0.5, &count) || count == 0, "%llu slow ones of nothing",
-          (unsigned long long)count);
+    const char *whole = arena_text(arena, text.data, text.bytes);
+    const char *first = arena_text(arena, whole, strcspn(whole, "\n"));
+    const size_t skipped = strlen(first);
+    const struct artifact_metrics tries[] = {
+        {.errors = "a_total"}, {.errors = first}, {.duration = "a_total", .slow_after_ms = 500}};
+    for (size_t i = 0; i < sizeof tries / sizeof tries[0]; i++) {
+        struct worker_counts counts = {0};
+        struct matched_series matched;
+        struct error error = {0};
+        struct bytes page;
+        bytes_init(&page, 0);
+        bytes_append(&page, whole + (i == 1 ? skipped : 0), text.bytes - (i == 1 ? skipped : 0));
+        const enum error_code code = counters_parse(&tries[i], &page, &counts, &matched, &error);
+        bytes_done(&page);
+        if (code != ERROR_OK)
+            check_error(&error, code);
+        CHECK(counts.errors + counts.slow < 9000000000000000ull, "a count is too large");
+        CHECK(i == 1 || memmem(text.data, text.bytes, "a_total", 7) || counts.errors + counts.slow == 0,
+              "a count of nothing");
+        for (enum counter k = 0; k < COUNTERS; k++)
+            CHECK(utf8_valid(matched.text[k], strlen(matched.text[k])), "the list of series isn't UTF-8");
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
@@ -200,7 +215,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
         check_seen(rest, &arena);
         break;
     case 'n':
-        check_counter(arena_text(&arena, rest.data, rest.bytes));
+        check_counter(rest, &arena);
         break;
     default:
         check_names(arena_text(&arena, rest.data, rest.bytes), &arena);

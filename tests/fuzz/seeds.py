@@ -379,6 +379,8 @@ TEXTS["edge"] = {
     "answer": "o" + SYNC, "answer-hold": "o" + SYNC.replace('"hold":null', '"hold":"alone"'), "answer-revert": "o" + SYNC.replace("activate", "revert"),
     "answer-odd": 'o{"cluster_id":"c","offers":[{}]}',
     "counter": 'na_total{x="}\\""} 12.5 17\na_total 1e3\nb 7\na_total -1\na_total NaN\n',
+    "selector": 'nc{x=~`^(?:5\\d{2}|[^a-c\\]]+?)$`, y!="\\n"}\nc{x="503",y=""} 2\n',
+    "histogram": 'n# TYPE a_total histogram\na_total_bucket{le="0.5"} 1\na_total_bucket{le="+Inf"} 3\n',
     "name": "p./bin//x/", "name-up": "pa/../../b", "name-root": "p/etc/passwd", "link": "pa/b\n../c", "link-up": "pa\n../c", "link-round": "pa\nb/..",
 }
 

@@ -358,8 +358,13 @@ const struct schema kill_switch_page_shape = SHAPE("kill switch page", switch_pa
 /* --- health monitors --- */
 
 static const struct field monitor_check_fields[] = {
-    SHAPE_TIME("time"),       SHAPE_COUNT("errors"),  SHAPE_COUNT("requests"),
-    SHAPE_YES_NO("probe_ok"), SHAPE_YES_NO("failed"), SHAPE_WORD("decision", monitor_decision_names),
+    SHAPE_TIME("time"),
+    SHAPE_COUNT("errors"),
+    SHAPE_COUNT("requests"),
+    SHAPE_YES_NO("probe_ok"),
+    SHAPE_YES_NO("failed"),
+    SHAPE_WORD("decision", monitor_decision_names),
+    SHAPE_YES_NO("unmeasured", .help = "the counts leave out hosts whose counters can't be read"),
 };
 static const struct schema monitor_seen_shape = SHAPE("monitor check shown", monitor_check_fields);
 
@@ -369,9 +374,10 @@ static const struct field monitor_fields[] = {
     SHAPE_TEXT("artifact"),
     SHAPE_TEXT("version"),
     SHAPE_WORD("state", monitor_phase_names),
-    SHAPE_WORD("decision", monitor_decision_names, .help = "of the last check", OR_NULL),
+    SHAPE_WORD("decision", monitor_decision_names,
+               .help = "of the last check; null: no check yet, or unmeasured", OR_NULL),
     SHAPE_TEXT("reason", OR_NULL),
-    SHAPE_COUNT("error_rate_bps", .help = "of the recent checks; null: no requests", OR_NULL),
+    SHAPE_COUNT("error_rate_bps", .help = "of the recent checks; null: no requests, or unmeasured", OR_NULL),
     SHAPE_COUNT("failure_count", .help = "recent checks that failed"),
     SHAPE_COUNT("checks"),
     SHAPE_COUNT("gaps", .help = "times without checks, such as an election; the watch lasts longer for them"),
@@ -386,6 +392,7 @@ static const struct field monitor_fields[] = {
     SHAPE_TEXT("pattern"),
     SHAPE_STRUCT("settings", monitor_settings_schema),
     SHAPE_LIST("recent_checks", monitor_seen_shape),
+    SHAPE_YES_NO("unmeasured", .help = "too many hosts can't read their counters, so the monitor can't pass"),
 };
 const struct schema monitor_shape = SHAPE("monitor", monitor_fields);
 static const struct field monitor_page_fields[] = SHAPE_PAGE(monitor_shape);

@@ -87,6 +87,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "can't leave stage {stage}: its monitor was stopped", "{why} Pause and resume it to watch it again, or skip the stage."},
     [RELEASE_FEW_REQUESTS]  = {"few_requests", RANK_WAITS, false,
         "has had too few requests to be judged", RUNS " Wait for more, or acknowledge the monitor."},
+    [RELEASE_UNMEASURED]    = {"unmeasured", RANK_WAITS, false,
+        "can't be judged: its counters can't be read", "{why} Run edgectl doctor on that host, then roll back or acknowledge the monitor."},
     [RELEASE_APPROVAL]      = {"approval", RANK_WAITS, false,
         "waits for approval of stage {stage}, on {hosts} so far", "{why}"},
     [RELEASE_STUCK]         = {"stuck", RANK_WAITS, false,

@@ -128,7 +128,9 @@ bool monitor_find_wait(struct view *view, const struct plan *plan, struct arena 
     }
     if (!monitor_watch_lacks_requests(watch, reader_meta(reader)->time_ms))
         return false;
-    out->condition = RELEASE_FEW_REQUESTS;
+    out->condition = watch->unmeasured ? RELEASE_UNMEASURED : RELEASE_FEW_REQUESTS;
+    if (watch->unmeasured)
+        out->why = words_sentence(watch->reason, arena);
     out->since_ms = store_wall_ms(reader_meta(reader), watch->from_ms + watch->settings.watch_ms);
     return true;
 }

@@ -211,11 +211,13 @@ static void start_monitor(struct apply *apply, const void *data)
         apply_refuse_with(apply, RESULT_INVALID, "path", "settings", "settings.%s", error.message);
         return;
     }
+    /* a plan keeps the rule of its first watch, so raising the level rolls nothing back */
+    const bool earlier = self.number > 0 && !self.watch.strict && apply->level >= LEVEL_MONITOR_STRICT;
     self = (struct monitor){.plan_id = plan.plan_id,
                             .number = self.number + 1,
                             .stage = plan.current,
                             .clock_ms = plan.stages[plan.current].clock_since_ms};
-    monitor_watch_begin(&self.watch, &settings, apply->time_ms, apply->level >= 3);
+    monitor_watch_begin(&self.watch, &settings, apply->time_ms, earlier ? LEVEL_MONITOR_SUMS : apply->level);
     save_monitor(apply, &self);
     plan.monitor.gate = PLAN_WATCHED;
     plan.monitor.until_ms = apply->time_ms + settings.watch_ms;

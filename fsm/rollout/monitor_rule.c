@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 
+#define DEVIATIONS 3u /* standard deviations that chance doesn't explain */
+
 #define COUNT(type_name, member) .count_offset = offsetof(struct type_name, member)
 #define NAMES(table)             .names = (table), .names_count = sizeof(table) / sizeof((table)[0])
 
@@ -22,6 +24,8 @@ static const struct field seen_fields[] = {
     ROW(monitor_seen, probe_failed, FIELD_BOOL),
     ROW(monitor_seen, decision, FIELD_ENUM, NAMES(monitor_decision_names)),
     ROW(monitor_seen, excused, FIELD_BOOL, .level = 3),
+    ROW(monitor_seen, allowed_bps, FIELD_U64, .max = MONITOR_BPS, .level = LEVEL_MONITOR_STRICT),
+    ROW(monitor_seen, unmeasured, FIELD_BOOL, .level = LEVEL_MONITOR_STRICT),
 };
 static const struct schema seen_schema = SCHEMA("monitor check", struct monitor_seen, seen_fields);
 
@@ -49,6 +53,8 @@ static const struct field watch_fields[] = {
     ROW_AS(monitor_watch, score.old.errors, "old_errors", FIELD_U64, .level = 3),
     ROW_AS(monitor_watch, score.old.requests, "old_requests", FIELD_U64, .level = 3),
     ROW(monitor_watch, counts, FIELD_BOOL, .level = 3),
+    ROW(monitor_watch, strict, FIELD_BOOL, .level = LEVEL_MONITOR_STRICT),
+    ROW(monitor_watch, unmeasured, FIELD_BOOL, .level = LEVEL_MONITOR_STRICT),
 };
 const struct schema monitor_watch_schema = SCHEMA("monitor watch", struct monitor_watch, watch_fields);
 
@@ -76,6 +82,7 @@ static struct monitor_seen see_check(const struct monitor_watch *self, uint64_t 
     seen.probe_failed = counts_as_failure(settings, check, check->probe_failures);
     seen.failed =
         seen.probe_failed || (rated && monitor_above(seen.errors, seen.requests, settings->error_rate_bps));
+    seen.unmeasured = self->strict && counts_as_failure(settings, check, check->unmeasured);
     return seen;
 }
 
@@ -120,6 +127,31 @@ static struct sums sum_up(const struct monitor_watch *self)
     return sums;
 }
 
+/* Is every check of the window above its allowed rate, and their sum by more than chance explains? The errors of a check
+ * are binomial. Both sides are squared and in basis points, which takes up to 119 bits. */
+static bool is_steadily_above(const struct monitor_watch *self)
+{
+    __uint128_t excess = 0, variance = 0;
+    for (size_t i = 0; i < self->window_count; i++) {
+        const struct monitor_seen *seen = &self->window[i];
+        const uint64_t expected = seen->allowed_bps * seen->requests;
+        if (!monitor_above(seen->errors, seen->requests, seen->allowed_bps))
+            return false;
+        excess += seen->errors * MONITOR_BPS - expected;
+        variance += (__uint128_t)expected * (MONITOR_BPS - seen->allowed_bps);
+    }
+    return excess * excess >= variance * DEVIATIONS * DEVIATIONS;
+}
+
+static bool is_rate_high(const struct monitor_watch *self, const struct sums *sums)
+{
+    if (!self->adds_up)
+        return sums->requests > 0 &&
+               monitor_above(sums->errors, sums->requests, self->settings.error_rate_bps);
+    return self->score.requests >= self->settings.min_requests &&
+           (monitor_score_bad(&self->score) || (self->strict && is_steadily_above(self)));
+}
+
 /* "42.5%", rounded half up */
 static const char *percent_of(struct arena *arena, const struct sums *sums)
 {
@@ -140,9 +172,7 @@ static void decide_on_window(struct monitor_watch *self, const struct monitor_ch
     const struct sums sums = sum_up(self);
     const uint64_t mid_bps =
         set->degraded_bps < set->error_rate_bps ? set->degraded_bps : set->error_rate_bps;
-    const bool high =
-        self->adds_up ? self->score.requests >= set->min_requests && monitor_score_bad(&self->score)
-                      : sums.requests > 0 && monitor_above(sums.errors, sums.requests, set->error_rate_bps);
+    const bool high = is_rate_high(self, &sums);
     const bool mid = sums.requests > 0 && monitor_above(sums.errors, sums.requests, mid_bps);
     self->rated = sums.requests > 0;
     self->error_rate_bps =
@@ -189,9 +219,18 @@ static void add_remarks(struct monitor_watch *self, const struct monitor_check *
     const uint64_t hosts = check->critical > 0 ? check->critical : check->unmeasured;
     if (self->decision >= MONITOR_ESCALATE)
         return;
+    if (self->unmeasured) {
+        const char *lack = arena_printf(arena, "%" PRIu64 " of %" PRIu64 " hosts; %s", check->unmeasured,
+                                        check->hosts, worst_of(check));
+        self->reason = self->decision == MONITOR_HEALTHY
+                           ? arena_printf(arena, "Error rate unmeasured on %s", lack)
+                           : arena_printf(arena, "%s; unmeasured on %s", self->reason, lack);
+        return;
+    }
     if (excused)
-        self->reason =
-            arena_printf(arena, "%s; the old version fails more often than it may, too", self->reason);
+        self->reason = arena_printf(arena, "%s; %s", self->reason,
+                                    self->strict ? "the old version's errors raise the allowed rate"
+                                                 : "the old version fails more often than it may, too");
     if (hosts > 0)
         self->reason = arena_printf(arena, "%s; %" PRIu64 " of %" PRIu64 " hosts: %s", self->reason, hosts,
                                     check->hosts, worst_of(check));
@@ -203,13 +242,14 @@ static void add_remarks(struct monitor_watch *self, const struct monitor_check *
 /* --- the watch --- */
 
 void monitor_watch_begin(struct monitor_watch *self, const struct monitor_settings *settings, uint64_t now_ms,
-                         bool adds_up)
+                         uint32_t level)
 {
     *self = (struct monitor_watch){.settings = *settings,
                                    .started_ms = now_ms,
                                    .from_ms = now_ms,
                                    .next_ms = now_ms,
-                                   .adds_up = adds_up};
+                                   .adds_up = level >= LEVEL_MONITOR_SUMS,
+                                   .strict = level >= LEVEL_MONITOR_STRICT};
 }
 
 void monitor_watch_extend(struct monitor_watch *self, uint64_t now_ms)
@@ -240,6 +280,8 @@ static bool is_undecided(const struct monitor_watch *self)
 /* Programs that count no requests are judged by their probes. */
 static bool lacks_requests(const struct monitor_watch *self)
 {
+    if (self->unmeasured)
+        return true;
     if (!self->adds_up || (self->score.requests == 0 && !self->counts))
         return false;
     return self->decision == MONITOR_HEALTHY
@@ -271,11 +313,13 @@ static void end_watch(struct monitor_watch *self, enum monitor_phase phase, uint
     self->next_ms = monitor_watch_goes_on(self) ? now_ms + self->settings.interval_ms : 0;
 }
 
-/* The stage is still open, and its hosts aren't healthy any more. */
-static void watch_anew(struct monitor_watch *self, uint64_t now_ms)
+/* The stage is still open, and its hosts are unhealthy or unmeasured. Only harm restarts the time: counters that can be
+ * read again include the requests in between. */
+static void watch_again(struct monitor_watch *self, uint64_t now_ms)
 {
     self->phase = MONITOR_WATCHING;
-    self->from_ms = now_ms;
+    if (self->decision == MONITOR_DEGRADE)
+        self->from_ms = now_ms;
     self->ended_ms = 0;
 }
 
@@ -283,8 +327,10 @@ static void add_up(struct monitor_watch *self, const struct monitor_check *check
 {
     const struct monitor_counts now = {seen->errors, seen->requests};
     self->counts = self->counts || check->counting > 0;
-    seen->excused = monitor_score_add(&self->score, self->settings.error_rate_bps,
-                                      self->settings.window_checks, &now, &check->old);
+    const uint64_t allowed_bps = monitor_score_add(&self->score, self->settings.error_rate_bps,
+                                                   self->settings.window_checks, &now, &check->old);
+    seen->excused = allowed_bps > self->settings.error_rate_bps;
+    seen->allowed_bps = self->strict ? allowed_bps : 0;
 }
 
 bool monitor_watch_take(struct monitor_watch *self, uint64_t number, uint64_t now_ms,
@@ -303,14 +349,16 @@ bool monitor_watch_take(struct monitor_watch *self, uint64_t number, uint64_t no
         self->from_ms = self->from_ms + late_ms < now_ms ? self->from_ms + late_ms : now_ms;
         self->next_ms = now_ms;
     }
+    struct monitor_seen seen = see_check(self, now_ms, check);
     /* by the plan, not by the clock: a little lateness costs no check */
-    if (self->phase == MONITOR_WATCHING && is_over(self, self->next_ms) && !lacks_requests(self)) {
+    if (self->phase == MONITOR_WATCHING && is_over(self, self->next_ms) && !lacks_requests(self) &&
+        !seen.unmeasured) {
         end_watch(self, self->decision == MONITOR_HEALTHY ? MONITOR_PASSED : MONITOR_EXPIRED_DEGRADED,
                   now_ms);
         return true;
     }
-    struct monitor_seen seen = see_check(self, now_ms, check);
     self->checks++;
+    self->unmeasured = seen.unmeasured;
     self->probe_failures = seen.probe_failed ? self->probe_failures + 1 : 0;
     if (self->adds_up)
         add_up(self, check, &seen);
@@ -320,8 +368,8 @@ bool monitor_watch_take(struct monitor_watch *self, uint64_t number, uint64_t no
         remembered->decision = self->decision;
     if (self->adds_up)
         add_remarks(self, check, seen.excused, arena);
-    if (self->phase == MONITOR_PASSED && self->decision == MONITOR_DEGRADE)
-        watch_anew(self, now_ms);
+    if (self->phase == MONITOR_PASSED && (self->decision == MONITOR_DEGRADE || self->unmeasured))
+        watch_again(self, now_ms);
     if (self->decision == MONITOR_ROLLBACK || self->decision == MONITOR_ESCALATE) {
         end_watch(self, self->decision == MONITOR_ROLLBACK ? MONITOR_ROLLED_BACK : MONITOR_ESCALATED, now_ms);
         return true;

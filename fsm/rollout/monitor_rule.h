@@ -4,7 +4,8 @@
  * A monitor watches the hosts that run a plan's version. Each check brings sums over them; a window of the
  * newest checks decides:
  *
- *   rollback   the window is full, enough checks failed, and all requests of the watch add up to a bad version
+ *   rollback   the window is full, enough checks failed, and all requests of the watch add up to a bad version;
+ *              or all its checks are above the allowed rate, and their sum is by three standard deviations
  *   escalate   a host is critical, or probes have failed too often in a row
  *   degrade    a check of the window failed, or something is above its warning: the next check comes sooner
  *   healthy    none of these
@@ -17,9 +18,11 @@
  *   (2) the window holds the newest min(checks, window_checks);
  *   (3) time without checks (an election) counts neither for nor against the version: the watch lasts longer;
  *   (4) one that has passed goes on checking for as long as its stage is open, and is anew where it was at its beginning when a
- *       check isn't healthy.
+ *       check isn't healthy;
+ *   (5) a watch doesn't pass, or remain passed, while it is unmeasured.
  *
- * A watch that began below level 3 judges each check by itself: `adds_up` is false, and its window's pooled rate decides. */
+ * A watch that began below level 3 judges each check by itself: `adds_up` is false, and its window's pooled rate decides.
+ * The second way to roll back, and (5), apply only to a `strict` watch. */
 #pragma once
 
 #include <stdbool.h>
@@ -29,6 +32,9 @@
 #include "base/arena.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/monitor_score.h"
+
+#define LEVEL_MONITOR_SUMS   3u
+#define LEVEL_MONITOR_STRICT 4u
 
 #define MONITOR_WINDOW_MAX 60u
 #define MONITOR_WORST_MAX  5u      /* hosts that a check names */
@@ -112,6 +118,9 @@ struct monitor_seen {
     bool failed, probe_failed;
     uint32_t decision;
     bool excused; /* the old version failed more often than it may, too */
+    /* In a strict watch: */
+    uint64_t allowed_bps; /* the threshold, or more if `excused` */
+    bool unmeasured;      /* too many hosts couldn't read their counters, so the counts are incomplete */
 };
 
 struct monitor_watch {
@@ -133,6 +142,9 @@ struct monitor_watch {
     bool adds_up;
     struct monitor_score score;
     bool counts; /* hosts count requests, so it doesn't pass without any */
+    /* Since level 4: */
+    bool strict;
+    bool unmeasured; /* the last check was; the window may have dropped it for its lack of requests */
 };
 
 extern const struct schema monitor_settings_schema, monitor_sample_schema, monitor_check_schema,
@@ -168,14 +180,14 @@ void monitor_check_add_old(struct monitor_check *check, const struct monitor_sam
 bool monitor_above(uint64_t errors, uint64_t requests, uint64_t bps);
 
 /** @param settings  resolved; its texts are kept
- * @param adds_up   since level 3 */
+ * @param level     whose rule it keeps to its end */
 void monitor_watch_begin(struct monitor_watch *self, const struct monitor_settings *settings, uint64_t now_ms,
-                         bool adds_up);
+                         uint32_t level);
 /** Has no host said anything yet? Then a decision is about nothing that was measured. */
 bool monitor_check_is_blind(const struct monitor_check *check);
 /** Are there more checks to come? */
 bool monitor_watch_goes_on(const struct monitor_watch *self);
-/** Is its time over, and it goes on because there were too few requests to judge by? */
+/** Is its time over, and it goes on because too few requests were counted, or it is unmeasured? */
 bool monitor_watch_lacks_requests(const struct monitor_watch *self, uint64_t now_ms);
 /** A host has just begun to run the version: the watch lasts from now on. */
 void monitor_watch_extend(struct monitor_watch *self, uint64_t now_ms);

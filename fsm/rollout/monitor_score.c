@@ -59,8 +59,8 @@ static uint64_t old_rate(struct monitor_score *self, uint64_t full, const struct
     return now > before ? now : before;
 }
 
-bool monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t window_checks,
-                       const struct monitor_counts *now, const struct monitor_counts *old)
+uint64_t monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t window_checks,
+                           const struct monitor_counts *now, const struct monitor_counts *old)
 {
     const uint64_t least = rate_bps * (PPM / MONITOR_BPS),
                    there = old_rate(self, monitor_score_full(rate_bps), old), as_old = there + there / 4,
@@ -72,7 +72,7 @@ bool monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t w
         self->requests = self->requests < MONITOR_COUNT_MAX - now->requests ? self->requests + now->requests
                                                                             : MONITOR_COUNT_MAX;
     }
-    return allowed > least;
+    return (allowed * MONITOR_BPS + PPM - 1) / PPM;
 }
 
 bool monitor_score_bad(const struct monitor_score *self)

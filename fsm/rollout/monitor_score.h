@@ -25,9 +25,9 @@ struct monitor_score {
  * @param rate_bps       the allowed error rate
  * @param window_checks  how many good checks are remembered against bad ones
  * @param now, old       what hosts on the new and on the old version have counted since the last check
- * @return does the old version excuse errors of the new one? */
-bool monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t window_checks,
-                       const struct monitor_counts *now, const struct monitor_counts *old);
+ * @return the rate allowed in this check, rounded up: `rate_bps`, or more because of the old version */
+uint64_t monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t window_checks,
+                           const struct monitor_counts *now, const struct monitor_counts *old);
 /** Is it sure that the version fails more often than it may? */
 bool monitor_score_bad(const struct monitor_score *self);
 /** Is it sure that it doesn't? */

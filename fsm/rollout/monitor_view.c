@@ -186,10 +186,11 @@ static json_t *time_of(struct view *view, uint64_t time_ms)
     return json_of_time(store_wall_ms(reader_meta(view_reader(view)), time_ms));
 }
 
-/* NULL: there was no check yet */
+/* NULL: there was no check yet, or the last one found no harm but was unmeasured */
 static const char *decision_of(const struct monitor_watch *watch)
 {
-    return watch->checks == 0 ? NULL : monitor_decision_names[watch->decision];
+    const bool unknown = watch->checks == 0 || (watch->unmeasured && watch->decision == MONITOR_HEALTHY);
+    return unknown ? NULL : monitor_decision_names[watch->decision];
 }
 
 static json_t *checks_json(struct view *view, const struct monitor_watch *watch)
@@ -198,10 +199,10 @@ static json_t *checks_json(struct view *view, const struct monitor_watch *watch)
     for (size_t i = 0; i < watch->window_count; i++) {
         const struct monitor_seen *seen = &watch->window[i];
         json_array_append_new(
-            checks, json_pack("{s:o, s:I, s:I, s:b, s:b, s:s}", "time", time_of(view, seen->time_ms),
+            checks, json_pack("{s:o, s:I, s:I, s:b, s:b, s:s, s:b}", "time", time_of(view, seen->time_ms),
                               "errors", (json_int_t)seen->errors, "requests", (json_int_t)seen->requests,
                               "probe_ok", !seen->probe_failed, "failed", seen->failed, "decision",
-                              monitor_decision_names[seen->decision]));
+                              monitor_decision_names[seen->decision], "unmeasured", seen->unmeasured));
     }
     return checks;
 }
@@ -223,18 +224,18 @@ static json_t *monitor_json(struct view *view, const struct plan *plan, const st
     json_t *json = json_pack(
         "{s:s, s:s, s:s, s:s, s:s, s:s?, s:s?, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?, s:b, s:s?, "
         "s:s?, "
-        "s:s, s:o, s:o}",
+        "s:s, s:o, s:o, s:b}",
         "plan_id", self->plan_id, "stage_id", plan->stages[self->stage].spec.stage_id, "artifact",
         plan->artifact.name, "version", plan->artifact.version, "state", state_of(view, plan, self),
         "decision", decision_of(watch), "reason", watch->reason, "error_rate_bps",
-        watch->rated ? json_integer((json_int_t)watch->error_rate_bps) : json_null(), "failure_count",
-        (json_int_t)watch->failures, "checks", (json_int_t)watch->checks, "gaps", (json_int_t)watch->gaps,
-        "started_at", time_of(view, watch->started_ms), "next_check_at", time_of(view, watch->next_ms),
-        "watch_until", time_of(view, until_ms), "ended_at", time_of(view, watch->ended_ms), "kill_switch",
-        name, "acknowledged", self->acknowledged, "ended_by", self->ended_by, "end_reason", self->end_reason,
-        "pattern", monitor_pattern(watch), "settings",
-        schema_to_json(&monitor_settings_schema, &watch->settings), "recent_checks",
-        checks_json(view, watch));
+        watch->rated && !watch->unmeasured ? json_integer((json_int_t)watch->error_rate_bps) : json_null(),
+        "failure_count", (json_int_t)watch->failures, "checks", (json_int_t)watch->checks, "gaps",
+        (json_int_t)watch->gaps, "started_at", time_of(view, watch->started_ms), "next_check_at",
+        time_of(view, watch->next_ms), "watch_until", time_of(view, until_ms), "ended_at",
+        time_of(view, watch->ended_ms), "kill_switch", name, "acknowledged", self->acknowledged, "ended_by",
+        self->ended_by, "end_reason", self->end_reason, "pattern", monitor_pattern(watch), "settings",
+        schema_to_json(&monitor_settings_schema, &watch->settings), "recent_checks", checks_json(view, watch),
+        "unmeasured", watch->unmeasured);
     return view_shown(view, json, "the monitor of plan", self->plan_id);
 }
 

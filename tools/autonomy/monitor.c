@@ -7,6 +7,19 @@
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
 
+void monitor_mark_unmeasured(json_t *row)
+{
+    const char *decision = json_string_value(json_object_get(row, "decision"));
+    if (!json_is_true(json_object_get(row, "unmeasured")))
+        return;
+    if (decision == NULL || strcmp(decision, monitor_decision_names[MONITOR_HEALTHY]) == 0)
+        (void)json_object_set_new(row, "decision", json_string("unmeasured"));
+    if (json_integer_value(json_object_get(row, "requests")) == 0) {
+        (void)json_object_set_new(row, "errors", json_null());
+        (void)json_object_set_new(row, "requests", json_null());
+    }
+}
+
 enum cli_exit run_monitor_list(struct cli *cli)
 {
     static const char *const names[] = {"PLAN",   "STAGE",      "STATE",  "DECISION",
@@ -15,6 +28,8 @@ enum cli_exit run_monitor_list(struct cli *cli)
                                           "checks",  "next_check_at", "reason", NULL};
     json_t *monitors = NULL;
     const enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/monitors"), 0, &monitors);
+    for (size_t i = 0; !cli->json && i < json_array_size(monitors); i++)
+        monitor_mark_unmeasured(json_array_get(monitors, i));
     if (exit == CLI_DONE && cli->json)
         json_print(cli, monitors);
     else if (exit == CLI_DONE)
@@ -28,7 +43,7 @@ static const char *path_of(struct cli *cli, const char *verb)
     return arena_printf(&cli->arena, "/v1/monitors/%s%s", cli_escape(cli, cli->positional[0]), verb);
 }
 
-static void print_monitor(struct cli *cli, const json_t *monitor)
+static void print_monitor(struct cli *cli, json_t *monitor)
 {
     static const struct label labels[] = {{"Plan ID", "plan_id", NULL},
                                           {"Stage", "stage_id", NULL},
@@ -46,6 +61,10 @@ static void print_monitor(struct cli *cli, const json_t *monitor)
     static const char *const names[] = {"TIME", "DECISION", "ERRORS", "REQUESTS", "PROBE OK", "FAILED", NULL};
     static const char *const members[] = {"time",     "decision", "errors", "requests",
                                           "probe_ok", "failed",   NULL};
+    json_t *checks = json_object_get(monitor, "recent_checks");
+    monitor_mark_unmeasured(monitor);
+    for (size_t i = 0; i < json_array_size(checks); i++)
+        monitor_mark_unmeasured(json_array_get(checks, i));
     labels_print(cli, monitor, "", 16, labels, sizeof labels / sizeof labels[0]);
     fputs("\nSettings:\n", cli->out);
     const char *name;
@@ -53,7 +72,7 @@ static void print_monitor(struct cli *cli, const json_t *monitor)
     json_object_foreach(json_object_get(monitor, "settings"), name, value)
         label_print(cli, "  ", 24, name, member_text(cli, json_object_get(monitor, "settings"), name));
     fputc('\n', cli->out);
-    rows_print(cli, json_object_get(monitor, "recent_checks"), names, members, "no check yet");
+    rows_print(cli, checks, names, members, "no check yet");
 }
 
 enum cli_exit run_monitor_describe(struct cli *cli)

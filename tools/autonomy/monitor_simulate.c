@@ -120,11 +120,12 @@ static void append_check(struct simulation *self)
     json_t *time = ms % 1000 == 0 ? json_integer((json_int_t)(ms / 1000)) : json_real((double)ms / 1000);
     json_array_append_new(
         self->checks,
-        json_pack("{s:o, s:s, s:o, s:I, s:s, s:s}", "time", time, "decision",
+        json_pack("{s:o, s:s, s:o, s:I, s:s, s:s, s:b}", "time", time, "decision",
                   monitor_decision_names[watch->decision], "errorRate",
-                  watch->rated ? json_real((double)watch->error_rate_bps / MONITOR_BPS) : json_null(),
+                  watch->rated && !watch->unmeasured ? json_real((double)watch->error_rate_bps / MONITOR_BPS)
+                                                     : json_null(),
                   "failureCount", (json_int_t)watch->failures, "reason", watch->reason, "state",
-                  monitor_phase_names[watch->phase]));
+                  monitor_phase_names[watch->phase], "unmeasured", watch->unmeasured));
 }
 
 static void check(struct simulation *self, const struct line *line)
@@ -143,7 +144,8 @@ static void check(struct simulation *self, const struct line *line)
     }
     self->now_ms = watch->next_ms;
     monitor_watch_take(watch, watch->checks + 1, self->now_ms, &sums, &self->cli->arena);
-    if (watch->phase == MONITOR_WATCHING && watch->next_ms >= watch->from_ms + watch->settings.watch_ms)
+    if (watch->phase == MONITOR_WATCHING && watch->next_ms >= watch->from_ms + watch->settings.watch_ms &&
+        !monitor_watch_lacks_requests(watch, watch->next_ms)) /* else it would count this sample twice */
         monitor_watch_take(watch, watch->checks + 1, watch->next_ms, &sums, &self->cli->arena);
     append_check(self);
 }
@@ -193,6 +195,8 @@ static void print(const struct simulation *self)
     if (cli->json)
         json_print(cli, self->checks);
     else {
+        for (size_t i = 0; i < json_array_size(self->checks); i++)
+            monitor_mark_unmeasured(json_array_get(self->checks, i));
         sentences_print(cli, self->checks, names, members, NULL);
         fprintf(cli->out, "\n%s after %llu checks\n", monitor_phase_names[self->watch.phase],
                 (unsigned long long)self->watch.checks);
@@ -212,7 +216,7 @@ enum cli_exit run_monitor_simulate(struct cli *cli)
     if (path == NULL)
         return monitor_odds(cli, &settings);
     struct simulation self = {.cli = cli, .checks = json_array()};
-    monitor_watch_begin(&self.watch, &settings, 0, true);
+    monitor_watch_begin(&self.watch, &settings, 0, LEVEL_MONITOR_STRICT);
     exit = check_file(&self, path);
     if (exit == CLI_DONE)
         print(&self);

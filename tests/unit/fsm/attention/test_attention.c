@@ -1,5 +1,6 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
+#include "fsm/rollout/monitor_rule.h"
 #include "support/fleet_fixture.h"
 
 #include "fsm/attention/conditions.h"
@@ -423,6 +424,17 @@ static void watch_that_ends_badly_waits_for_its_acknowledgement(void **state)
     assert_string_equal(page_at(self, "condition"), "approval");
 }
 
+static void unmeasured_monitor_waits_and_says_why(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    watch_with(self, "\"watch_ms\": 6000");
+    check(self, 8, "\"unmeasured\": 1, \"worst\": [\"e1: no number\"]");
+    assert_plan(
+        "waits: web 2 can't be judged: its counters can't be read | Error rate unmeasured on 1 of 1 hosts; "
+        "e1: no number. Run edgectl doctor on that host, then roll back or acknowledge the monitor.");
+}
+
 static void monitor_that_cannot_decide_waits(void **state)
 {
     struct fixture *self = *state;
@@ -732,6 +744,7 @@ int main(void)
         attention_test(failing_probes_end_in_an_escalation),
         attention_test(monitor_rolls_back),
         attention_test(watch_that_ends_badly_waits_for_its_acknowledgement),
+        attention_test(unmeasured_monitor_waits_and_says_why),
         attention_test(monitor_that_cannot_decide_waits),
         attention_test(each_trouble_of_hosts_is_one_row),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),

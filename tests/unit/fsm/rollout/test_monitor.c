@@ -248,6 +248,45 @@ static void watch_without_enough_requests_waits_for_a_person(void **state)
     assert_string_equal(body_at(self, check(self, 31, bad), "taken"), "false");
 }
 
+static const char slightly_bad[] = "\"hosts\": 1, \"errors\": 2250, \"requests\": 10000";
+
+static void threshold_is_strict_from_level_4(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    begin(self, "{}");
+    assert_string_equal(checks(self, 5, slightly_bad, 10), "\"rolled_back\"");
+    assert_string_equal(monitor_at(self, "reason"), "\"High error rate (22.5%) with 5 failures\"");
+}
+
+static void plan_watched_before_level_4_keeps_its_rule(void **state)
+{
+    struct fixture *self = *state;
+    begin(self, "{}");
+    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    assert_string_equal(checks(self, 100, slightly_bad, 10), "\"expired_degraded\"");
+    assert_result(run(self, "monitor.acknowledge", "{\"plan_id\": \"p\", \"reason\": \"r\"}"), RESULT_OK);
+    assert_result(start(self, "all"), RESULT_OK);
+    assert_string_equal(checks(self, 100, slightly_bad, 10), "\"expired_degraded\"");
+}
+
+static void unmeasured_monitor_closes_its_gate_and_shows_no_rate(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    begin(self, "{}");
+    assert_string_equal(
+        checks(self, 100, "\"hosts\": 2, \"requests\": 100, \"counting\": 2, \"unmeasured\": 1", 30),
+        "\"watching\"");
+    assert_string_equal(plan_at(self, "stages.0.stage_phase"), "open");
+    assert_string_equal(monitor_at(self, "unmeasured"), "true");
+    assert_string_equal(monitor_at(self, "recent_checks.4.unmeasured"), "true");
+    assert_string_equal(monitor_at(self, "decision"), "null");
+    assert_string_equal(monitor_at(self, "error_rate_bps"), "null");
+    assert_result(run(self, "monitor.acknowledge", "{\"plan_id\": \"p\", \"reason\": \"r\"}"), RESULT_OK);
+    assert_string_equal(plan_at(self, "stages.0.stage_phase"), "promoted");
+}
+
 static int set_up_sums(void **state)
 {
     fixture_set_up(state);
@@ -399,6 +438,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(watch_without_enough_requests_waits_for_a_person, set_up_sums,
                                         plan_tear_down),
         cmocka_unit_test_setup_teardown(switch_of_a_monitor_names_plan_and_version, set_up_sums,
+                                        plan_tear_down),
+        cmocka_unit_test_setup_teardown(threshold_is_strict_from_level_4, set_up_sums, plan_tear_down),
+        cmocka_unit_test_setup_teardown(plan_watched_before_level_4_keeps_its_rule, set_up_sums,
+                                        plan_tear_down),
+        cmocka_unit_test_setup_teardown(unmeasured_monitor_closes_its_gate_and_shows_no_rate, set_up_sums,
                                         plan_tear_down),
         plan_test_level_2(watch_lasts_from_the_latest_activation),
         plan_test_level_2(only_the_next_check_changes_anything),

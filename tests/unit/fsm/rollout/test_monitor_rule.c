@@ -16,7 +16,7 @@
 
 #define START_MS 1000000u
 
-static bool adds_up; /* as since level 3 */
+static uint32_t level = 2;
 
 struct run {
     struct arena arena;
@@ -39,7 +39,7 @@ static struct run run_new(enum monitor_preset preset)
     struct run run = {.now_ms = START_MS};
     const struct monitor_settings settings = settings_of(preset);
     arena_init(&run.arena, 64u << 20);
-    monitor_watch_begin(&run.watch, &settings, START_MS, adds_up);
+    monitor_watch_begin(&run.watch, &settings, START_MS, level);
     return run;
 }
 
@@ -187,7 +187,7 @@ static void bounds_belong_to_the_better_side(void **state)
     for (int i = 0; i < 6; i++)
         assert_int_equal(feed(&at, traffic(2000, 10000), NULL), MONITOR_DEGRADE);
     for (int i = 0; i < 5; i++)
-        feed(&above, traffic(adds_up ? 2490 : 2001, 10000), NULL);
+        feed(&above, traffic(level == 2 ? 2001 : level == LEVEL_MONITOR_SUMS ? 2490 : 2054, 10000), NULL);
     assert_int_equal(above.watch.decision, MONITOR_ROLLBACK);
     arena_done(&at.arena);
     arena_done(&above.arena);
@@ -572,7 +572,8 @@ int main(void)
         cmocka_unit_test(slow_reports_make_no_watch_longer),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    adds_up = true;
-    failed += cmocka_run_group_tests(tests, NULL, NULL);
-    return failed + cmocka_run_group_tests(tests_of_sums, NULL, NULL);
+    for (level = LEVEL_MONITOR_SUMS; level <= LEVEL_MONITOR_STRICT; level++)
+        failed +=
+            cmocka_run_group_tests(tests, NULL, NULL) + cmocka_run_group_tests(tests_of_sums, NULL, NULL);
+    return failed;
 }

@@ -27,7 +27,7 @@ static struct run run_new(const struct monitor_settings *given)
     struct monitor_settings settings = *given;
     arena_init(&run.arena, 1u << 20);
     monitor_settings_resolve(&settings);
-    monitor_watch_begin(&run.watch, &settings, 0, true);
+    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_MONITOR_SUMS);
     return run;
 }
 
@@ -259,6 +259,90 @@ static void watch_that_has_passed_goes_on(void **state)
     arena_done(&run.arena);
 }
 
+/* --- strict watches --- */
+
+static struct run strict_run_new(const struct monitor_settings *given)
+{
+    struct run run = run_new(given);
+    const struct monitor_settings settings = run.watch.settings;
+    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_MONITOR_STRICT);
+    return run;
+}
+
+/* Goal: with enough requests, a rate slightly above the threshold of 20 % rolls back once the window is full.
+ * Method: up to 60 checks. Three standard deviations of five checks of 10,000 are 268.3 errors. */
+static void steady_errors_above_the_threshold_roll_back(void **state)
+{
+    static const struct {
+        const char *check, *fifth; /* `fifth` replaces every fifth check */
+        uint64_t rolled_back_at;   /* 0: never */
+    } rows[] = {
+        {"2250/10000", "2250/10000", 5},
+        {"2054/10000", "2053/10000", 5},
+        {"2054/10000", "2052/10000", 0},
+        {"2250/10000", "2000/10000", 0},
+        {"2250/10000", "0/0", 6},
+        {"21/100", "21/100", 0},
+        {"2250/10000:100/10000", "2250/10000:100/10000", 5},
+        {"2250/10000:2250/10000", "2250/10000:2250/10000", 0},
+        {"2900/10000:2250/10000", "2900/10000:2250/10000", 5},
+        {"200001000000/1000000000000", "200001000000/1000000000000", 5},
+        {"200000100000/1000000000000", "200000100000/1000000000000", 0},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct run run = strict_run_new(&(struct monitor_settings){0});
+        while (run.watch.phase == MONITOR_WATCHING && run.watch.checks < 60) {
+            const struct monitor_check check =
+                read_check(&run, run.watch.checks % 5 == 4 ? rows[i].fifth : rows[i].check);
+            take(&run, &check);
+        }
+        if ((run.watch.phase == MONITOR_ROLLED_BACK ? run.watch.checks : 0) != rows[i].rolled_back_at)
+            fail_msg("row %zu: %s", i, run.watch.reason);
+        arena_done(&run.arena);
+    }
+}
+
+static const struct monitor_sample measured = {.probe_ok = true, .counts = true, .requests = 100},
+                                   unmeasured = {
+                                       .probe_ok = true, .counts = true, .unmeasured = "answered 404"};
+
+static void earlier_requests_do_not_pass_an_unmeasured_watch(void **state)
+{
+    (void)state;
+    struct run run = strict_run_new(&quick);
+    for (int i = 0; i < 10; i++) /* the next check would end the watch */
+        feed(&run, &measured);
+    feed_until_over(&run, &unmeasured);
+    assert_true(monitor_watch_lacks_requests(&run.watch, run.watch.next_ms));
+    assert_string_equal(run.watch.reason,
+                        "Error rate unmeasured on 1 of 1 hosts; not measured (answered 404)");
+    feed(&run, &measured); /* it may bring the errors of the time in between */
+    assert_int_equal(run.watch.phase, MONITOR_WATCHING);
+    feed(&run, &measured);
+    assert_int_equal(run.watch.phase, MONITOR_PASSED);
+    feed(&run, &unmeasured);
+    assert_int_equal(run.watch.phase, MONITOR_WATCHING);
+    arena_done(&run.arena);
+}
+
+static void only_a_small_share_of_hosts_may_be_unmeasured(void **state)
+{
+    (void)state;
+    for (int others = 3; others <= 4; others++) {
+        struct run run = strict_run_new(&quick);
+        struct monitor_check check = check_of(&run, &unmeasured);
+        char unused[MONITOR_PROBLEM_BYTES];
+        for (int i = 0; i < others; i++)
+            monitor_check_add(&run.watch.settings, &check, &measured, unused);
+        for (int i = 0; i < 12; i++)
+            take(&run, &check);
+        assert_int_equal(run.watch.phase, others == 4 ? MONITOR_PASSED : MONITOR_WATCHING);
+        assert_non_null(strstr(run.watch.reason, "answered 404"));
+        arena_done(&run.arena);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -270,6 +354,9 @@ int main(void)
         cmocka_unit_test(slow_requests_count_as_failed),
         cmocka_unit_test(outage_of_old_and_new_is_no_reason_to_go_back),
         cmocka_unit_test(watch_that_has_passed_goes_on),
+        cmocka_unit_test(steady_errors_above_the_threshold_roll_back),
+        cmocka_unit_test(earlier_requests_do_not_pass_an_unmeasured_watch),
+        cmocka_unit_test(only_a_small_share_of_hosts_may_be_unmeasured),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
 """What a health monitor makes of real workers on real hosts: counters that can't be read are no health."""
 import contextlib
+import json
+import pathlib
 import re
+import tempfile
 import threading
 from collections.abc import Iterator
 from typing import Any
@@ -74,6 +77,16 @@ def test_labelled_errors_just_above_the_threshold_roll_back() -> None:
         assert 2200 < seen["error_rate_bps"] < 2300, seen
         listed = r'metrics.errors of web: 1 of 2 series of http_requests_total: {code="500",method="get"}'
         assert listed in edgectl(hosts[0], "doctor")
+
+
+def test_build_refuses_a_query_as_a_counter() -> None:
+    metrics = {"url": "http://127.0.0.1:1/metrics", "errors": "sum(errors_total)", "requests": "requests_total"}
+    with tempfile.TemporaryDirectory() as name:
+        source, archive = pathlib.Path(name, "source"), pathlib.Path(name, "web.tar.gz")
+        source.mkdir()
+        (source / "artifact.yaml").write_text(json.dumps(manifest("web", "1", 1, metrics=metrics)))
+        run = cli({}, "artifact", "build", str(source), "--archive", str(archive), check=False)
+        assert run.returncode == 1 and "worker.metrics.errors: expected only a name" in run.stderr and not archive.exists(), run
 
 
 if __name__ == "__main__":

@@ -181,7 +181,8 @@ static enum cli_exit build_folder(struct cli *cli)
         return cli_fail(cli, CLI_FAILED,
                         "%s is in %s, so every host would get the secret key; move it elsewhere", key,
                         cli->positional[0]);
-    if (artifact_read(cli->positional[0], &cli->arena, &artifact, &error) != ERROR_OK)
+    if (artifact_read(cli->positional[0], &cli->arena, &artifact, &error) != ERROR_OK ||
+        artifact_check_counters(&artifact, &error) != ERROR_OK)
         return refuse_file(cli, &error);
     const char *path = archive_path(cli, &artifact);
     if (tarball_pack(cli->positional[0], path, &error) != ERROR_OK)

@@ -166,6 +166,20 @@ static void only_an_empty_node_of_its_name_takes_its_place(void **state)
     assert_int_equal(removed_within(1000), 3);
 }
 
+/* Goal: a member that has lost its data is removed only while more than half of the voters are healthy.
+ * Method: four voters, so that exactly half can be healthy. */
+static void half_of_the_voters_is_no_majority(void **state)
+{
+    (void)state;
+    lead(4);
+    played.answer = EMPTY_N3;
+    node(3)->connected = false;
+    node(2)->fetching = true;
+    assert_int_equal(removed_within(2 * AFTER_MS), 0);
+    node(2)->fetching = false;
+    assert_int_equal(removed_within(1000), 3);
+}
+
 static void a_wish_that_has_waited_is_judged_again(void **state)
 {
     struct error error = {0};
@@ -197,6 +211,7 @@ int main(void)
         cmocka_unit_test(nobody_goes_while_another_is_unwell),
         cmocka_unit_test(only_watched_time_counts),
         cmocka_unit_test(only_an_empty_node_of_its_name_takes_its_place),
+        cmocka_unit_test(half_of_the_voters_is_no_majority),
         cmocka_unit_test(a_wish_that_has_waited_is_judged_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

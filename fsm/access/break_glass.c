@@ -8,12 +8,15 @@
 #include "base/clock.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/person_spellings.h"
 
 #define REASON_MIN  20u /* a sentence, and not "fix" */
 #define VALID_MIN_S 60u
 #define VALID_MAX_S 86400u
 #define VALID_S     1800u
 #define TAKERS_MAX  100u
+
+#define NOT_YOUR_OWN "somebody else has to look at what %s did"
 
 enum { COMMAND_BEGIN = 135, COMMAND_ACKNOWLEDGE = 136 };
 
@@ -38,6 +41,23 @@ bool break_glass_holds(struct reader reader, struct arena *arena, const char *pr
     return reader_meta(reader)->break_glass_count > 0 &&
            reader_get_record(reader, &key, &break_glass_schema, arena, &self) &&
            reader_meta(reader)->time_ms < self.until_ms;
+}
+
+/** The person's unacknowledged use of break-glass, under any spelling; of several, the one that ends last. */
+static bool find_use(struct reader reader, struct arena *arena, const char *principal,
+                     struct break_glass *out)
+{
+    bool found = false;
+    for (const struct spelling *one = spellings_under(reader, arena, 'G', principal); one; one = one->next) {
+        const struct store_key key = key_of(one->name);
+        struct break_glass use;
+        if (reader_get_record(reader, &key, &break_glass_schema, arena, &use) &&
+            (!found || use.until_ms > out->until_ms)) {
+            *out = use;
+            found = true;
+        }
+    }
+    return found;
 }
 
 #define ROLES_OF_PROGRAMS                                                                                    \
@@ -96,7 +116,6 @@ bool break_glass_bars(struct reader reader, struct arena *arena, const struct ri
 {
     struct break_glass self;
     const char *principal = rights->principal;
-    const struct store_key key = key_of(principal);
     if (!roles_are_strict(reader))
         return false;
     if (type->type == COMMAND_BEGIN)
@@ -107,17 +126,22 @@ bool break_glass_bars(struct reader reader, struct arena *arena, const struct ri
     }
     if (reader_meta(reader)->break_glass_count == 0)
         return false;
-    if (is_approval(type->permission) && break_glass_holds(reader, arena, principal)) {
+    if (is_approval(type->permission) && find_use(reader, arena, principal, &self) &&
+        reader_meta(reader)->time_ms < self.until_ms) {
         *why = arena_printf(
             arena,
             "%s acts by break-glass, and who does so approves nothing: ask somebody else, or have "
             "it ended first (autonomy rbac acknowledge %s, by somebody else)",
-            principal, principal);
+            principal, self.principal);
         return true;
     }
-    if (type->type != COMMAND_ACKNOWLEDGE || about == NULL || strcmp(about, principal) == 0 ||
-        !reader_get_record(reader, &key, &break_glass_schema, arena, &self))
+    if (type->type != COMMAND_ACKNOWLEDGE || about == NULL || !find_use(reader, arena, principal, &self))
         return false;
+    if (names_are_same(reader, about, principal)) {
+        /* The handler refuses this, but below LEVEL_SPELLINGS only if the spelling is the same. */
+        *why = arena_printf(arena, NOT_YOUR_OWN, principal);
+        return reader_meta(reader)->level < LEVEL_SPELLINGS && strcmp(about, principal) != 0;
+    }
     *why = arena_printf(
         arena,
         "%s has used break-glass, too, and nobody has looked at it: somebody who hasn't acknowledges "
@@ -189,18 +213,17 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
 {
     const struct acknowledge *body = data;
     struct break_glass self;
-    const struct store_key key = key_of(body->principal);
     apply_attempt(apply, AUDIT_AUTH, "auth.break_glass.acknowledged", "acknowledge", "principal",
                   body->principal, body->reason);
     if (!apply_named(apply, "acknowledging a break-glass"))
         return;
-    if (!reader_get_record(apply_reader(apply), &key, &break_glass_schema, apply->arena, &self)) {
+    if (!find_use(apply_reader(apply), apply->arena, body->principal, &self)) {
         apply_refuse(apply, RESULT_BREAK_GLASS_NOT_FOUND,
                      "%s has used no break-glass that is still to be looked at", body->principal);
         return;
     }
-    if (strcmp(body->principal, apply->principal) == 0) {
-        apply_refuse(apply, RESULT_APPROVER, "somebody else has to look at what %s did", apply->principal);
+    if (names_are_same(apply_reader(apply), body->principal, apply->principal)) {
+        apply_refuse(apply, RESULT_APPROVER, NOT_YOUR_OWN, apply->principal);
         return;
     }
     const char *why;
@@ -209,8 +232,12 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
         apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
         return;
     }
-    store_delete(apply->store, &key);
-    store_meta(apply->store)->break_glass_count--;
+    for (const struct spelling *one = spellings_under(apply_reader(apply), apply->arena, 'G', self.principal);
+         one; one = one->next) {
+        const struct store_key key = key_of(one->name);
+        store_delete(apply->store, &key);
+        store_meta(apply->store)->break_glass_count--;
+    }
     struct field_pair fields[] = {{"ended_early", apply->time_ms < self.until_ms ? "true" : "false"}};
     apply_record_attempt(apply, fields, 1);
     struct bytes *answer = apply_answer(apply);

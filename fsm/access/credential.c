@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/person.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/person_spellings.h"
 
 #define VALID_MIN_S  60u
 #define VALID_MAX_S  (3650ull * 86400) /* ten years */
@@ -111,8 +113,8 @@ static bool is_on_record(struct apply *apply, struct span digest, const char *pr
     const char *why;
     if (!credential_find(apply_reader(apply), apply->arena, digest, &known, &why))
         return false;
-    if (strcmp(known.principal, principal) == 0)
-        answer_credential(apply_answer(apply), digest, principal,
+    if (names_are_same(apply_reader(apply), known.principal, principal))
+        answer_credential(apply_answer(apply), digest, known.principal,
                           credential_end_ms(apply_reader(apply), &known));
     else
         apply_refuse(apply, RESULT_INVALID, "this token or certificate is somebody else's already");
@@ -145,25 +147,35 @@ static bool may_have_one(struct apply *apply, const char *principal)
     return !apply_refused(apply);
 }
 
+/** A spelling that has roles from an earlier level is kept, so that its next token has those roles too. */
+static const char *owner_to_store(struct apply *apply, const char *principal)
+{
+    struct role_holder holder;
+    if (apply->level < LEVEL_SPELLINGS ||
+        role_holder_read(apply_reader(apply), principal, apply->arena, &holder))
+        return principal;
+    return principal_fold(apply->arena, principal);
+}
+
 static void add_credential(struct apply *apply, const void *data)
 {
     const struct credential_add *body = data;
-    apply_attempt(apply, AUDIT_AUTH, "auth.credential.added", "add", "principal", body->principal,
-                  body->reason);
+    const char *owner = owner_to_store(apply, body->principal);
+    apply_attempt(apply, AUDIT_AUTH, "auth.credential.added", "add", "principal", owner, body->reason);
     credentials_prepare(apply);
-    if (!apply_named(apply, "issuing a token or certificate") || !may_have_one(apply, body->principal) ||
-        is_on_record(apply, body->digest, body->principal))
+    if (!apply_named(apply, "issuing a token or certificate") || !may_have_one(apply, owner) ||
+        is_on_record(apply, body->digest, owner))
         return;
-    const struct credential self = {
-        .principal = body->principal,
-        .kind = body->kind,
-        .expires_ms = apply_wall_ms(apply) + body->valid_s * 1000,
-        .added_ms = apply_wall_ms(apply),
-        .added_by = apply->principal,
-        .reason = body->reason,
-        .added_with = text_given(apply->credential) ? apply->credential : NULL,
-        .unused = principal_is_host(body->principal) &&
-                  credentials_of(apply_reader(apply), apply->arena, body->principal) != NULL};
+    const struct credential self = {.principal = owner,
+                                    .kind = body->kind,
+                                    .expires_ms = apply_wall_ms(apply) + body->valid_s * 1000,
+                                    .added_ms = apply_wall_ms(apply),
+                                    .added_by = apply->principal,
+                                    .reason = body->reason,
+                                    .added_with = text_given(apply->credential) ? apply->credential : NULL,
+                                    .unused =
+                                        principal_is_host(owner) &&
+                                        credentials_of(apply_reader(apply), apply->arena, owner) != NULL};
     put_and_answer(apply, body->digest, &self);
 }
 
@@ -279,7 +291,7 @@ static bool may_revoke(struct apply *apply, const struct credential_found *found
     const char *why;
     (void)rights_read(apply_reader(apply), apply->arena, apply->principal, apply->credential, &rights);
     for (; found; found = found->next)
-        if (strcmp(found->credential.principal, apply->principal) != 0 &&
+        if (!names_are_same(apply_reader(apply), found->credential.principal, apply->principal) &&
             !rights_permit(apply_reader(apply), apply->arena, &rights, PERMISSION_ROLES, &why)) {
             apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
             return false;
@@ -311,6 +323,16 @@ static const char *issued_with(struct apply *apply, const struct credential_foun
     return text;
 }
 
+static struct credential_found *credentials_of_person(struct apply *apply, const char *name)
+{
+    struct credential_found *all = NULL, **end = &all;
+    for (const struct spelling *one = spellings_under(apply_reader(apply), apply->arena, 'L', name); one;
+         one = one->next)
+        for (*end = credentials_of(apply_reader(apply), apply->arena, one->name); *end != NULL;)
+            end = &(*end)->next;
+    return all;
+}
+
 static void revoke_credential(struct apply *apply, const void *data)
 {
     const struct credential_revoke *body = data;
@@ -319,7 +341,7 @@ static void revoke_credential(struct apply *apply, const void *data)
     const struct credential_found *all =
         credential_by_id(apply_reader(apply), apply->arena, body->credential);
     if (all == NULL)
-        all = credentials_of(apply_reader(apply), apply->arena, body->credential);
+        all = credentials_of_person(apply, body->credential);
     apply_attempt(apply, AUDIT_AUTH, "auth.credential.revoked", "revoke", "principal",
                   all ? all->credential.principal : body->credential, body->reason);
     if (!apply_named(apply, "revoking a token or certificate") || !may_revoke(apply, all))

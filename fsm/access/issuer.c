@@ -85,6 +85,17 @@ const char *issuer_of_name(struct reader reader, struct arena *arena, const char
     return principal[length] == ':' && reader_has(reader, &key) ? arena_text(arena, principal, length) : NULL;
 }
 
+bool issuer_has_address(struct reader reader, struct arena *arena, const char *address)
+{
+    const char *at = strchr(address, '@');
+    struct issuer *all = arena_new(arena, ISSUERS_MAX * sizeof *all);
+    const uint32_t count = at != NULL ? issuers_read(reader, arena, all) : 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (all[i].domain != NULL && strcmp(all[i].domain, at + 1) == 0)
+            return true;
+    return false;
+}
+
 /* --- changing --- */
 
 /** Whoever answers there says who may log in, so nobody else may be able to: TLS, or this machine. */

@@ -29,6 +29,8 @@ bool issuer_read(struct reader reader, const char *name, struct arena *arena, st
 uint32_t issuers_read(struct reader reader, struct arena *arena, struct issuer out[ISSUERS_MAX]);
 /** Does the name begin like an issuer's groups and jobs? @return that issuer's name; NULL: no */
 const char *issuer_of_name(struct reader reader, struct arena *arena, const char *principal);
+/** Is this address, in lower case, in the domain of an issuer? */
+bool issuer_has_address(struct reader reader, struct arena *arena, const char *address);
 /** In credential_view.c. */
 enum error_code view_issuers(struct view *self, const struct page *page, struct json_t **out,
                              struct error *error) MUST_USE;

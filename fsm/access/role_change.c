@@ -1,8 +1,11 @@
 /* Who holds roles, the commands that give and take them, and the record of a refusal. */
 #include <string.h>
 
+#include "base/person.h"
+#include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/person_spellings.h"
 
 #define HOLDERS_MAX        1000u   /* people, programs and groups */
 #define HOST_HOLDERS_MAX   125000u /* since LEVEL_IDENTITY, beside those */
@@ -92,7 +95,7 @@ static bool admins_visit(void *context, struct span key, struct span value)
         return false;
     admins->holders++;
     if (is_admin(admins->reader, &holder) && strcmp(holder.principal, admins->except) != 0 &&
-        admins->count++ == 0)
+        !blocked_in_other_spelling(admins->reader, admins->arena, holder.principal) && admins->count++ == 0)
         admins->first = arena_text(admins->arena, holder.principal, strlen(holder.principal));
     arena_clear(&admins->one);
     return admins->holders < admins->holders_max;
@@ -239,31 +242,60 @@ static void save_holder(struct apply *apply, const struct role_change *body, str
         store_put(apply->store, &responders, span_of(NULL, 0));
 }
 
-static void change_role(struct apply *apply, const struct role_change *body, bool adds)
+/** Changes the record of one spelling. @return false: it stays as it was, or the change is refused */
+static bool change_holder(struct apply *apply, const struct role_change *body, bool adds)
 {
     struct role_holder before = {.principal = body->principal};
+    const bool was_there = role_holder_read(apply_reader(apply), body->principal, apply->arena, &before);
+    struct role_holder after = changed(apply, &before, body, adds);
+    if (!may_change(apply, &before, &after) || are_same(&before, &after))
+        return false;
+    const char *only = "";
+    for (size_t i = 0; i < body->only_count; i++)
+        only = arena_printf(apply->arena, "%s%s%s", only, i > 0 ? " " : "", body->only[i]);
+    save_holder(apply, body, &after, was_there);
+    struct field_pair fields[] = {{"role", role_names[body->role]},
+                                  {"only", audit_value_text(apply->arena, span_text(only))}};
+    apply->attempt.resource = body->principal;
+    apply_record_attempt(apply, fields, body->only_count > 0 ? 2 : 1);
+    return true;
+}
+
+/** The spellings that a change reaches: the one of logins and new tokens, and all that have a role or a credential. */
+static struct spelling *spellings_to_change(struct apply *apply, const char *principal)
+{
+    const struct reader reader = apply_reader(apply);
+    if (apply->level < LEVEL_SPELLINGS)
+        return spellings_under(reader, apply->arena, 'g', principal);
+    const char *folded = principal_fold(apply->arena, principal);
+    struct spelling *all = spellings_under(reader, apply->arena, 'g', folded);
+    credentials_prepare(apply);
+    for (const struct spelling *owner = spellings_under(reader, apply->arena, 'L', folded); owner;
+         owner = owner->next)
+        spellings_add(all, apply->arena, owner->name);
+    return all;
+}
+
+static void change_role(struct apply *apply, const struct role_change *body, bool adds)
+{
     apply_attempt(apply, AUDIT_AUTH, adds ? "auth.role.assigned" : "auth.role.unassigned",
                   adds ? "assign" : "unassign", "principal", body->principal, body->reason);
-    const bool was_there = role_holder_read(apply_reader(apply), body->principal, apply->arena, &before);
     if (!apply_named(apply, "changing roles") || !check_request(apply, body, adds))
         return;
-    struct role_holder after = changed(apply, &before, body, adds);
-    if (!may_change(apply, &before, &after))
-        return;
-    const bool differs = !are_same(&before, &after);
-    if (differs) {
-        const char *only = "";
-        for (size_t i = 0; i < body->only_count; i++)
-            only = arena_printf(apply->arena, "%s%s%s", only, i > 0 ? " " : "", body->only[i]);
-        save_holder(apply, body, &after, was_there);
-        struct field_pair fields[] = {{"role", role_names[body->role]},
-                                      {"only", audit_value_text(apply->arena, span_text(only))}};
-        apply_record_attempt(apply, fields, body->only_count > 0 ? 2 : 1);
+    const struct spelling *all = spellings_to_change(apply, body->principal);
+    const char *stored = all->name;
+    struct role_change one = *body;
+    bool differs = false;
+    for (const struct spelling *spelling = all; spelling; spelling = spelling->next) {
+        one.principal = spelling->name;
+        differs |= change_holder(apply, &one, adds);
+        if (apply_refused(apply))
+            return;
     }
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 3);
     value_bool(answer, "changed", differs);
-    value_text(answer, "principal", body->principal);
+    value_text(answer, "principal", stored);
     value_text(answer, "role", role_names[body->role]);
 }
 
@@ -278,6 +310,38 @@ static void unassign_role(struct apply *apply, const void *body)
 }
 
 /* --- refused before it came to the log --- */
+
+static bool holds_role(struct reader reader, struct arena *arena, const char *principal, uint32_t role)
+{
+    struct role_holder holder;
+    if (!role_holder_read(reader, principal, arena, &holder))
+        return false;
+    for (size_t i = 0; i < holder.limited_count; i++)
+        if (holder.limited[i].role == role)
+            return true;
+    return holder.roles & ROLE_BIT(role);
+}
+
+const char *role_change_respell(struct reader reader, struct arena *arena, const struct role_change *change,
+                                bool adds)
+{
+    if (reader_meta(reader)->level >= LEVEL_SPELLINGS)
+        return NULL;
+    if (adds && change->role != ROLE_BLOCKED) {
+        const char *folded = principal_fold(arena, change->principal);
+        const bool misses_login = strcmp(folded, change->principal) != 0 &&
+                                  issuer_has_address(reader, arena, folded) &&
+                                  credentials_of(reader, arena, change->principal) == NULL;
+        return misses_login ? folded : NULL;
+    }
+    /* A block works under any spelling, but the log protects the last admin only under the stored one. */
+    const uint32_t role = adds ? ROLE_ADMIN : change->role;
+    const struct spelling *all = spellings_under(reader, arena, 'g', change->principal);
+    for (const struct spelling *one = all; one; one = one->next)
+        if (holds_role(reader, arena, one->name, role))
+            return one != all ? one->name : NULL;
+    return NULL;
+}
 
 static const struct field denied_fields[] = {
     ROW(access_denied, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "fsm/commands.h"
+#include "fsm/person_spellings.h"
 
 const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approver", "auditor",
                                             "agent",        "admin",    "client",   "responder",
@@ -15,7 +16,7 @@ const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approve
 #define APPROVER     ROLE_BIT(ROLE_APPROVER)
 #define AUDITOR      ROLE_BIT(ROLE_AUDITOR)
 #define AGENT        ROLE_BIT(ROLE_AGENT)
-#define READERS      (VIEWER | OPERATOR | APPROVER | AUDITOR | AGENT)
+#define READERS      (VIEWER | OPERATOR | APPROVER | AUDITOR)
 #define TO_OPERATORS "an operator or admin"
 
 /* An admin has all of them. */
@@ -26,7 +27,9 @@ static const struct permission {
     const char *deed, *takes; /* for refusals */
 } permissions[] = {
     {PERMISSION_READ, READERS, true, "read the cluster's state", "a viewer or operator"},
-    {PERMISSION_READ_FLAGS, READERS | ROLE_BIT(ROLE_CLIENT), true, "evaluate flags", "a client or viewer"},
+    {PERMISSION_READ_PLANS, READERS | AGENT, true, "read plans", "a viewer or operator"},
+    {PERMISSION_READ_FLAGS, READERS | AGENT | ROLE_BIT(ROLE_CLIENT), true, "evaluate flags",
+     "a client or viewer"},
     {PERMISSION_READ_METRICS, READERS | ROLE_BIT(ROLE_SCRAPER), true, "read metrics", "a scraper or viewer"},
     {PERMISSION_READ_AUDIT, OPERATOR | APPROVER | AUDITOR, true, "read the audit trail",
      "an auditor or operator"},
@@ -94,6 +97,22 @@ static void add_holder(struct reader reader, struct arena *arena, const char *na
         self->limited |= ROLE_BIT(holder->limited[i].role);
 }
 
+bool blocked_in_other_spelling(struct reader reader, struct arena *arena, const char *principal)
+{
+    struct role_holder holder;
+    for (const struct spelling *other = spellings_under(reader, arena, 'g', principal)->next; other;
+         other = other->next)
+        if (role_holder_read(reader, other->name, arena, &holder) && holder.roles & ROLE_BIT(ROLE_BLOCKED))
+            return true;
+    return false;
+}
+
+static bool is_confined_host(struct reader reader, const char *principal)
+{
+    return principal_is_host(principal) &&
+           (reader.view != NULL || reader_meta(reader)->level >= LEVEL_HOST_RIGHTS);
+}
+
 struct rights rights_of(struct reader reader, struct arena *arena, const char *principal,
                         const struct credential *proof)
 {
@@ -101,7 +120,7 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
     const size_t group_count = proof != NULL ? proof->group_count : 0;
     if (reader_meta(reader)->role_holder_count == 0 ||
         strncmp(principal, PRINCIPAL_ROOT, strlen(PRINCIPAL_ROOT)) == 0) {
-        self.roles = self.assigned = ROLE_BIT(ROLE_ADMIN); /* nothing is read for it */
+        self.roles = self.assigned = is_confined_host(reader, principal) ? AGENT : ROLE_BIT(ROLE_ADMIN);
         return self;
     }
     self.holders = arena_new(arena, (1 + group_count) * sizeof *self.holders);
@@ -109,7 +128,7 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
     for (size_t i = 0; i < group_count; i++)
         if (strcmp(proof->groups[i], principal) != 0) /* a job's name matches itself */
             add_holder(reader, arena, proof->groups[i], &self);
-    if (self.roles & ROLE_BIT(ROLE_BLOCKED)) {
+    if (self.roles & ROLE_BIT(ROLE_BLOCKED) || blocked_in_other_spelling(reader, arena, principal)) {
         self.roles = ROLE_BIT(ROLE_BLOCKED);
         self.limited = 0;
     }
@@ -138,7 +157,9 @@ bool rights_permit(struct reader reader, struct arena *arena, const struct right
     if (roles_have(self->roles, permission) || roles_have_for_parts(self->limited, permission))
         return true;
     const struct permission *needed = permission_named(permission);
-    const char *found = roles_some_admin(reader, arena), *admin = found ? found : "An admin";
+    /* A host may not read who has which role. */
+    const char *found = is_confined_host(reader, self->principal) ? NULL : roles_some_admin(reader, arena);
+    const char *admin = found ? found : "An admin";
     if (!roles_are_strict(reader)) /* the words are in the digest */
         *why = arena_printf(arena,
                             "%s has no role with the permission %s; %s can give one: autonomy rbac assign",

@@ -4,7 +4,10 @@
  * nobody has a role, everybody may do everything: a cluster begins so. From the first role on, which must be
  * that of an admin, whoever has none may do nothing. The last admin stays one.
  *
- * Since LEVEL_IDENTITY a session also has the roles of its groups, and a role may have limits (limit.h). */
+ * Since LEVEL_IDENTITY a session also has the roles of its groups, and a role may have limits (limit.h).
+ *
+ * A role counts only for the spelling under which it is stored, so no spelling gains another one's rights. The role
+ * `blocked` counts for all of them (fsm/person_spellings.h). */
 #pragma once
 
 #include <stdbool.h>
@@ -20,6 +23,7 @@
 #define PERMISSION_READ_AUDIT   "audit:read"
 #define PERMISSION_READ_FLAGS   "flags:read"
 #define PERMISSION_READ_METRICS "metrics:read"
+#define PERMISSION_READ_PLANS   "rollout:read"
 #define PERMISSION_ROLES        "roles:write"
 
 #define ROLE_BIT(role) (1ull << (role))
@@ -93,6 +97,9 @@ struct rights {
 
 /* --- roles.c --- */
 
+/** From this level on, a host is no admin while nobody has a role. Views judge so at every level. */
+#define LEVEL_HOST_RIGHTS 4u
+
 /** A name that the cluster uses itself, or for whoever gives none. */
 bool principal_is_reserved(const char *principal);
 /** Does a view judge, or a log of level 3? */
@@ -102,6 +109,8 @@ bool roles_have(uint64_t roles, const char *permission);
 bool roles_have_for_parts(uint64_t roles, const char *permission);
 bool role_holder_read(struct reader reader, const char *principal, struct arena *arena,
                       struct role_holder *out);
+/** Is the role `blocked` stored under another spelling of this name? */
+bool blocked_in_other_spelling(struct reader reader, struct arena *arena, const char *principal);
 /** @param proof  that has proven who it is; NULL: only the name counts */
 struct rights rights_of(struct reader reader, struct arena *arena, const char *principal,
                         const struct credential *proof);
@@ -126,6 +135,10 @@ bool access_permits(struct reader reader, struct arena *arena, const struct comm
 
 /** Somebody to ask for a role. @return NULL: none is found among the first holders */
 const char *roles_some_admin(struct reader reader, struct arena *arena);
+/** Below LEVEL_SPELLINGS a change reaches one spelling only, so a node refuses a change that would miss the person.
+ * @return the spelling to use instead; NULL: the change is fine as it is */
+const char *role_change_respell(struct reader reader, struct arena *arena, const struct role_change *change,
+                                bool adds);
 /** Has an admin ever made somebody a responder? */
 bool responders_are_named(struct reader reader);
 

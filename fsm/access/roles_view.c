@@ -106,7 +106,7 @@ static bool has_somewhere(const struct rights *rights, const char *permission)
 static json_t *permissions_of(const struct rights *rights)
 {
     static const char *const reads[] = {PERMISSION_READ, PERMISSION_READ_FLAGS, PERMISSION_READ_AUDIT,
-                                        PERMISSION_READ_METRICS};
+                                        PERMISSION_READ_METRICS, PERMISSION_READ_PLANS};
     json_t *out = json_object(); /* its keys are in the order in which they came */
     for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++)
         if (has_somewhere(rights, reads[i]))

@@ -2,8 +2,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/person.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
+#include "fsm/person_spellings.h"
 
 #define GROUPS_NAMED 8u /* by a refusal */
 
@@ -27,18 +29,23 @@ static bool is_printable(const char *text)
     return utf8_valid(text, strlen(text));
 }
 
+static bool has_invisible(const char *text)
+{
+    while (*text != '\0' && text_unseen(text) == 0)
+        text++;
+    return *text != '\0';
+}
+
 /** The same name as with a token, so that nobody counts as two people. @return NULL: it is no address in the domain */
 static const char *name_of_person(struct arena *arena, const struct issuer *issuer, const char *address)
 {
-    char *name = arena_text(arena, address, strlen(address));
-    for (char *at = name; *at != '\0'; at++)
-        *at = (char)(*at >= 'A' && *at <= 'Z' ? *at - 'A' + 'a' : *at);
+    const char *name = person_lower_case(arena, address);
     const size_t local = strcspn(name, "@:* "); /* the others would make it a host, a group, or unreadable */
     return local > 0 && name[local] == '@' && strcmp(name + local + 1, issuer->domain) == 0 ? name : NULL;
 }
 
-static const char *name_of(struct arena *arena, const struct issuer *issuer, const char *subject,
-                           const char **why)
+static const char *name_of(struct reader reader, struct arena *arena, const struct issuer *issuer,
+                           const char *subject, const char **why)
 {
     const char *name = issuer->jobs ? arena_printf(arena, "%s:%s", issuer->name, subject)
                                     : name_of_person(arena, issuer, subject);
@@ -48,6 +55,11 @@ static const char *name_of(struct arena *arena, const struct issuer *issuer, con
     else if (name == NULL)
         *why = arena_printf(arena, "%s speaks for addresses at %s, and \"%.*s\" is none", issuer->name,
                             issuer->domain, (int)utf8_fit(subject, NAME_BYTES_MAX), subject);
+    else if (!issuer->jobs && spellings_count(reader) && has_invisible(name))
+        *why = arena_printf(
+            arena,
+            "the claim %s of this JWT has invisible characters, so it could pass for another person's name",
+            issuer->name_claim);
     else if (principal_is_reserved(name))
         *why = arena_printf(arena, "%s is a name that the cluster uses itself", name);
     else
@@ -133,7 +145,7 @@ bool session_judge(struct reader reader, struct arena *arena, const struct issue
 {
     const struct store_key of_issuer = store_key1('g', span_text(arena_printf(arena, "%s:", issuer->name)));
     struct matching matching = {.arena = arena, .issuer = issuer, .claims = claims, .verdict = out};
-    *out = (struct session_verdict){.principal = name_of(arena, issuer, claims->subject, why)};
+    *out = (struct session_verdict){.principal = name_of(reader, arena, issuer, claims->subject, why)};
     if (out->principal == NULL)
         return false;
     reader_scan(reader, &of_issuer, false, match_holder, &matching);
@@ -144,7 +156,8 @@ bool session_judge(struct reader reader, struct arena *arena, const struct issue
     }
     const struct credential session = session_of(issuer, out);
     const struct rights rights = rights_of(reader, arena, out->principal, &session);
-    if (rights.holder_count > 0) /* where nobody has a role yet, nobody gets in this way */
+    /* Where nobody has a role yet, nobody gets in this way. */
+    if (rights.holder_count > 0 || rights.roles & ROLE_BIT(ROLE_BLOCKED))
         return rights_permit(reader, arena, &rights, "", why);
     *why = without_role(arena, issuer, claims, out->principal);
     return false;

@@ -1,11 +1,11 @@
 /* The end of a kill switch. One person asks for it, and another one approves. Where nobody proves who he is, the first one
  * names the second. */
 #include <inttypes.h>
-#include <string.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/person.h"
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/monitor.h"
@@ -31,24 +31,6 @@ const struct schema switch_reset_schema = SCHEMA("reset", struct switch_reset, r
 
 static const struct field approve_fields[] = {NAME(switch_approve)};
 const struct schema switch_approve_schema = SCHEMA("reset approval", struct switch_approve, approve_fields);
-
-/* Names of people are compared without regard to the case of ASCII letters and to what nobody sees: neither
- * "Ann@x" nor "ann@x " may approve for "ann@x". */
-static bool same_person(const char *a, const char *b)
-{
-    for (;; a++, b++) {
-        for (size_t step; (step = text_unseen(a)) > 0;)
-            a += step;
-        for (size_t step; (step = text_unseen(b)) > 0;)
-            b += step;
-        const char x = *a >= 'A' && *a <= 'Z' ? (char)(*a - 'A' + 'a') : *a;
-        const char y = *b >= 'A' && *b <= 'Z' ? (char)(*b - 'A' + 'a') : *b;
-        if (x != y)
-            return false;
-        if (x == '\0')
-            return true;
-    }
-}
 
 /* @return how long ago a health monitor saw what it protects unhealthy; UINT64_MAX: never */
 static uint64_t unhealthy_ago_ms(struct apply *apply, const struct kill_switch *self)
@@ -81,7 +63,7 @@ static bool may_reset(struct apply *apply, const struct kill_switch *self, const
             apply, RESULT_SWITCH_ACTIVE, "activated_at", since,
             "kill switch \"%s\" was activated at %s, after this reset was asked for, and stays active",
             self->name, since);
-    } else if (same_person(request->approver, apply->principal))
+    } else if (person_is_same(request->approver, apply->principal))
         apply_refuse_with(apply, RESULT_APPROVER, "approver", request->approver,
                           "the reset of \"%s\" needs an approver other than %s, who resets it", self->name,
                           apply->principal);
@@ -187,7 +169,7 @@ static void approve_reset(struct apply *apply, const void *body)
     apply->attempt.reason = asked.reason;
     apply->attempt.approver = apply->principal;
     apply->attempt.actor = asked.by;
-    if (same_person(asked.by, apply->principal))
+    if (person_is_same(asked.by, apply->principal))
         apply_refuse_with(apply, RESULT_APPROVER, "approver", apply->principal,
                           "%s has asked for the reset of \"%s\", so somebody else has to approve it",
                           asked.by, self.name);

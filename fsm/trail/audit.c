@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "base/person.h"
 #include "base/schema/shape.h"
 #include "fsm/trail/record_text.h"
 
@@ -235,16 +236,20 @@ static bool name_match(const char *wanted, const char *const *names, uint32_t co
     return !wanted || (value < count && strcmp(wanted, names[value]) == 0);
 }
 
-static bool text_match(const char *wanted, const char *value)
+static bool actor_match(const char *wanted, const char *actor)
 {
-    return !wanted || strcmp(wanted, value ? value : "") == 0;
+    return !wanted || principal_is_same(wanted, actor ? actor : "");
 }
 
-static bool resource_match(const char *wanted, const char *value)
+static bool resource_match(const char *wanted, const struct audit_record *record)
 {
-    const size_t length = wanted ? strlen(wanted) : 0;
-    return !wanted || text_match(wanted, value) ||
-           (length > 0 && value && strncmp(value, wanted, length) == 0 && value[length] == '/');
+    const char *value = record->resource ? record->resource : "";
+    const bool is_name = record->resource_type && strcmp(record->resource_type, "principal") == 0;
+    if (!wanted || (is_name && principal_is_same(wanted, value)))
+        return true;
+    const size_t length = strlen(wanted);
+    return strncmp(value, wanted, length) == 0 &&
+           (value[length] == '\0' || (length > 0 && value[length] == '/'));
 }
 
 bool audit_filter_match(const struct audit_filter *filter, const struct audit_record *record)
@@ -255,5 +260,5 @@ bool audit_filter_match(const struct audit_filter *filter, const struct audit_re
            name_match(filter->outcome, outcome_names, AUDIT_OUTCOME_COUNT, record->outcome) &&
            name_match(filter->source, source_names, AUDIT_SOURCE_COUNT, record->source) &&
            (!filter->event_type || record_names_have(filter->event_type, record->event_name)) &&
-           text_match(filter->actor, record->actor) && resource_match(filter->resource, record->resource);
+           actor_match(filter->actor, record->actor) && resource_match(filter->resource, record);
 }

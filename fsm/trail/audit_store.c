@@ -5,12 +5,14 @@
  * filter names and looks at each record found there. Along the trail time runs backwards only where the wall
  * clock was set, and the records that say so part it into stretches: in each of them a time is found by
  * halving. A resource stands for what belongs to it ("plan" for "plan/stage"):
- * the index has each of them by itself, and their seqs are merged. So are those of several event names. */
+ * the index has each of them by itself, and their seqs are merged. So are those of several event names, and of
+ * the spellings of a person's name. */
 #include "fsm/trail/audit_store.h"
 
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/person_spellings.h"
 #include "fsm/request.h"
 #include "fsm/trail/audit_index.h"
 #include "fsm/trail/record_text.h"
@@ -139,14 +141,12 @@ static bool query_row(void *context, struct span key, struct span value)
     return query_value(context, value);
 }
 
-/* The index that narrows most but for the resource; a value too long for any record has no row, and no index
+/* The index that narrows most but for the resource and the actor; a value too long for any record has no row, and no index
  * either. @return false: there is none */
 static bool query_prefix(const struct audit_filter *filter, struct store_key *out)
 {
-    if (filter->actor && strlen(filter->actor) <= PRINCIPAL_BYTES_MAX)
-        *out = index_prefix(INDEX_ACTOR, filter->actor);
-    else if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX &&
-             !record_names_next(filter->event_type))
+    if (filter->event_type && strlen(filter->event_type) <= NAME_BYTES_MAX &&
+        !record_names_next(filter->event_type))
         *out = index_prefix(INDEX_EVENT, filter->event_type);
     else if (filter->category)
         *out = index_prefix(INDEX_CATEGORY, filter->category);
@@ -277,7 +277,7 @@ static struct seq_range query_range(struct query *query, bool oldest_first, uint
     return range;
 }
 
-/* --- a resource and what belongs to it, or several event names --- */
+/* --- a resource and what belongs to it, the spellings of an actor, or several event names --- */
 
 struct relative { /* one resource's rows in the index, a few seqs ahead */
     struct store_key prefix;
@@ -304,6 +304,18 @@ static void family_add(struct family *family, struct arena *arena, const struct 
     family->relatives[family->count++] = relative;
 }
 
+static void family_of_spellings(struct view *view, struct arena *arena, enum index_kind kind,
+                                const char *name, struct seq_range range, struct family *out)
+{
+    struct store_key all = index_prefix(kind, "");
+    all.length--; /* without the NUL */
+    for (const struct spelling *one = spellings_find(view_reader(view), arena, &all, name, FAMILY_MAX); one;
+         one = one->next) {
+        const struct store_key prefix = index_prefix(kind, one->name);
+        family_add(out, arena, &prefix, range);
+    }
+}
+
 struct next_prefix {
     struct view *view;
     struct store_key prefix; /* empty: there is none */
@@ -327,11 +339,10 @@ static bool next_prefix_visit(void *context, struct span key, struct span value)
 static void family_find(struct view *view, struct arena *arena, const char *resource, struct seq_range range,
                         struct family *out)
 {
-    const struct store_key own = index_prefix(INDEX_RESOURCE, resource);
-    struct store_key first = own;
+    struct store_key first = index_prefix(INDEX_RESOURCE, resource);
     first.data[first.length - 1] = '/'; /* where the NUL stood */
     const struct store_key limit = store_key_after(&first);
-    family_add(out, arena, &own, range);
+    family_of_spellings(view, arena, INDEX_RESOURCE, resource, range, out);
     while (!out->more) {
         struct next_prefix next = {.view = view};
         view_scan_range(view, &first, &limit, false, next_prefix_visit, &next);
@@ -406,15 +417,19 @@ static bool query_family(struct query *query, struct seq_range range, bool oldes
 {
     const char *resource = query->filter->resource, *names = query->filter->event_type;
     const bool by_resource = resource && resource[0] != '\0' && strlen(resource) <= PRINCIPAL_BYTES_MAX;
+    const char *actor = query->filter->actor;
+    const bool by_actor = actor && strlen(actor) <= PRINCIPAL_BYTES_MAX;
     struct arena arena;
     struct family family = {.count = 0};
-    if (!by_resource && !(names && record_names_next(names)))
+    if (!by_resource && !by_actor && !(names && record_names_next(names)))
         return false;
     arena_init(&arena, FAMILY_ARENA_BYTES);
     if (by_resource)
         family_find(query->view, &arena, resource, range, &family);
-    else
+    else if (names && record_names_next(names))
         family_of_names(&arena, names, range, &family);
+    else
+        family_of_spellings(query->view, &arena, INDEX_ACTOR, actor, range, &family);
     if (!family.more)
         family_visit(query, &family, oldest_first);
     arena_done(&arena);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/person.h"
 #include "base/tls.h"
 #include "fsm/access/credential.h"
 #include "fsm/access/roles.h"
@@ -185,16 +186,40 @@ static bool take_credential(struct request *request, struct view *view, const ui
     return proof.session;
 }
 
-/** A host's token is good for that host only: whoever steals it speaks for no other. */
-static bool speaks_for_another_host(const struct request *request)
+/** @param value   of a parameter, argument or field; may be NULL
+ * @param prefix  precedes a host's name in such a value */
+static bool is_another_host(const struct request *request, const char *value, const char *prefix)
 {
-    static const char *const names[] = {"host_id", "node_id"};
-    const char *value = NULL;
+    return value != NULL && strncmp(value, prefix, strlen(prefix)) == 0 &&
+           strcmp(value + strlen(prefix), request->prover + strlen(PRINCIPAL_HOST)) != 0;
+}
+
+bool access_keeps_to_own_host(struct request *request)
+{
+    /* Every name by which a path, a query or a body refers to a host. */
+    static const struct {
+        const char *name, *prefix;
+    } places[] = {{"host", ""},
+                  {"host_id", ""},
+                  {"node_id", ""},
+                  {"principal", PRINCIPAL_HOST},
+                  {"credential", PRINCIPAL_HOST}};
     if (!principal_is_host(request->prover))
-        return false;
-    for (size_t i = 0; i < sizeof names / sizeof names[0] && value == NULL; i++)
-        value = route_parameter(request->route, names[i], request->parts, request->part_count);
-    return value != NULL && strcmp(value, request->prover + strlen(PRINCIPAL_HOST)) != 0;
+        return true;
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        const char *name = places[i].name, *prefix = places[i].prefix;
+        if (is_another_host(request,
+                            route_parameter(request->route, name, request->parts, request->part_count),
+                            prefix) ||
+            is_another_host(request, request_query(request, name), prefix) ||
+            is_another_host(request, json_string_value(json_object_get(request->json, name)), prefix)) {
+            problem_answer(request, 403, "other_identity",
+                           "you are %s, and may speak for that host only; %s names another one",
+                           request->prover, name);
+            return false;
+        }
+    }
+    return true;
 }
 
 /** A stream that has only `status` shows nothing of the audit trail. */
@@ -239,7 +264,7 @@ static void settle_person(struct request *request, struct view *view, const char
         return;
     }
     if (strcmp(request->principal, PRINCIPAL_ANONYMOUS) != 0 &&
-        strcmp(request->principal, request->prover) != 0) {
+        !principal_is_same(request->principal, request->prover)) {
         problem_answer(request, 403, "other_identity",
                        "you have proven to be %s, and X-Autonomy-Operator says %s; leave the header out",
                        request->prover, request->principal);
@@ -248,10 +273,7 @@ static void settle_person(struct request *request, struct view *view, const char
     snprintf(request->principal, sizeof(request->principal), "%s", request->prover);
     if (view != NULL && !is_permitted(request, view, credential))
         return;
-    if (speaks_for_another_host(request)) {
-        problem_answer(request, 403, "other_identity", "you are %s, and may speak for that host only",
-                       request->prover);
-    } else if (request->route->by_node) {
+    if (request->route->by_node) {
         problem_answer(request, 403, "denied",
                        "a node asks for this itself; to let a new one in, invite it: autonomyd invite");
     }

@@ -20,6 +20,10 @@ void access_check(struct request *request);
  * that its state is up to date, and is judged by that; nothing is kept of its body before. */
 void access_settle(struct request *request);
 
+/** A host's token is valid for that host only, so a stolen one can't speak for the rest of the fleet. Call this once the
+ * body is read. @return false: the request names another host, and is answered */
+bool access_keeps_to_own_host(struct request *request);
+
 /** The same judgement of the change that a preview asks about, in the name that `asker` has proven. A refusal is the
  * trial's answer, and leaves no record. */
 void access_try(struct request *trial, const struct request *asker, struct view *view);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "fsm/view.h"
 #include "node/evaluation/ofrep.h"
+#include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -199,7 +200,7 @@ void route_serve(struct request *request)
         return;
     if (route_body(route) != NULL && route->refusal == NULL && !body_read(request))
         return;
-    if (!prepared(request))
+    if (!access_keeps_to_own_host(request) || !prepared(request))
         return;
     switch (route->kind) {
     case ROUTE_LOCAL:

@@ -3,6 +3,7 @@
 The other tests run with it, too: tools/test --secure.
 """
 import contextlib
+import functools
 import gzip
 import hashlib
 import http.client
@@ -22,7 +23,7 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import free_port  # noqa: E402
+from edge import Json, free_port  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
 from harness import BIN, PEOPLE, ROOT, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
 from released import pages  # noqa: E402
@@ -96,9 +97,10 @@ def ask(node, token=None, path="/v1/ha/status", method="GET", headers=None, cont
         return ask_over(connection, token, path, method, headers)
 
 
-def ask_over(connection, token, path, method="GET", headers=None):
+def ask_over(connection, token, path, method="GET", headers=None, body=None):
     """A stream closes the connection; the next request opens it again."""
-    connection.request(method, path, headers={**({"Authorization": f"Bearer {token}"} if token else {}), **(headers or {})})
+    connection.request(method, path, None if body is None else json.dumps(body),
+                       {**({"Authorization": f"Bearer {token}"} if token else {}), **(headers or {})})
     answer = connection.getresponse()
     if answer.getheader("Content-Type", "").startswith("text/event-stream"):
         answer.close()
@@ -382,6 +384,66 @@ def test_each_role_may_do_what_its_permissions_say():
         assert looked_at > 300 and refused > 100, (looked_at, refused)
         denied = json.loads(ask(node, token, "/v1/audit?event_type=auth.access.denied&limit=1000")[1])["items"]
         assert 0 < len(denied) <= 10 * (2 + (time.monotonic() - began) // 60), f"{len(denied)} records of {refused} refusals"
+
+
+# All that a host's token is good for, beside the open routes: the operation, and the body that it takes.
+FOR_HOSTS: dict[str, dict[str, object] | None] = {
+    "sync_host": {}, "report_node": {"state": "activated", "version": "2"}, "report_sample": {"process": "p", "probe_ok": True},
+    "get_host": None, "get_whoami": None, "list_rollouts": None, "list_stuck_rollouts": None, "get_rollout": None, "get_gates": None,
+    "list_rollout_nodes": None, "get_rollout_node": None, "get_artifact_rollout": None, "evaluate_flag": {}, "evaluate_flags": {},
+    "follow_flags": None, "renew_credential": {"digest": "ab" * 32}, "revoke_credential": {"reason": "r"}}
+
+
+def request_naming(host: str, api: Json, path: str, operation: Json) -> tuple[str, dict[str, object] | None]:
+    """A path and a body with the host's name in each parameter, query argument and field that can take one."""
+    def resolve(item: Json) -> Json:
+        return functools.reduce(dict.get, item["$ref"].split("/")[1:], api) if "$ref" in item else item
+
+    def names_host(name: str) -> bool:
+        return re.fullmatch(r"(.*_)?(host|node)(_id|_name)?", name) is not None
+
+    values = {"plan_id": "pay", "artifact": "pay", "stage_id": "all", "key": "PROMPT_MODE", "credential": f"host:{host}"}
+    path = re.sub(r"{(\w+)}", lambda found: values.get(found[1], host), path)
+    query = [f"{one['name']}={host}" for one in map(resolve, operation["parameters"]) if one["in"] == "query" and names_host(one["name"])]
+    schema = resolve(operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {}))
+    body = {**(FOR_HOSTS.get(operation["operationId"]) or {}), **{name: host for name in schema.get("properties", {}) if names_host(name)}}
+    return path + ("?" + "&".join(query) if query else ""), body if schema else None
+
+
+def test_a_host_speaks_for_itself_and_reads_only_plans() -> None:
+    """Every route of /openapi.json with a host's token and another host's name, before and after the first role is assigned."""
+    with Cluster(1) as cluster:
+        node, admin = cluster.nodes[0], cli_env(cluster)
+        token, api = cluster.security.issue(node, "host:web-1"), node.ask("GET", "/openapi.json").json()
+        for host in ("web-1", "web-2"):
+            assert node.ask("POST", f"/v1/hosts/{host}/sync", {}).status == 200
+        plan = {"plan_id": "pay", "artifact": {"name": "pay", "version": "2", "previous_version": "1"}, "publish": True,
+                "stages": [{"stage_id": "all", "target": {"nodes": ["web-1", "web-2"]}, "gates": [{"kind": "manual"}]}]}
+        assert node.ask("POST", "/v1/rollouts", plan).status == 201
+        operations = {operation["operationId"]: (method.upper(), path, operation) for path, methods in api["paths"].items()
+                      for method, operation in methods.items() if operation["operationId"] not in {*OPEN, "get_trust"}}
+        assert len(operations) > 100
+
+        def send(connection: http.client.HTTPConnection, name: str, host: str) -> tuple[bool, int, str]:
+            method, path, operation = operations[name]
+            path, body = request_naming(host, api, path, operation)
+            return host in f"{path}{body}", *ask_over(connection, token, path, method, {"Content-Type": "application/json"}, body)
+
+        def walk() -> None:
+            with contextlib.closing(node.connect()) as connection:
+                answers = {name: send(connection, name, "web-2") for name in operations}
+            for name, (names_other, status, body) in answers.items():
+                assert status in ((403,) if names_other or name not in FOR_HOSTS else (200, 201)), (name, body)
+                assert status != 403 or ('"other_identity"' in body) == (name in FOR_HOSTS) and "oncall" not in body, (name, body)
+
+        walk()
+        cli(admin, "rbac", "assign", "oncall@example.com", "--role", "admin", "--reason", "the first")
+        cli(admin, "rbac", "assign", "host:web-1", "--role", "agent", "--reason", "r")
+        walk()
+        with contextlib.closing(node.connect()) as connection:
+            for name in FOR_HOSTS:  # the last one revokes the token
+                _, status, body = send(connection, name, "web-1")
+                assert status in (200, 201), (name, body)
 
 
 def test_limits_hold_also_where_no_log_judges() -> None:

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/arena.h"
 #include "base/bytes.h"
@@ -194,6 +195,17 @@ static bool read_record(struct span text, struct arena *arena, struct audit_reco
     return good;
 }
 
+/** Ignores case, as filters do in the names of people. @param wanted  begins with a quote */
+static bool line_contains(struct span line, const char *wanted)
+{
+    const char *at = line.data, *end = at + line.bytes;
+    const size_t length = strlen(wanted);
+    for (; (at = memchr(at, '"', (size_t)(end - at))) != NULL && (size_t)(end - at) >= length; at++)
+        if (strncasecmp(at, wanted, length) == 0)
+            return true;
+    return false;
+}
+
 /* One line to the walk. @param ended  it has its line break  @return false when the walk wants no more */
 static bool take_line(struct segment *segment, struct span text, bool ended, const char *where,
                       struct audit_walk *walk)
@@ -207,7 +219,7 @@ static bool take_line(struct segment *segment, struct span text, bool ended, con
         snprintf(walk->torn_where, sizeof walk->torn_where, "%s", where);
         return true;
     }
-    if (walk->must_contain && !memmem(text.data, text.bytes, walk->must_contain, strlen(walk->must_contain)))
+    if (walk->must_contain && !line_contains(text, walk->must_contain))
         return true;
     json_t *json = NULL;
     if (read_record(text, &segment->arena, &record, walk->records_only ? NULL : &json, &error))

@@ -35,10 +35,11 @@ struct audit_walk {
     /** A line that is no record. @return false to stop */
     bool (*damaged)(void *context, const char *where, const char *why);
     void *context;
-    bool records_only;        /* nobody asks for `json`: several times faster */
-    const char *must_contain; /* lines without it are passed over unread; NULL: every line is read */
-    bool torn;                /* out: the last line ends in the middle */
-    char torn_where[64];      /* out */
+    bool records_only; /* nobody asks for `json`: several times faster */
+    const char
+        *must_contain;   /* begins with a quote; lines without it, in any case, are skipped. NULL: none are */
+    bool torn;           /* out: the last line ends in the middle */
+    char torn_where[64]; /* out */
 };
 /** Walks all segments, oldest record first. @return ERROR_IO */
 enum error_code audit_folder_walk(struct audit_folder *self, struct audit_walk *walk,

@@ -11,6 +11,7 @@
 #include "base/credential_id.h"
 #include "base/file.h"
 #include "base/hash.h"
+#include "base/person.h"
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
@@ -132,7 +133,7 @@ static enum cli_exit revoke_older(struct cli *cli, const char *who, const char *
                    *principal = json_string_value(json_object_get(row, "principal")),
                    *added = json_string_value(json_object_get(row, "added_at"));
         if (exit != CLI_DONE || time_parse(added, &added_ms) != 0 || added_ms >= limit_ms ||
-            strcmp(id, own) == 0 || (who != NULL && strcmp(who, principal) != 0))
+            strcmp(id, own) == 0 || (who != NULL && !principal_is_same(who, principal)))
             continue;
         if (who == NULL && strncmp(principal, PRINCIPAL_HOST, strlen(PRINCIPAL_HOST)) == 0) {
             hosts++;

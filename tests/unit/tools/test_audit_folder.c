@@ -168,6 +168,10 @@ static void filters_join_and_limits_count_matches(void **state)
     json_decref(records);
     ran_done(&ran);
 
+    ran = run("audit", "query", "--audit-dir", self->path, "--actor=ANN", "--limit=1", "--output=json", NULL);
+    assert_non_null(strstr(ran.out, "\"ann\"")); /* a person's name, in any case */
+    ran_done(&ran);
+
     ran = run("audit", "query", "--audit-dir", self->path, "--category=rollback", "--limit=3",
               "--output=json", NULL);
     records = parse(ran.out);

@@ -77,7 +77,8 @@ static void roles_have_what_they_are_for(void **state)
     static const struct {
         const char *permission, *roles;
     } rows[] = {
-        {"read", "viewer operator approver auditor agent"},
+        {"read", "viewer operator approver auditor"},
+        {"rollout:read", "viewer operator approver auditor agent"},
         {"audit:read", "operator approver auditor"},
         {"flags:read", "viewer operator approver auditor agent client"},
         {"rollout:write", "operator"},
@@ -94,7 +95,7 @@ static void roles_have_what_they_are_for(void **state)
         {"alerts:write", ""},
         {"audit:prune", ""},
         {"alerts:hook", "operator alertmanager"},
-        {"metrics:read", "viewer operator approver auditor agent scraper"},
+        {"metrics:read", "viewer operator approver auditor scraper"},
         {"roles:write", ""},
     };
     (void)state;
@@ -150,13 +151,36 @@ static void refusals_do_not_read_every_holder(void **state)
     view_close(view);
 }
 
+/* Goal: while nobody has a role, a host is only an agent: at the node at every level, in the log from level 4 on. */
+static void a_host_is_never_the_first_admin(void **state)
+{
+    static const char role[] = "{\"principal\": \"eve\", \"role\": \"admin\", \"reason\": \"r\"}";
+    (void)state;
+    for (uint32_t level = 3; level <= LEVEL_HOST_RIGHTS; level++) {
+        struct error why = {0};
+        struct fixture *fixture = fixture_new();
+        fixture_found(fixture, level);
+        struct view *view = view_open(fixture->fsm);
+        assert_true(view_permits(view, "host:web-1", "", "rollout:report", &why));
+        assert_false(view_permits(view, "host:web-1", "", PERMISSION_READ, &why));
+        view_close(view);
+        assert_result(fixture_run_as(fixture, "role.assign", "host:web-1", "", role),
+                      level == 3 ? RESULT_OK : RESULT_FORBIDDEN);
+        fixture_free(fixture);
+    }
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(roles_begin_with_an_admin), TEST(refusal_is_forgotten),
-        TEST(last_admin_stays),          TEST(roles_have_what_they_are_for),
-        TEST(roles_keep_their_numbers),  TEST(refusals_do_not_read_every_holder),
+        TEST(roles_begin_with_an_admin),
+        TEST(refusal_is_forgotten),
+        TEST(last_admin_stays),
+        TEST(roles_have_what_they_are_for),
+        TEST(roles_keep_their_numbers),
+        TEST(refusals_do_not_read_every_holder),
+        cmocka_unit_test(a_host_is_never_the_first_admin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

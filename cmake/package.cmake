@@ -1,6 +1,6 @@
 # The service and the Debian package; tools/package builds it. With AUTONOMY_SERVICE, an installation also brings the systemd
-# unit and /etc/autonomy/autonomyd.yaml, at the places that belong to the prefix (/usr: /etc).
-option(AUTONOMY_SERVICE "Install the systemd unit and the configuration" OFF)
+# unit and a template for /etc/autonomy/autonomyd.yaml, at the places that belong to the prefix (/usr: /etc).
+option(AUTONOMY_SERVICE "Install the systemd unit and the configuration's template" OFF)
 set(AUTONOMY_MAINTAINER "autonomy maintainers <maintainers@autonomy.invalid>" CACHE STRING "of the package")
 set(debian ${CMAKE_CURRENT_LIST_DIR}/debian)
 
@@ -11,7 +11,10 @@ if(NOT AUTONOMY_SERVICE)
   return()
 endif()
 install(FILES ${CMAKE_BINARY_DIR}/autonomyd.service DESTINATION lib/systemd/system)
-install(FILES ${debian}/autonomyd.yaml DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy)
+# The settings in /etc must not be conffiles: `autonomyd init` and `autonomy fleet add` write them, so dpkg would stop an
+# unattended upgrade with a question. Each package has a template, which its postinst copies once.
+install(FILES ${debian}/autonomyd.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/autonomy)
+install(DIRECTORY DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy)
 install(FILES ${debian}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 set(CPACK_GENERATOR DEB)
@@ -35,7 +38,7 @@ rollback are commands of the log, so that they happen once and leave a record.
 
 This package has the node, autonomyd, as a systemd service, and the operator's
 command line, autonomy.")
-set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${debian}/conffiles ${debian}/postinst ${debian}/prerm ${debian}/postrm)
+set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)
 
@@ -47,7 +50,8 @@ set(edge COMPONENT edge EXCLUDE_FROM_ALL)
 install(TARGETS edged RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR} ${edge})
 install(TARGETS edgectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} ${edge})
 install(FILES ${CMAKE_BINARY_DIR}/edged.service DESTINATION lib/systemd/system ${edge})
-install(FILES ${debian}/edged.yaml DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy ${edge})
+install(FILES ${debian}/edged.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/autonomy-edge ${edge})
+install(DIRECTORY DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy ${edge})
 install(FILES ${debian}/copyright docs/edge.md docs/artifacts.md docs/workers.md docs/updates.md docs/relay.md docs/relay-peers.md
   DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge ${edge})
 install(DIRECTORY docs/examples/containers/worker DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge/examples/containers

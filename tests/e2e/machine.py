@@ -215,6 +215,12 @@ class Machine:
             self.end()
             raise
 
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.end()
+
     def spawn(self, lower, init):
         home = cgroup_home()
         if home:

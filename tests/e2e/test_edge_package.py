@@ -1,17 +1,22 @@
 #!/usr/bin/env python3
-"""The package autonomy-edge on a clean machine: its agent under systemd, whose workers don't notice a restart, and its removal."""
+"""The package autonomy-edge on a clean machine: its agent under systemd, whose workers don't notice a restart, its upgrade from
+earlier releases, and its removal."""
+import atexit
+import functools
 import json
 import pathlib
 import shutil
 import subprocess
 
 from edge import Archive, manifest
-from harness import ROOT, Skip, main, wait_for
+from harness import PEOPLE, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from machine import Base, Machine
+from released_packages import install_unattended, released_agent_packages
 
-CONFIG = "/etc/autonomy/edged.yaml"
+CONFIG, TOKEN = "/etc/autonomy/edged.yaml", "/etc/autonomy/edged.token"
 
 
+@functools.cache
 def build() -> pathlib.Path:
     if not shutil.which("dpkg-shlibdeps") or not shutil.which("cpack"):
         raise Skip("NOT CHECKED: building a package needs cpack and dpkg-dev")
@@ -22,15 +27,21 @@ def build() -> pathlib.Path:
     return pathlib.Path(run.stdout.strip().splitlines()[-1])
 
 
+@functools.cache
+def base() -> Base:
+    made = Base(build())
+    atexit.register(made.remove)
+    return made
+
+
 def test_install_run_restart_remove() -> None:
     package = build()
-    base = Base(package)
-    machine = Machine(base, "edge")
-    try:
+    with Machine(base(), "edge") as machine:
         shutil.copy(package, machine.path("/root"))
         machine.run("dpkg", "-i", f"/root/{package.name}", check=False)  # it lacks what it depends on; apt has fetched that
         said = machine.run("apt-get", "-q", "-f", "install", "-y", "--no-download").stdout
         assert "systemctl enable --now edged" in said, said
+        assert machine.run("dpkg-query", "-W", "-f", "${Conffiles}", "autonomy-edge").stdout == "", "`fleet add` writes the settings"
         machine.run("sed", "-i", "s/^#name: web-1/name: web-1/", CONFIG)
         machine.run("systemctl", "start", "edged")
         archive = Archive(pathlib.Path(machine.path("/srv")), {**manifest("nap", "1"), "worker": {"command": ["/bin/sleep", "100000"]}})
@@ -51,11 +62,64 @@ def test_install_run_restart_remove() -> None:
         machine.run("apt-get", "-q", "remove", "-y", "autonomy-edge")
         assert machine.run("test", "-e", f"/proc/{before}", check=False).returncode != 0, "the worker ends with the package"
         machine.run("test", "-e", "/var/lib/edged/artifacts/nap/data/precious")
-        machine.run("apt-get", "-q", "purge", "-y", "autonomy-edge")
-        assert machine.run("test", "-e", "/var/lib/edged", check=False).returncode != 0
-    finally:
-        machine.end()
-        base.remove()
+        assert "\nname: web-1\n" in machine.path(CONFIG).read_text()
+        purge_leaves_nothing(machine)
+
+
+def set_up_by_fleet_add(machine: Machine, script: str) -> dict[str, str]:
+    """@return the files that the script wrote, with their texts"""
+    machine.run("sh", stdin=script)
+    wait_for("the agent", lambda: machine.run("edgectl", "status", check=False).returncode == 0)
+    return settings_of(machine)
+
+
+def settings_of(machine: Machine) -> dict[str, str]:
+    return {name: machine.path(name).read_text() for name in (CONFIG, TOKEN)}
+
+
+def agent_pid(machine: Machine) -> str:
+    return str(machine.run("systemctl", "show", "-p", "MainPID", "--value", "edged").stdout.strip())
+
+
+def upgrade_keeps_settings(machine: Machine, settings: dict[str, str]) -> None:
+    before = agent_pid(machine)
+    install_unattended(machine, build())
+    assert machine.run("dpkg", "--audit").stdout == "" and settings_of(machine) == settings
+    wait_for("the new agent", lambda: machine.run("edgectl", "status", check=False).returncode == 0)
+    assert agent_pid(machine) not in ("0", before)
+
+
+def purge_leaves_nothing(machine: Machine) -> None:
+    machine.run("apt-get", "-q", "purge", "-y", "autonomy-edge")
+    left = machine.run("find", "/etc", "/usr/share", "/var/lib", "-xdev", "(", "-name", "autonomy*", "-o", "-name", "edged*", ")").stdout
+    assert left == "", left
+
+
+def test_unattended_upgrade_from_each_release_keeps_the_settings() -> None:
+    """One machine lives through all of them: a purge makes it clean again."""
+    released = released_agent_packages()
+    assert len(released) >= 2, released
+    with Cluster(1, secure=True) as cluster:
+        for person in PEOPLE:
+            cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+        script = cli(cli_env(cluster), "fleet", "add", "web-1").stdout
+    with Machine(base(), "upgraded", prepared=True) as machine:
+        for package in released:
+            install_unattended(machine, package)
+            settings = set_up_by_fleet_add(machine, script)
+            upgrade_keeps_settings(machine, settings)
+            install_unattended(machine, package, "--allow-downgrades")
+            assert settings_of(machine) == settings, "going back keeps them, too"
+            upgrade_keeps_settings(machine, settings)
+            purge_leaves_nothing(machine)
+
+        # A host on which the upgrade from 0.2.0 to 0.3.0 stopped at dpkg's question.
+        install_unattended(machine, released[0])
+        settings = set_up_by_fleet_add(machine, script)
+        stopped = install_unattended(machine, released[1], check=False)
+        assert stopped.returncode != 0 and "conffile prompt" in stopped.stdout + stopped.stderr, stopped
+        upgrade_keeps_settings(machine, settings)
+        purge_leaves_nothing(machine)
 
 
 if __name__ == "__main__":

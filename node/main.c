@@ -14,6 +14,7 @@
 #include "node/membership/bootstrap_check.h"
 #include "node/node.h"
 #include "node/offline/backup_command.h"
+#include "node/offline/defaults.h"
 #include "node/offline/enroll_command.h"
 #include "node/offline/recover_command.h"
 #include "node/security/identity.h"
@@ -26,8 +27,9 @@ static const char usage[] =
     "Usage:\n"
     "  autonomyd --config FILE\n"
     "      run with this configuration\n"
-    "  autonomyd --check-config --config FILE\n"
-    "      check the configuration and the keys that it names, and print every setting\n"
+    "  autonomyd --check-config [--config FILE]\n"
+    "      check the configuration and the keys that it names, and print every setting;\n"
+    "      the default is AUTONOMY_CONFIG_FILE, or " PACKAGE_CONFIG_FILE "\n"
     "  autonomyd --dev [--port PORT] [--data-dir DIR]\n"
     "      run a single node for development: the API on 127.0.0.1:PORT (7101),\n"
     "      the port for other nodes on PORT+100, the data in DIR (./autonomy-dev)\n"
@@ -133,6 +135,8 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
     }
     if (optind < argc)
         return wrong_usage("unexpected argument");
+    if (out->check && !out->dev)
+        out->config = defaults_config_file(out->config);
     if (out->dev == (out->config != NULL))
         return wrong_usage("give either --config FILE or --dev");
     if (out->found && (out->dev || out->check))

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <uv.h>
 
@@ -20,6 +19,7 @@
 #include "node/backup/files.h"
 #include "node/backup/restore.h"
 #include "node/config.h"
+#include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"
 #include "node/state/manifest.h"
 
@@ -31,7 +31,7 @@ static const char usage[] =
     "Usage:\n"
     "  autonomyd backup list FOLDER             the backups in it, newest first\n"
     "  autonomyd backup verify BACKUP           reads every byte and every block of one\n"
-    "  autonomyd backup restore BACKUP --config FILE --confirm\n"
+    "  autonomyd backup restore BACKUP --confirm\n"
     "                                           the node of this configuration, which is stopped, begins a "
     "new\n"
     "                                           cluster from it; what its data folder had is set aside\n"
@@ -40,9 +40,7 @@ static const char usage[] =
     "it\n"
     "                                           acts on nobody until autonomy ha backup activate\n"
     "\n"
-    "  --operator NAME  who does it, for the audit trail (or AUTONOMY_OPERATOR)\n"
-    "  --reason TEXT    why, for the audit trail\n"
-    "\n"
+    "  --reason TEXT    why, for the audit trail\n" DEFAULTS_OPERATOR_HELP DEFAULTS_CONFIG_HELP "\n"
     "BACKUP is the folder that has manifest.json. Run it as the user that autonomyd runs as.\n"
     "Nodes of the old cluster can't take part in the new one: they join it with `autonomyd recover rejoin`.\n"
     "\n"
@@ -83,7 +81,6 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
         ['c'] = &out->config, ['n'] = &out->new_cluster, ['o'] = &out->principal, ['r'] = &out->reason};
     int option;
     opterr = 0;
-    out->principal = getenv("AUTONOMY_OPERATOR");
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (option == 'h') {
             fputs(usage, stdout);
@@ -103,9 +100,10 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
     if (strlen(out->path) > PATH_ARGUMENT_MAX ||
         (out->new_cluster && strlen(out->new_cluster) > PATH_ARGUMENT_MAX))
         return wrong_usage("a folder's path has at most 1,024 bytes");
+    out->principal = defaults_operator(out->principal);
     if (!fits(out->reason, REASON_BYTES_MAX) || !fits(out->principal, PRINCIPAL_BYTES_MAX))
         return wrong_usage("--reason takes UTF-8 text of at most 1,024 bytes, --operator of 256");
-    if (!out->principal || !out->principal[0])
+    if (!out->principal)
         out->principal = "anonymous";
     return -1;
 }
@@ -264,7 +262,7 @@ static int restore_into(const struct arguments *arguments, const struct config *
     if (code == ERROR_OK && config)
         printf("Start its node, and it creates a new cluster. Then, on the host of each other node, before "
                "you start that:\n"
-               "  autonomyd recover rejoin %s --config FILE --confirm\n"
+               "  autonomyd recover rejoin %s --confirm\n"
                "Hosts with an agent get nothing until they are adopted: autonomy fleet status prints the "
                "command.\n",
                config->api_advertise_url);
@@ -283,7 +281,7 @@ static int restore(struct arguments *arguments)
 {
     struct config config = {0};
     struct error error = {0};
-    if (!arguments->config == !arguments->new_cluster)
+    if (arguments->config && arguments->new_cluster)
         return wrong_usage("restore takes either --config FILE or --new-cluster DIR");
     if (arguments->new_cluster)
         return restore_into(arguments, NULL);
@@ -292,7 +290,7 @@ static int restore(struct arguments *arguments)
                         "changed. To continue, add --confirm\n");
         return EXIT_REFUSED;
     }
-    if (config_load(arguments->config, &config, &error) != ERROR_OK)
+    if (config_load(defaults_config_file(arguments->config), &config, &error) != ERROR_OK)
         return fail(&error);
     int code =
         config_check_user(&config, &error) != ERROR_OK ? fail(&error) : restore_into(arguments, &config);

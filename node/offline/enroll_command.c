@@ -16,6 +16,7 @@
 #include "base/disk.h"
 #include "base/exit_code.h"
 #include "base/file.h"
+#include "base/package_paths.h"
 #include "base/path.h"
 #include "base/schema/schema.h"
 #include "node/config.h"
@@ -467,7 +468,7 @@ static int run_init(struct arguments *arguments)
            arguments->dir);
     print_start(arguments);
     printf("\nThen make yourself its first admin:\n"
-           "  autonomyd admin-token | autonomy login --operator you@example.com\n\n");
+           "  sudo autonomyd admin-token | autonomy login --operator you@example.com\n\n");
     invitation_print_first(authority, arguments->name, url, wish_of(arguments));
     printf("\nKeep a copy of %s/" AUTHORITY_KEY " in a safe. With a backup, it brings the cluster back\n"
            "on new hosts, and those who use it believe it.\n",
@@ -547,7 +548,7 @@ static int run_permit(struct arguments *arguments)
 int enroll_command_main(int argc, char **argv)
 {
     struct arguments arguments = {
-        .dir = "/etc/autonomy", .data_dir = "/var/lib/autonomy", .api_port = 7101, .wire_port = 7201};
+        .dir = PACKAGE_CONFIG_DIR, .data_dir = PACKAGE_DATA_DIR, .api_port = 7101, .wire_port = 7201};
     char dir[PATH_TEXT_BYTES], data_dir[PATH_TEXT_BYTES], url[ADDRESS_BYTES_MAX];
     const int code = read_arguments(argc, argv, &arguments);
     if (code >= 0)

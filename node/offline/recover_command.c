@@ -1,13 +1,13 @@
 #include "node/offline/recover_command.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/exit_code.h"
 #include "base/logger.h"
 #include "node/config.h"
+#include "node/offline/defaults.h"
 #include "node/offline/rejoin_command.h"
 
 static int wrong_usage(const struct recover_command *self, const char *what)
@@ -31,7 +31,6 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
         ['c'] = &out->config, ['i'] = &out->cluster_id, ['o'] = &out->operator_name, ['r'] = &out->reason};
     int option;
     opterr = 0;
-    out->operator_name = getenv("AUTONOMY_OPERATOR");
     while ((option = getopt_long(argc, argv, "", options, NULL)) != -1) {
         if (option == 'h') {
             fputs(self->usage, stdout);
@@ -49,12 +48,12 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
     if (optind + 1 + self->takes_index != argc || strcmp(argv[optind], self->verb) != 0 ||
         (self->takes_index && (!parse_u64(argv[optind + 1], UINT64_MAX, &out->index) || out->index == 0)))
         return wrong_usage(self, self->missing);
-    if (!out->config)
-        return wrong_usage(self, "--config FILE is required");
+    out->config = defaults_config_file(out->config);
+    out->operator_name = defaults_operator(out->operator_name);
     const char *wrong = self->check_arguments(out);
     if (wrong)
         return wrong_usage(self, wrong);
-    if (!out->dry_run && (!out->operator_name || !out->operator_name[0]))
+    if (!out->dry_run && !out->operator_name)
         return wrong_usage(self, "--operator NAME is required; or set AUTONOMY_OPERATOR");
     return -1;
 }

@@ -13,31 +13,32 @@
 #include "node/backup/restore.h"
 #include "node/config.h"
 #include "node/membership/bootstrap_check.h"
+#include "node/offline/defaults.h"
 #include "node/offline/node_call.h"
 #include "node/split_brain/rejoin.h"
 
-static const char usage[] = "autonomyd recover rejoin: a node gives its state up and joins as a new member, "
-                            "such as after a restore on "
-                            "another node.\n"
-                            "\n"
-                            "Usage, on a host whose autonomyd is stopped, as the user that it runs as:\n"
-                            "  autonomyd recover rejoin URL --config FILE --confirm\n"
-                            "\n"
-                            "URL is that of a running node of the cluster to join. Log, state and audit "
-                            "trail move into archived-TIME in "
-                            "the\n"
-                            "data folder; nothing is deleted. The authority's key, backups and the "
-                            "configuration stay. Then start the "
-                            "node.\n"
-                            "\n"
-                            "Example:\n"
-                            "  sudo -u autonomy autonomyd recover rejoin https://n1.example.net:7101 \\\n"
-                            "    --config /etc/autonomy/autonomyd.yaml --confirm\n"
-                            "\n"
-                            "Exit codes: 0 done; 1 refused, the message says why; 2 wrong usage; 3 "
-                            "environment (data folder held: stop "
-                            "the\n"
-                            "node; URL doesn't answer).\n";
+static const char usage[] =
+    "autonomyd recover rejoin: a node gives its state up and joins as a new member, "
+    "such as after a restore on "
+    "another node.\n"
+    "\n"
+    "Usage, on a host whose autonomyd is stopped, as the user that it runs as:\n"
+    "  autonomyd recover rejoin URL --confirm\n"
+    "\n" DEFAULTS_CONFIG_HELP "\n"
+    "URL is that of a running node of the cluster to join. Log, state and audit "
+    "trail move into archived-TIME in "
+    "the\n"
+    "data folder; nothing is deleted. The authority's key, backups and the "
+    "configuration stay. Then start the "
+    "node.\n"
+    "\n"
+    "Example:\n"
+    "  sudo -u autonomy autonomyd recover rejoin https://n1.example.net:7101 --confirm\n"
+    "\n"
+    "Exit codes: 0 done; 1 refused, the message says why; 2 wrong usage; 3 "
+    "environment (data folder held: stop "
+    "the\n"
+    "node; URL doesn't answer).\n";
 
 struct arguments {
     const char *config;
@@ -72,8 +73,9 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
         else
             out->config = optarg;
     }
-    if (optind + 1 != argc || !out->config)
-        return wrong_usage("the URL of a node and --config FILE are required");
+    if (optind + 1 != argc)
+        return wrong_usage("the URL of a node is required");
+    out->config = defaults_config_file(out->config);
     const char *url = argv[optind];
     size_t length = strlen(url);
     if (length >= sizeof out->url || !utf8_valid(url, length) ||

@@ -13,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/package_paths.h"
 #include "tools/autonomy/audit_folder.h"
 #include "tools/autonomy/bundle.h"
 #include "tools/autonomy/redact.h"
@@ -54,11 +55,18 @@ static json_t *environment(void)
     return object;
 }
 
+/** Without the flag, the installed node's path is used if the user may read it. @return NULL: there is neither */
+static const char *path_or_installed(const struct bundle *self, const char *flag, const char *installed)
+{
+    const char *given = cli_value(self->cli, flag);
+    return given ? given : access(installed, R_OK) == 0 ? installed : NULL;
+}
+
 void collect_system(struct bundle *self)
 {
     struct utsname host = {0};
     struct sysinfo info = {0};
-    const char *folder = cli_value(self->cli, "audit-dir");
+    const char *folder = path_or_installed(self, "audit-dir", PACKAGE_AUDIT_DIR);
     json_t *disks = json_array();
     if (uname(&host) != 0 || sysinfo(&info) != 0) {
         json_decref(disks);
@@ -144,7 +152,7 @@ static const char *file_name(struct bundle *self, const char *folder, uint32_t n
 
 void collect_configuration(struct bundle *self)
 {
-    const char *node = cli_value(self->cli, "config-file");
+    const char *node = path_or_installed(self, "config-file", PACKAGE_CONFIG_FILE);
     const char *own = user_folder(&self->cli->arena, "XDG_CONFIG_HOME", ".config");
     if (node)
         put_text_file(self, "configuration", node, file_name(self, "configuration", 1, node),
@@ -189,7 +197,7 @@ void collect_logs(struct bundle *self)
 void collect_audit_folder(struct bundle *self)
 {
     static const char path[] = "audit/folder-tail.json";
-    const char *source = cli_value(self->cli, "audit-dir");
+    const char *source = path_or_installed(self, "audit-dir", PACKAGE_AUDIT_DIR);
     struct audit_folder *folder = NULL;
     struct audit_filter filter = {0};
     struct error error = {0};

@@ -12,10 +12,11 @@ import signal
 import subprocess
 
 from harness import BIN, ROOT, SECURE, Cluster, cli_env, curl_with_token, main
+from runbooks import in_a_checkout, unexplained_variables
 
 GENERATED = {"docs/reference/cli.md"}
 # On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
-MACHINES = {"docs/install.md", "docs/security.md"}
+MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md", "docs/runbooks/skip-entry.md"}
 # These start, test or stop a whole cluster of their own; tests/e2e/test_tools.py and test_bench.py run them, and the gate is tools/test.
 ELSEWHERE = re.compile(r"^\s*(tools/(up|down|test|soak|bench|chaos|sim|fuzz|drill|failing-calls)\b|\. run/env)")
 COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/examples/\S+) ")
@@ -67,9 +68,9 @@ def run_document(path):
     with Cluster(3) as cluster:
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", AUTONOMY_TIMEOUT="30s",
                    **cli_env(cluster))
-        env["AUTONOMY_CONFIG_FILE"] = str(cluster.nodes[0].config)
+        text = in_a_checkout("\n".join(script), cluster.nodes[0].data) if path.parent.name == "runbooks" else "\n".join(script)
         (cluster.folder / "docs").symlink_to(ROOT / "docs")  # for the examples
-        with subprocess.Popen(["bash", "-euo", "pipefail", "-c", curl_with_token(cluster, cli_env(cluster)) + "\n".join(script)], env=env, cwd=cluster.folder, text=True,
+        with subprocess.Popen(["bash", "-euo", "pipefail", "-c", curl_with_token(cluster, cli_env(cluster)) + text], env=env, cwd=cluster.folder, text=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as run:
             try:
                 output, errors = run.communicate(timeout=300)
@@ -80,6 +81,14 @@ def run_document(path):
                     pass
         assert run.returncode == 0, f"{path.name}: exit {run.returncode}\n{output[-2000:]}\n{errors[-3000:]}"
     return commands
+
+
+def test_pages_explain_the_variables_in_their_commands():
+    """A reader has neither the test's environment nor the page's comments."""
+    assert unexplained_variables('Set `A`.\n<!-- test: B=1 -->\n```sh\nC=1\necho "$A $B $C ${D//x/y}"\n```\n') == {"B", "D"}
+    pages = sorted((ROOT / "docs/runbooks").glob("*.md"))
+    found = {page.name: names for page in pages if (names := unexplained_variables(page.read_text()))}
+    assert pages and not found, found
 
 
 def test_every_command_in_the_documents_runs():

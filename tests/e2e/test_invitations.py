@@ -18,6 +18,7 @@ from released import releases, unpack  # noqa: E402
 
 Run = subprocess.CompletedProcess[str]
 RUNBOOK = (ROOT / "docs/runbooks/backup-restore.md").read_text()
+SUDO = "sudo -u autonomy "
 
 
 def autonomyd(*arguments: object, code: int | None = 0) -> Run:
@@ -149,10 +150,10 @@ def test_invitations_count_from_level_3() -> None:
 # --- the runbook ---
 
 def as_printed(begin: str, code: int = 0, **variables: object) -> Run:
-    """Runs the runbook's line that begins so."""
-    line = next(line for line in RUNBOOK.splitlines() if line.startswith(begin))
+    """Runs the runbook's line that begins so, for the node with the configuration AUTONOMY_CONFIG_FILE."""
+    line = next(line.removeprefix(SUDO) for line in RUNBOOK.splitlines() if line.startswith(SUDO + begin))
     words = [str(variables[word[1:]]) if word.startswith("$") else word for word in shlex.split(line)]
-    return autonomyd(*words[1:], code=code)
+    return autonomyd(*words[1:], "--config", variables["AUTONOMY_CONFIG_FILE"], code=code)
 
 
 def status_of(node: Node, token: str) -> int:

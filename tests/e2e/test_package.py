@@ -18,6 +18,9 @@ import threading
 
 from harness import BIN, ROOT, Skip, in_parallel, main, wait_for
 from machine import NO_SYSTEMD, Base, Machine, connect
+from released import releases
+from released_packages import NODE, install_unattended, released_package
+from runbooks import HOME, Shell, add_operator, follow_runbooks
 
 URL = "http://127.0.0.1:7101"
 CLI = {"AUTONOMY_ORCHESTRATOR_URL": URL, "AUTONOMY_OPERATOR": "tester@example.com", "AUTONOMY_ASSUME_YES": "1"}
@@ -44,7 +47,7 @@ def packages():
 @functools.cache
 def base():
     """One for all machines: each has a layer of its own over it."""
-    made = Base(packages()[0])
+    made = Base(packages()[0], more=("sudo", "dbus", "curl", "jq"))
     atexit.register(made.remove)
     return made
 
@@ -122,12 +125,12 @@ def test_package_holds_everything_and_nothing_of_the_build():
         subprocess.run(["dpkg-deb", "-R", str(packages()[0]), folder], check=True)
         root = pathlib.Path(folder)
         files = {"/" + str(p.relative_to(root)) for p in root.rglob("*") if p.is_file()}
-        wanted = {"/usr/bin/autonomy", "/usr/sbin/autonomyd", CONFIG, "/usr/lib/systemd/system/autonomyd.service", "/usr/share/man/man1/autonomy.1.gz",
+        wanted = {"/usr/bin/autonomy", "/usr/sbin/autonomyd", "/usr/share/autonomy/autonomyd.yaml", "/usr/lib/systemd/system/autonomyd.service", "/usr/share/man/man1/autonomy.1.gz",
                   "/usr/share/man/man8/autonomyd.8.gz", "/usr/share/bash-completion/completions/autonomy", "/usr/share/zsh/vendor-completions/_autonomy",
                   "/usr/share/fish/vendor_completions.d/autonomy.fish", "/usr/share/doc/autonomy/copyright", "/usr/share/doc/autonomy/changelog.gz",
                   "/usr/share/doc/autonomy/README.md", "/usr/share/doc/autonomy/docs/install.md"}
         assert wanted <= files, wanted - files
-        assert (root / "DEBIAN/conffiles").read_text().split() == [CONFIG]
+        assert not [name for name in files if name.startswith(("/etc/", "/DEBIAN/conffiles"))], "`autonomyd init` writes the settings"
         notes = (root / "usr/share/doc/autonomy/copyright").read_text()
         assert all(words in notes for words in ("Apache-2.0", "libraft", "LGPL-3", "libmicrohttpd", "LGPL-2.1")), notes
         for name in files:
@@ -178,6 +181,18 @@ def test_installed_upgraded_removed_and_purged_where_no_systemd_runs():
         check_gone(where)
         install(where, newer)
         assert where.run("ls", "-A", "/var/lib/autonomy").stdout == "", "a new life begins with an empty folder"
+
+
+def test_unattended_upgrade_from_the_last_release_keeps_what_init_wrote():
+    with machine("released", init=NO_SYSTEMD, prepared=True) as where:
+        install_unattended(where, released_package(releases()[-1], NODE))
+        where.run("autonomyd", "init", "--name", "n1", "--host", "127.0.0.1")
+        settings = where.path(CONFIG).read_text()
+        install_unattended(where, packages()[0])
+        assert where.path(CONFIG).read_text() == settings and where.run("dpkg", "--audit").stdout == ""
+        assert f"{CONFIG} is valid" in where.run("autonomyd", "--check-config").stdout
+        where.run("dpkg", "--purge", "autonomy")
+        check_gone(where)
 
 
 def flag_is_there(where):
@@ -296,12 +311,6 @@ def upgrade(where, newer):
 
 # --- three hosts: docs/install.md, with docs/security.md and docs/runbooks/upgrade.md before a node is taken out
 
-SUDO = """#!/bin/sh
-if [ "$1" = -u ]; then user=$2; shift 2; exec runuser -u "$user" -- "$@"; fi
-exec "$@"
-"""
-
-
 def blocks(page):
     """(hosts, commands before, the block, conditions after) of each sh block that says on which hosts it runs."""
     hosts, before, until, lines = None, [], [], None
@@ -355,22 +364,41 @@ class Writer(threading.Thread):
         self.join()
 
 
-def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
-    page, security, upgrade = list(blocks("install.md")), list(in_one_session(blocks("security.md"))), list(blocks("runbooks/upgrade.md"))
+def install_cluster(hosts):
+    """Follows install.md up to the removal of a node. @return the rest of the page"""
+    page = list(blocks("install.md"))
     join_at = next(i for i, (_, _, block, _) in enumerate(page) if "autonomyd join" in block)
     removal_at = next(i for i, (_, _, block, _) in enumerate(page) if "members remove" in block)
-    names = list(dict.fromkeys(re.findall(r"autonomy_\S+_amd64\.deb", "".join(block for _, _, block, _ in page + upgrade))))
-    assert len(page) >= 8 and len(security) >= 4 and len(names) == 2, (len(page), len(security), names)
+    assert len(page) >= 8, page
+    download(hosts, page, packages()[0])
+    follow(hosts, page[:join_at], at_once=True)
+    invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite", "--nodes", "2").stdout.replace("\\\n", " "))[0]
+    on, before, block, until = page[join_at]
+    block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
+    assert count == 1, block
+    follow(hosts, [(on, before, block, until)] + page[join_at + 1:removal_at], at_once=True)
+    return page[removal_at:]
+
+
+def download(hosts, page, package):
+    """Puts the package into the operator's home, under the name that the page uses."""
+    (name,) = set(re.findall(r"autonomy_\S+_amd64\.deb", "".join(block for _, _, block, _ in page)))
+    for host in hosts.values():
+        shutil.copy(package, host.path(f"{HOME}/{name}"))
+
+
+def test_the_runbooks_work_as_printed_on_installed_nodes():
     with three_hosts() as hosts:
-        for host in hosts.values():
-            for package, name in zip(packages(), names):
-                shutil.copy(package, host.path(f"/root/{name}"))
-        follow(hosts, page[:join_at], at_once=True)
-        invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite", "--nodes", "2").stdout.replace("\\\n", " "))[0]
-        on, before, block, until = page[join_at]
-        block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
-        assert count == 1, block
-        follow(hosts, [(on, before, block, until)] + page[join_at + 1:removal_at], at_once=True)
+        install_cluster(hosts)
+        follow_runbooks(hosts)
+
+
+def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
+    security, upgrade = list(blocks("security.md")), list(blocks("runbooks/upgrade.md"))
+    assert len(security) >= 4, security
+    with three_hosts() as hosts:
+        removal = install_cluster(hosts)
+        download(hosts, upgrade, packages()[1])
         pin = hosts["n1"].run("autonomyd", "pin").stdout
         follow(hosts, security)
         for host in hosts.values():  # the page ends with a renewal, which ends an admin token that is made before a node has switched
@@ -381,8 +409,8 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
         assert not writer.lost and len(writer.done) > 5, (writer.lost, len(writer.done))
         assert all(prop(host, "MainPID") not in ("0", ids[name]) for name, host in hosts.items()), "each node was restarted"
         for key in writer.done:
-            assert flag(hosts["n2"], key, {"HOME": "/root"}) == key, f"{key} was acknowledged"
-        follow(hosts, page[removal_at:])
+            assert flag(hosts["n2"], key, {"HOME": HOME}) == key, f"{key} was acknowledged"
+        follow(hosts, removal)
         check_gone(hosts["n3"])
 
 
@@ -392,41 +420,25 @@ def three_hosts():
         hosts = {name: stack.enter_context(machine(name, prepared=True)) for name in ("n1", "n2", "n3")}
         connect(list(hosts.values()), "example.net")
         for host in hosts.values():
-            host.path("/usr/bin/sudo").write_text(SUDO)
-            host.path("/usr/bin/sudo").chmod(0o755)
+            add_operator(host)
         yield hosts
 
 
-def in_one_session(page):
-    """What a block exports holds in the later ones, too."""
-    exported = ""
-    for on, before, block, until in page:
-        earlier, exported = exported, exported + "".join(f"{line}\n" for line in block.splitlines() if line.startswith("export "))
-        yield on, before, earlier + block, [exported + condition for condition in until]
-
-
 def follow(hosts, page, at_once=False):
-    def on_host(host, before, block, until):
+    shells = {name: Shell(host) for name, host in hosts.items()}
+
+    def on_host(name, before, block, until):
         for text in (*before, block):
-            ended = shell(host, text)
-            assert ended.returncode == 0, f"{host.name}: exit {ended.returncode}\n{text}\n{ended.stdout[-2000:]}\n{ended.stderr[-2000:]}"
+            shells[name].run(text)
         for condition in until:
-            wait_for(f"{host.name}: {condition}", lambda: shell(host, condition).returncode == 0)
+            shells[name].wait(condition)
 
     for on, before, block, until in page:
         if at_once:
-            in_parallel(len(on), lambda i: on_host(hosts[on[i]], before, block, until))
+            in_parallel(len(on), lambda i: on_host(on[i], before, block, until))
         else:
             for name in on:
-                on_host(hosts[name], before, block, until)
-
-
-# The page's commands as they stand, but on a busy machine a cluster may need longer than the 2 s that one tries by itself.
-PATIENT = "cd\nexport AUTONOMY_TIMEOUT=30s\n"
-
-
-def shell(host, text):
-    return host.run("bash", "-euo", "pipefail", "-c", PATIENT + text, check=False)
+                on_host(name, before, block, until)
 
 
 main(globals())

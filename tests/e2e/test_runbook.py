@@ -13,6 +13,7 @@ import tarfile
 import tempfile
 
 from harness import BIN, ROOT, cli_env, curl_with_token, free_base_port, main, wait_for
+from runbooks import in_a_checkout
 from small_disk import fill, small_disk
 
 PLAN = """plan_id: checkout-2.4.1
@@ -194,7 +195,7 @@ def test_the_page_about_full_disks_on_a_full_disk():
         curl = curl_with_token(cluster, cli_env(cluster))
 
         def run(script):
-            ended = subprocess.run(["bash", "-euo", "pipefail", "-c", curl + script], env=env, cwd=cluster.folder, capture_output=True, text=True,
+            ended = subprocess.run(["bash", "-euo", "pipefail", "-c", curl + in_a_checkout(script, node.data)], env=env, cwd=cluster.folder, capture_output=True, text=True,
                                    timeout=120, check=False, stdin=subprocess.DEVNULL)
             assert ended.returncode == 0, (script, ended)
             return ended.stdout

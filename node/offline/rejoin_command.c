@@ -18,27 +18,21 @@
 #include "node/split_brain/rejoin.h"
 
 static const char usage[] =
-    "autonomyd recover rejoin: a node gives its state up and joins as a new member, "
-    "such as after a restore on "
-    "another node.\n"
+    "autonomyd recover rejoin: a node gives its state up and joins as a new member, such as after a\n"
+    "restore on another node.\n"
     "\n"
     "Usage, on a host whose autonomyd is stopped, as the user that it runs as:\n"
     "  autonomyd recover rejoin URL --confirm\n"
     "\n" DEFAULTS_CONFIG_HELP "\n"
-    "URL is that of a running node of the cluster to join. Log, state and audit "
-    "trail move into archived-TIME in "
-    "the\n"
-    "data folder; nothing is deleted. The authority's key, backups and the "
-    "configuration stay. Then start the "
-    "node.\n"
+    "URL is that of a running node of the cluster to join. Log, state and audit trail move into\n"
+    "archived-TIME in the data folder; nothing is deleted. The authority's key, backups and the\n"
+    "configuration stay. Then start the node.\n"
     "\n"
     "Example:\n"
     "  sudo -u autonomy autonomyd recover rejoin https://n1.example.net:7101 --confirm\n"
     "\n"
-    "Exit codes: 0 done; 1 refused, the message says why; 2 wrong usage; 3 "
-    "environment (data folder held: stop "
-    "the\n"
-    "node; URL doesn't answer).\n";
+    "Exit codes: 0 done; 1 refused, the message says why; 2 wrong usage; 3 environment (data folder\n"
+    "held: stop the node; URL doesn't answer).\n";
 
 struct arguments {
     const char *config;

@@ -36,7 +36,8 @@ def released_package(release: pathlib.Path, name: str) -> pathlib.Path:
             cmake -B build -G Ninja -DCMAKE_BUILD_TYPE=None -DCMAKE_INSTALL_PREFIX=/usr -DAUTONOMY_SERVICE=ON -DAUTONOMY_TESTS=OFF
             cmake --build build --target {' '.join(TARGETS[name])}
             cd build && cpack --config {CPACK[name]}"""
-        built = subprocess.run(["bash", "-eo", "pipefail", "-c", script, "build", str(ROOT)], cwd=tree, capture_output=True, text=True, check=False)
+        built = subprocess.run(["bash", "-eo", "pipefail", "-c", script, "build", str(ROOT)], cwd=tree, capture_output=True, text=True,
+                               check=False)
         assert built.returncode == 0, built.stdout[-3000:] + built.stderr[-3000:]
         (made,) = pathlib.Path(tree, "build").glob("*.deb")
         pathlib.Path(shutil.copy(made, package.with_suffix(".new"))).rename(package)
@@ -51,5 +52,4 @@ def released_agent_packages() -> list[pathlib.Path]:
 def install_unattended(machine: Machine, package: pathlib.Path, *options: str, check: bool = True) -> "subprocess.CompletedProcess[str]":
     """Installs as `ssh HOST sudo apt install -y` does: there is no terminal, and no one answers questions."""
     shutil.copy(package, machine.path("/tmp"))
-    ended: "subprocess.CompletedProcess[str]" = machine.run("env", "-u", "DEBIAN_FRONTEND", "apt", "install", "-y", *options, f"/tmp/{package.name}", check=check)
-    return ended
+    return machine.run("env", "-u", "DEBIAN_FRONTEND", "apt", "install", "-y", *options, f"/tmp/{package.name}", check=check)

@@ -101,7 +101,8 @@ def make_n1_lead(hosts: Hosts) -> None:
     shell = Shell(hosts["n1"])
     for condition in (THREE_VOTERS, HEALTHY):
         shell.wait(condition)
-    shell.wait("autonomy ha status --output json | jq -e '.leader.holder_id == \"n1\"' || autonomy ha failover trigger --target-node n1 --reason test")
+    shell.wait("autonomy ha status --output json | jq -e '.leader.holder_id == \"n1\"' || "
+               "autonomy ha failover trigger --target-node n1 --reason test")
 
 
 def systemctl(hosts: Hosts, verb: str, *names: str) -> None:
@@ -162,15 +163,17 @@ def emergency_rollback(hosts: Hosts) -> None:
         page.run(shell, "3")
         page.run(shell, "4", 0)
         page.run(shell, "4", 1, code=1)
-        colleague.run("AUTONOMY_TOKEN=$(autonomy rbac token issue lead@example.com --reason test)")
+        colleague.run("export AUTONOMY_TOKEN=$(autonomy rbac token issue lead@example.com --reason test)")
         shell.run("autonomy rbac assign lead@example.com --role approver --reason test")
-        colleague.run("export AUTONOMY_TOKEN AUTONOMY_CA_FILE=~/.config/autonomy/authority.pem; " + re.findall(r"`(autonomy kill-switch approve .*?)`", page.text)[0])
+        colleague.run("export AUTONOMY_CA_FILE=~/.config/autonomy/authority.pem")
+        colleague.run(re.findall(r"`(autonomy kill-switch approve .*?)`", page.text)[0])
         for section in "578":
             page.run(shell, section)
 
 
 def skip_entry(hosts: Hosts) -> None:
-    """No entry crashes the packaged program, so the nodes are killed, and get the note that a crash leaves. test_skip_entry.py has real crashes."""
+    """No entry crashes the packaged program, so the nodes are killed, and get the note that a crash leaves.
+    test_skip_entry.py has real crashes."""
     shells = [Shell(host) for host in hosts.values()]
     shells[0].run("autonomy flags define doomed --type bool --default false --safe false --reason test")
     index = shells[0].run("autonomy audit query --resource doomed --output json | jq '[.. | .index? // empty][0]'").strip()

@@ -16,7 +16,8 @@ from runbooks import in_a_checkout, unexplained_variables
 
 GENERATED = {"docs/reference/cli.md"}
 # On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
-MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md", "docs/runbooks/skip-entry.md"}
+MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md",
+            "docs/runbooks/skip-entry.md"}
 # These start, test or stop a whole cluster of their own; tests/e2e/test_tools.py and test_bench.py run them, and the gate is tools/test.
 ELSEWHERE = re.compile(r"^\s*(tools/(up|down|test|soak|bench|chaos|sim|fuzz|drill|failing-calls)\b|\. run/env)")
 COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/examples/\S+) ")
@@ -68,9 +69,11 @@ def run_document(path):
     with Cluster(3) as cluster:
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", AUTONOMY_TIMEOUT="30s",
                    **cli_env(cluster))
-        text = in_a_checkout("\n".join(script), cluster.nodes[0].data) if path.parent.name == "runbooks" else "\n".join(script)
+        text = curl_with_token(cluster, cli_env(cluster)) + "\n".join(script)
+        if path.parent.name == "runbooks":
+            text = in_a_checkout(text, cluster.nodes[0].data)
         (cluster.folder / "docs").symlink_to(ROOT / "docs")  # for the examples
-        with subprocess.Popen(["bash", "-euo", "pipefail", "-c", curl_with_token(cluster, cli_env(cluster)) + text], env=env, cwd=cluster.folder, text=True,
+        with subprocess.Popen(["bash", "-euo", "pipefail", "-c", text], env=env, cwd=cluster.folder, text=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, start_new_session=True) as run:
             try:
                 output, errors = run.communicate(timeout=300)

@@ -195,8 +195,8 @@ def test_the_page_about_full_disks_on_a_full_disk():
         curl = curl_with_token(cluster, cli_env(cluster))
 
         def run(script):
-            ended = subprocess.run(["bash", "-euo", "pipefail", "-c", curl + in_a_checkout(script, node.data)], env=env, cwd=cluster.folder, capture_output=True, text=True,
-                                   timeout=120, check=False, stdin=subprocess.DEVNULL)
+            ended = subprocess.run(["bash", "-euo", "pipefail", "-c", curl + in_a_checkout(script, node.data)], env=env,
+                                   cwd=cluster.folder, capture_output=True, text=True, timeout=120, check=False, stdin=subprocess.DEVNULL)
             assert ended.returncode == 0, (script, ended)
             return ended.stdout
 

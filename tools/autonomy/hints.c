@@ -16,6 +16,7 @@
 
 #define DESCRIBE "autonomy rollout plan describe --plan-id {plan-id}"
 #define RECOVER  "autonomy rollout recover --plan-id {plan-id} --reason {reason} --strategy "
+#define CREATE   "to create a new plan, see: autonomy rollout plan create --help"
 #define RESET                                                                                                \
     "autonomy kill-switch reset {switch} --reason {reason} --approver SOMEBODY_ELSE --root-cause "           \
     "WHAT_IT_WAS"
@@ -28,8 +29,7 @@ static const struct {
     {"plan_not_found", "list the plans: autonomy rollout plan list"},
     {"stage_not_found", "see the plan's stages: " DESCRIBE},
     {"plan_exists", "see it: " DESCRIBE "; or choose another --plan-id"},
-    {"plan_terminal",
-     "a finished plan can't change; to create a new one, see: autonomy rollout plan create --help"},
+    {"plan_terminal", "to take its version off the hosts, roll it back: " RECOVER "rollback; " CREATE},
     {"plan_phase", "see its phase: " DESCRIBE},
     {"plan_activated", "hosts already run it; roll it back: " RECOVER "rollback"},
     {"stage_phase", "see each stage's phase: " DESCRIBE},
@@ -256,6 +256,14 @@ static bool lacks_quorum(const char *code)
            strcmp(code, "timeout") == 0;
 }
 
+static bool asks_for_rollback(struct cli *cli)
+{
+    const char *path = cli->command ? cli->command->path : "",
+               *strategy = cli->command ? cli_value(cli, "strategy") : NULL;
+    return strategy ? strcmp(strategy, "rollback") == 0
+                    : strcmp(path, "rollout undo") == 0 || strcmp(path, "rollback execute") == 0;
+}
+
 const char *hint_text(struct cli *cli, const char *code)
 {
     const char *at = hint_find(code), *local = lacks_quorum(code) ? hint_activate_locally(cli) : NULL;
@@ -264,6 +272,8 @@ const char *hint_text(struct cli *cli, const char *code)
         return local;
     if (!at)
         return NULL;
+    if (strcmp(code, "plan_terminal") == 0 && asks_for_rollback(cli))
+        return CREATE;
     if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))
         return "find the plan, and its phase: autonomy rollout plan list";
     bytes_init(&out, 0);

@@ -79,12 +79,34 @@ static void steps_hold_the_values_of_the_command_line(void **state)
     free(unknown);
 }
 
+/* Goal: cancelling a plan that has ended leads to its rollback, and a refused rollback doesn't lead to itself. */
+static void ended_plan_can_still_be_rolled_back(void **state)
+{
+    static const struct fake_reply reply = {409,
+                                            "{\"detail\":\"it is completed\",\"code\":\"plan_terminal\"}", 0};
+    const struct fake_reply replies[] = {reply, reply};
+    (void)state;
+    struct fake_server *server = fake_start(replies, 2);
+    struct ran cancel = run("rollout", "plan", "cancel", "p-7", "--reason=bad", "--operator=ann", "--yes",
+                            "--orchestrator-url", server->url, NULL);
+    struct ran again = run("rollout", "recover", "p-7", "rollback", "--reason=bad", "--operator=ann", "--yes",
+                           "--orchestrator-url", server->url, NULL);
+    fake_stop(server);
+    assert_non_null(
+        strstr(cancel.err, "autonomy rollout recover --plan-id p-7 --reason bad --strategy rollback"));
+    assert_non_null(strstr(again.err, "next: to create a new plan"));
+    ran_done(&cancel);
+    ran_done(&again);
+    fake_free(server);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(every_code_has_a_next_step, home_set_up, home_tear_down),
         cmocka_unit_test_setup_teardown(steps_hold_the_values_of_the_command_line, home_set_up,
                                         home_tear_down),
+        cmocka_unit_test_setup_teardown(ended_plan_can_still_be_rolled_back, home_set_up, home_tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

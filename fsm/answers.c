@@ -69,11 +69,20 @@ const struct schema plan_node_shape = SHAPE("plan node", node_fields);
 static const struct field node_page_fields[] = SHAPE_PAGE(plan_node_shape);
 const struct schema plan_node_page_shape = SHAPE("plan node page", node_page_fields);
 
+static const struct field destination_fields[] = {
+    SHAPE_TEXT("version"),
+    SHAPE_COUNT("hosts", .help = "that go or went there, or failed to"),
+};
+static const struct schema destination_shape = SHAPE("revert destination", destination_fields);
+
 static const struct field revert_fields[] = {
     SHAPE_WORD("state", revert_state_names),
     SHAPE_WORD("policy", revert_policy_names),
     SHAPE_WORD("pace", revert_pace_names),
-    SHAPE_TEXT("version", .help = "the version that nodes go back to", OR_NULL),
+    SHAPE_TEXT("version", .help = "the version that hosts go back to; null: there are several, or none",
+               OR_NULL),
+    SHAPE_LIST("destinations", destination_shape),
+    SHAPE_COUNT("unchecked", .help = "hosts of a large plan that `version` and `destinations` leave out"),
     SHAPE_COUNT("nodes"),
     SHAPE_COUNT("waiting"),
     SHAPE_COUNT("offered"),
@@ -117,6 +126,10 @@ static const struct field plan_fields[] = {
     SHAPE_TEXT("last_actor", OR_NULL),
     SHAPE_TEXT("last_reason", OR_NULL),
     SHAPE_COUNT("revision"),
+    SHAPE_TEXT("rollback_to",
+               .help = "where a rollback would take all hosts now; null: they differ, some would stay, or "
+                       "there are too many to check",
+               OR_NULL),
     SHAPE_STRUCT("monitor", summary_shape, OR_NULL),
     SHAPE_TEXT("subject", .help = "the artifact and its version"),
     SHAPE_TEXT("condition", .help = "its name in the table of docs/watching.md"),

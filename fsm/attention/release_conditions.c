@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/wanted.h"
@@ -16,6 +17,7 @@ struct release {
     const struct plan *plan;
     struct attention_time *time;
     struct arena *arena;
+    bool names_destination; /* it takes a look at hosts, and no row of the attention list needs it */
     struct finding found;
 };
 
@@ -242,6 +244,16 @@ static const char *say_by_whom(const struct release *self)
                : "automatically";
 }
 
+/* @return NULL: hosts didn't go back, or nobody asks where */
+static const char *say_destination(const struct release *self)
+{
+    if (!self->names_destination)
+        return NULL;
+    const struct destinations where = destinations_find(view_reader(self->view), self->plan, DESTINATIONS_ALL,
+                                                        DESTINATIONS_UNITS, self->arena);
+    return where.goes_forward ? NULL : destinations_versions(&where, self->arena);
+}
+
 static void find_at_rest(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -252,7 +264,7 @@ static void find_at_rest(struct release *self)
     }
     const bool is_kept = plan->revert.state == REVERT_KEPT;
     found->by = say_by_whom(self);
-    found->version = plan->revert.to != NULL ? plan->revert.to : plan->artifact.previous_version;
+    found->version = say_destination(self);
     found->count = is_kept ? plan_exposed(plan) : plan_sum(plan, NODE_REVERTED);
     found->condition = found->count == 0            ? RELEASE_WITHDRAWN
                        : is_kept                    ? RELEASE_KEPT
@@ -264,7 +276,10 @@ static void find_taken_back(struct release *self)
 {
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
-    const bool sends = plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
+    const bool is_undecided = plan->revert.state == REVERT_NO_TARGET && plan_exposed(plan) > 0 &&
+                              plan_round_waits(view_reader(self->view), plan->artifact.name);
+    const bool sends =
+        plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE || is_undecided;
     const bool must_leave = sends || plan->revert.state == REVERT_NO_TARGET;
     const uint64_t failed = plan_sum(plan, NODE_REVERT_FAILED);
     const uint64_t leaving = plan_sum(plan, NODE_REVERT_OFFERED) + (sends ? plan_exposed(plan) : 0);
@@ -287,10 +302,10 @@ static void find_taken_back(struct release *self)
     }
 }
 
-struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
-                            struct arena *arena)
+static struct finding find_condition(struct view *view, const struct plan *plan, struct attention_time *time,
+                                     struct arena *arena, bool names_destination)
 {
-    struct release self = {view, plan, time, arena, {.condition = RELEASE_DRAFT}};
+    struct release self = {view, plan, time, arena, names_destination, {.condition = RELEASE_DRAFT}};
     self.found.id = arena_printf(arena, "rollout/%s", plan->plan_id);
     self.found.subject = arena_printf(arena, "%s %s", plan->artifact.name, plan->artifact.version);
     self.found.since_ms = plan->created_ms;
@@ -311,6 +326,12 @@ struct finding release_find(struct view *view, const struct plan *plan, struct a
     return self.found;
 }
 
+struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
+                            struct arena *arena)
+{
+    return find_condition(view, plan, time, arena, true);
+}
+
 /* --- all plans --- */
 
 struct plan_walk {
@@ -324,7 +345,7 @@ struct plan_walk {
 
 static void report_plan(struct plan_walk *walk, const struct plan *plan)
 {
-    const struct finding finding = release_find(walk->view, plan, walk->time, &walk->arena);
+    const struct finding finding = find_condition(walk->view, plan, walk->time, &walk->arena, false);
     walk->under_way += plan->phase == PLAN_ACTIVE && !plan_halted(plan);
     walk->found(walk->context, &finding);
 }

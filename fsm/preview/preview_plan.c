@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fsm/preview/preview_internal.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/plan_share.h"
 #include "fsm/rollout/rollback.h"
 
@@ -367,15 +367,20 @@ static const struct {
     [EVENT_ROLLBACK] = {"Roll back", false, preview_tell_rollback},
 };
 
-/* What offers a version can be rolled back, if the plan says to what. */
+/* A change that offers a version can be undone if its hosts have a version to go back to. */
 static void say_way_back(struct telling *self, const struct plan *after)
 {
-    const char *version = plan_way_back(self->after, after, self->arena);
-    self->out->way_back = version != NULL ? WAY_BACK_OPEN : WAY_BACK_NONE;
-    if (version != NULL)
-        preview_say(self, "A rollback would lead to %s.", version);
-    else
+    const struct destinations where =
+        destinations_find(self->after, after, DESTINATIONS_IF_LATER, DESTINATIONS_UNITS_PREVIEW, self->arena);
+    const char *versions = destinations_versions(&where, self->arena);
+    self->out->way_back = versions != NULL && where.staying == 0 ? WAY_BACK_OPEN : WAY_BACK_NONE;
+    if (versions != NULL)
+        preview_say(self, "A rollback would lead to %s.", versions);
+    if (versions == NULL && after->artifact.previous_version == NULL)
         preview_say(self, "The plan names no previous version to roll back to.");
+    else if (self->out->way_back == WAY_BACK_NONE)
+        preview_say(self, "%s would have no version to go back to.",
+                    versions == NULL ? "Hosts" : preview_host_count(self->arena, where.staying));
 }
 
 void preview_tell_plan(struct telling *self)

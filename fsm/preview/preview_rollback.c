@@ -3,8 +3,8 @@
  *
  * The plan's counters say how many hosts run its version. Where they go is asked host by host, until UNDO_LOOKS_MAX. */
 #include "fsm/preview/preview_internal.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/seat.h"
-#include "fsm/rollout/undo.h"
 
 #define DESTINATIONS_NAMED_MAX 4u
 
@@ -53,9 +53,7 @@ static void follow_host(struct forecast *self, const struct plan_node *node, str
             count_host(self, node->node_id, undo_destination(&seats), silent);
     } else if (node->exposed || node->state != NODE_ACTIVATED) { /* else it is a host that was removed */
         const bool leaves = brings_hosts_back(plan) && (node->exposed || node->state == NODE_REVERT_OFFERED);
-        const char *to =
-            has_agent && plan->revert.to != NULL ? plan->revert.to : plan->artifact.previous_version;
-        count_host(self, node->node_id, leaves ? to : NULL, silent);
+        count_host(self, node->node_id, leaves ? destinations_named(plan, has_agent) : NULL, silent);
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor_internal.h"
 #include "fsm/rollout/plan_internal.h"
 
@@ -81,12 +82,20 @@ static bool roll_back(struct apply *apply, struct plan *plan, const char *reason
     return plan_recover_with(apply, plan, &request, &verdict);
 }
 
+static bool hosts_can_go_back(struct apply *apply, const struct plan *plan)
+{
+    if (apply->level < LEVEL_DESTINATIONS)
+        return text_given(plan->artifact.previous_version);
+    const struct destinations where =
+        destinations_find(apply_reader(apply), plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, apply->arena);
+    return where.moves != NULL || where.version != NULL;
+}
+
 static bool act_on_decision(struct apply *apply, struct plan *plan, const struct monitor *self,
                             const struct monitor_check *sums, const char **switched)
 {
     const struct monitor_watch *watch = &self->watch;
     const bool back = watch->phase == MONITOR_ROLLED_BACK;
-    const char *previous = plan->artifact.previous_version;
     const char *name =
         monitor_check_is_blind(sums)
             ? NULL /* flags of programs aren't changed for want of a measurement */
@@ -97,9 +106,9 @@ static bool act_on_decision(struct apply *apply, struct plan *plan, const struct
                           : arena_printf(apply->arena, "%s (version %s of %s, plan %s)", watch->reason,
                                          plan->artifact.version, plan->artifact.name, plan->plan_id);
     record_decision(apply, plan, self, sums,
-                    !back                   ? "escalated"
-                    : !text_given(previous) ? "failed" /* no host can go back */
-                                            : "executed",
+                    !back                            ? "escalated"
+                    : hosts_can_go_back(apply, plan) ? "executed"
+                                                     : "failed",
                     name);
     return switch_on(apply, name, why, switched) &&
            (back ? roll_back(apply, plan, watch->reason) : plan_pause(apply, plan, watch->reason, &verdict));

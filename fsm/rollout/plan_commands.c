@@ -135,7 +135,7 @@ static void begin_wave(struct apply *apply, struct plan *plan, struct plan_verdi
         }
         plan_wave_run(apply, open, &budget);
         plan_wave_follow(apply, open);
-        verdict->message = plan_revert_message(open, apply->arena);
+        verdict->message = plan_rollback_message(apply, open, verdict);
     }
     plan_lineup_close(apply, lineup);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/plan_target.h"
 #include "fsm/rollout/seat.h"
 
@@ -292,6 +293,8 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (plan->ran && !node->ran) /* as lower levels say it, by the state that it leaves now */
         node->ran = seat->changed = true;
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
+        if (seat->plan->level >= LEVEL_DESTINATIONS && node->ran && node->state != NODE_REVERTED)
+            node->version = self->seats.is.on; /* where the rollback has led */
         seat_move(self, seat, node->ran ? NODE_REVERTED : NODE_SUPERSEDED);
     } else if (wanted->why == WANTED_BY_HAND && by == plan) {
         seat_move(self, seat, NODE_FAILED);

@@ -291,12 +291,13 @@ uint64_t plan_still_since_ms(const struct plan *plan)
     return plan->level < 2 ? plan->moved_ms : plan_planned_until_ms(plan);
 }
 
-static void say_who_owes(const struct plan *plan, char *out, size_t out_bytes)
+void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes)
 {
     const uint64_t offered = plan_sum(plan, NODE_REVERT_OFFERED), waiting = plan_exposed(plan);
     snprintf(out, out_bytes,
-             "going back to version %s: %" PRIu64 " node%s not answered, %" PRIu64 " wait for the offer",
-             plan->artifact.previous_version, offered, offered == 1 ? " has" : "s have", waiting);
+             "going back%s%s: %" PRIu64 " node%s not answered, %" PRIu64 " wait for the offer",
+             to == NULL ? "" : " to version ", to == NULL ? "" : to, offered,
+             offered == 1 ? " has" : "s have", waiting);
 }
 
 void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes)
@@ -309,7 +310,7 @@ void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t 
         return;
     }
     if (plan->level >= 2 && plan->revert.state == REVERT_RUNNING) {
-        say_who_owes(plan, out, out_bytes);
+        plan_say_who_owes(plan, plan->artifact.previous_version, out, out_bytes);
         return;
     }
     if (stage->phase == STAGE_HALTED) {

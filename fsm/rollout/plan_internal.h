@@ -168,7 +168,9 @@ const struct plan_gate *stage_gate(const struct plan_stage *stage,
 uint64_t stage_open_ms(const struct plan_stage *stage, uint64_t now_ms); /* on its soak clock */
 /** When the soak ends if nothing stops its clock; 0: no soak, over already, or the clock stands. */
 uint64_t stage_soak_end_ms(const struct plan_stage *stage, uint64_t now_ms);
-/** What holds the plan up, in a sentence. */
+/** The hosts that a rollback waits for, in a sentence. @param to  their destination; NULL: unknown */
+void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes);
+/** What holds the plan up, in a sentence. For a rollback, use destinations_stuck_reason(). */
 void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes);
 
 /* --- plan_stage.c: opening, promoting, ending --- */
@@ -213,11 +215,13 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
 
 /* --- plan_verbs.c: what operators do. Each refuses and returns false, or does it and saves the plan --- */
 
+struct destinations;
 struct plan_verdict { /* what the answer says beside the plan */
     enum plan_phase previous_phase;
     bool already_halted, approved, promoted;
     const char *message;
-    const char *stage_id; /* of halt, approve */
+    const char *stage_id;                    /* of halt, approve */
+    const struct destinations *destinations; /* of a rollback, since LEVEL_DESTINATIONS */
 };
 /** Refuses when the table forbids it. */
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event);
@@ -231,6 +235,9 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
                        struct plan_verdict *verdict);
 bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,
                        struct plan_verdict *verdict);
+/** The message in the answer to a rollback. */
+const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
+                                  const struct plan_verdict *verdict);
 /** The answer's body: the members that all verbs share; the caller appends `more` pairs. */
 struct bytes *plan_answer(struct apply *apply, const struct plan *plan, const struct plan_verdict *verdict,
                           uint32_t more);
@@ -277,7 +284,7 @@ bool plan_hosts_ready(const struct plan *plan);
 /** Has it look through all of them again. @param failed_too  and offer its version to those that gave it up */
 void plan_hosts_again(struct apply *apply, struct plan *plan, bool failed_too);
 void plan_hosts_run(struct apply *apply, struct plan *plan, uint32_t *budget);
-/** The version that a rollback brings hosts to; NULL: it can't. */
+/** The version that a rollback brings hosts to at level 2; NULL: it can't. For any level, use destinations.h. */
 const char *plan_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
 
 /* --- plan_sweep.c: many nodes of a stage at once --- */
@@ -385,6 +392,8 @@ const char *plan_nobody(struct reader reader, const struct plan_target *target, 
 
 /** Decides what becomes of the nodes that have activated; nothing is offered yet. */
 void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan_recover *request);
+/** The plan names no previous version, but its hosts have a destination: it gets a wave. Since LEVEL_DESTINATIONS */
+void plan_revert_open_wave(struct plan *plan, uint64_t wave_seconds);
 /** Offers the previous version to as many nodes as `budget` allows and the pace asks for; notes when all have
  * answered. */
 void plan_wave_run(struct apply *apply, struct plan *plan, uint32_t *budget);
@@ -400,4 +409,9 @@ uint64_t plan_wave_limit_ms(const struct plan *plan);
 bool plan_node_silent(const struct plan *plan, const struct plan_node *node);
 /** How many nodes run the version that the plan took back, and aren't asked to leave it. */
 uint64_t plan_revert_stay(const struct plan *plan);
+const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying, struct arena *arena);
+/** @param reverted  the start of the sentence; NULL: no node had the version */
+const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, uint64_t waiting,
+                                 uint64_t staying, struct arena *arena);
+/** The message that levels 1 to 3 store in their answers; it may name the wrong version. Use destinations_message(). */
 const char *plan_revert_message(const struct plan *plan, struct arena *arena);

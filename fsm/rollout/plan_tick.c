@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/destinations.h"
 
 #define WAITS_BYTES 1024u
 
@@ -92,11 +92,16 @@ static void plan_stuck(struct apply *apply, struct plan *plan, uint64_t stuck_af
         return;
     }
     char waits[WAITS_BYTES], since[TIME_TEXT_BYTES];
-    plan_waits_for(plan, apply->time_ms, waits, sizeof waits);
+    const char *reason = waits;
+    if (apply->level < LEVEL_DESTINATIONS)
+        plan_waits_for(plan, apply->time_ms, waits, sizeof waits);
+    else
+        reason = destinations_stuck_reason(apply_reader(apply), plan, apply->time_ms, apply->arena);
     time_format(store_wall_ms(store_meta(apply->store), since_ms), since);
     plan_record(apply, plan, NULL, "rollout.stuck.detected", "detect", NULL, "phase",
                 plan_phase_names[plan->phase], "stage_id", plan_current_stage_id(plan), "stuck_since", since,
-                "stuck_reason", waits, "threshold_seconds", apply_number(apply, stuck_after_ms / 1000), NULL);
+                "stuck_reason", reason, "threshold_seconds", apply_number(apply, stuck_after_ms / 1000),
+                NULL);
     plan->stuck_recorded = true;
 }
 

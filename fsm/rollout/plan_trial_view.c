@@ -9,10 +9,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/shape.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan_draft.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_share.h"
+#include "fsm/rollout/wanted.h"
 
 #define TRIAL_ARENA_BYTES (16u * 1024u * 1024u)
 #define NAMED_MAX         10u /* nodes in a sentence */
@@ -260,6 +262,26 @@ static enum plan_phase first_phase(const struct plan *plan, bool publish)
     return plan->start_ms > plan->created_ms ? PLAN_PUBLISHED : PLAN_ACTIVE;
 }
 
+static void warn_about_rollback(struct trial *trial)
+{
+    const char *named = trial->plan->artifact.previous_version;
+    const struct destinations where =
+        destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
+                          DESTINATIONS_UNITS_PREVIEW, trial->arena);
+    const char *versions = destinations_versions(&where, trial->arena);
+    if (versions == NULL || where.staying > 0)
+        add_warning(trial,
+                    arena_printf(trial->arena,
+                                 "a rollback couldn't bring %shosts back: artifact.previous_version %s",
+                                 versions == NULL ? "" : "all ",
+                                 named == NULL ? "is missing" : "was withdrawn, or has failed on them"));
+    else if (named != NULL && !version_same(where.version, named))
+        add_warning(trial,
+                    arena_printf(trial->arena,
+                                 "a rollback would lead to %s, although artifact.previous_version is %s",
+                                 versions, named));
+}
+
 static json_t *trial_json(struct trial *trial, const struct plan_create *request)
 {
     const struct plan *plan = trial->plan;
@@ -267,8 +289,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     json_t *stages = json_array();
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(trial, i));
-    if (!text_given(plan->artifact.previous_version))
-        add_warning(trial, "a rollback couldn't bring hosts back: artifact.previous_version is missing");
+    warn_about_rollback(trial);
     if (plan->start_ms != 0)
         time_format(plan->start_ms, start);
     json_t *json =

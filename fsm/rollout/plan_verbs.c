@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/rollback.h"
 
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
@@ -291,18 +291,35 @@ static void roll_back(struct apply *apply, struct plan *plan, const struct plan_
     plan_revert_start(apply, plan, request);
 }
 
+/* Finds the destinations once for the record and the answer. Older plans may supply them where previous_version is missing. */
+static void find_destinations(struct apply *apply, struct plan *plan, uint64_t wave_seconds,
+                              struct plan_verdict *verdict)
+{
+    struct destinations *where = arena_new(apply->arena, sizeof *where);
+    *where = destinations_find(apply_reader(apply), plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, apply->arena);
+    verdict->destinations = where;
+    if (plan->revert.state == REVERT_NO_TARGET && where->leaving > 0)
+        plan_revert_open_wave(plan, wave_seconds);
+}
+
 static void record_recovery(struct apply *apply, struct plan *plan, const struct plan_recover *request,
                             const struct plan_verdict *verdict, const char *stage_id)
 {
     const bool rollback = request->strategy == RECOVER_ROLLBACK;
     const bool sends = plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
+    const struct destinations *where = verdict->destinations;
+    const char *version = rollback && sends ? plan->artifact.previous_version : NULL, *detail = NULL;
+    if (where != NULL && plan->revert.state != REVERT_KEPT) {
+        version = where->goes_forward ? NULL : where->version;
+        detail = destinations_detail(where, plan, apply->arena);
+    }
     plan_record(apply, plan, NULL, plan_event_info(EVENT_ROLLBACK)->event_name, "recover", request->reason,
                 "strategy", recover_strategy_names[request->strategy], "previous_phase",
                 plan_phase_names[verdict->previous_phase], "new_phase", plan_phase_names[plan->phase],
                 "stage_id", stage_id, "nodes", rollback ? apply_number(apply, plan->revert.nodes) : NULL,
                 "policy", rollback ? revert_policy_names[plan->revert.policy] : NULL, "pace",
-                rollback && sends ? revert_pace_names[plan->revert.pace] : NULL, "previous_version",
-                rollback && sends ? plan->artifact.previous_version : NULL, NULL);
+                rollback && sends ? revert_pace_names[plan->revert.pace] : NULL, "previous_version", version,
+                "destinations", detail, NULL);
 }
 
 static const char *cancelled_message(struct apply *apply, const struct plan *plan)
@@ -315,6 +332,18 @@ static const char *cancelled_message(struct apply *apply, const struct plan *pla
                                      count == 1 ? "goes" : "go");
 }
 
+const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
+                                  const struct plan_verdict *verdict)
+{
+    const struct destinations *where = verdict->destinations;
+    if (plan->phase == PLAN_CANCELLED && (where == NULL || where->leaving == 0))
+        return where == NULL || where->staying == 0
+                   ? cancelled_message(apply, plan)
+                   : plan_revert_say_wave(plan, NULL, 0, where->staying, apply->arena);
+    return where == NULL ? plan_revert_message(plan, apply->arena)
+                         : destinations_message(apply_reader(apply), plan, where, apply->arena);
+}
+
 bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,
                        struct plan_verdict *verdict)
 {
@@ -323,10 +352,14 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
         return false;
     note_actor(apply, plan, request->reason, verdict);
     const char *stage_id = plan_current_stage_id(plan);
+    const uint64_t wave_seconds =
+        request->wave_seconds != 0 ? request->wave_seconds : plan->revert.wave_seconds;
     if (request->strategy == RECOVER_ROLLBACK)
         roll_back(apply, plan, request);
     else
         plan_enter(apply, plan, event);
+    if (request->strategy == RECOVER_ROLLBACK && plan->level >= LEVEL_DESTINATIONS)
+        find_destinations(apply, plan, wave_seconds, verdict);
     plan_move(apply, plan);
     record_recovery(apply, plan, request, verdict, stage_id);
     if (request->strategy == RECOVER_RETRY) {
@@ -338,8 +371,7 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
     } else {
         uint32_t budget = plan->level < 2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
         plan_wave_run(apply, plan, &budget);
-        verdict->message = plan->phase == PLAN_CANCELLED ? cancelled_message(apply, plan)
-                                                         : plan_revert_message(plan, apply->arena);
+        verdict->message = plan_rollback_message(apply, plan, verdict);
     }
     plan_save(apply, plan);
     return true;

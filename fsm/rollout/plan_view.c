@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/json_text.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_view.h"
@@ -17,7 +18,6 @@
 #define VIEW_STUCK_MAX   1000u
 #define VIEW_SURVEYS_MAX 8u
 #define VIEW_LOOKS_MAX   20000u /* at nodes of plans that are stuck: 0.2 s */
-#define WAITS_BYTES      1024u
 
 static json_t *json_count(uint64_t count)
 {
@@ -98,24 +98,47 @@ static json_t *stage_json(struct view *view, const struct plan *plan, const stru
 
 /* --- one plan --- */
 
-static json_t *revert_json(const struct plan *plan, struct arena *arena)
+static json_t *destinations_json(const struct destinations *where)
 {
-    const struct plan_revert *revert = &plan->revert;
-    if (revert->state == REVERT_NONE)
+    json_t *list = json_array();
+    for (const struct undo_move *move = where->moves; move != NULL; move = move->next)
+        json_array_append_new(list,
+                              json_pack("{s:s, s:o}", "version", move->to, "hosts", json_count(move->hosts)));
+    return list;
+}
+
+static json_t *revert_json(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    if (plan->phase != PLAN_ROLLED_BACK && plan->phase != PLAN_CANCELLED)
         return json_null();
-    const bool sends = revert->state == REVERT_RUNNING || revert->state == REVERT_DONE;
-    return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:o, s:s}", "state",
-                     revert_state_names[revert->state], "policy", revert_policy_names[revert->policy], "pace",
-                     revert_pace_names[revert->pace], "version",
-                     json_of_text(sends ? plan->artifact.previous_version : NULL), "nodes",
-                     json_count(revert->nodes), "waiting", json_count(sends ? plan_exposed(plan) : 0),
-                     "offered", json_count(plan_sum(plan, NODE_REVERT_OFFERED)), "silent",
-                     json_count(plan->revert.silent), "reverted", json_count(plan_sum(plan, NODE_REVERTED)),
-                     "failed", json_count(plan_sum(plan, NODE_REVERT_FAILED)), "converged",
-                     revert->state == REVERT_DONE &&
-                         plan_sum(plan, NODE_REVERT_FAILED) + plan_revert_stay(plan) == 0,
-                     "started_at", json_of_time(revert->started_ms), "ended_at",
-                     json_of_time(revert->ended_ms), "message", plan_revert_message(plan, arena));
+    const struct destinations where =
+        destinations_find(reader, plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, arena);
+    const struct revert_progress progress = destinations_progress(reader, plan, &where);
+    const uint64_t failed = plan_sum(plan, NODE_REVERT_FAILED);
+    if (progress.state == REVERT_NONE)
+        return json_null();
+    const bool sends = progress.state == REVERT_RUNNING || progress.state == REVERT_DONE;
+    return json_pack(
+        "{s:s, s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:o, s:s}", "state",
+        revert_state_names[progress.state], "policy", revert_policy_names[progress.policy], "pace",
+        revert_pace_names[progress.pace], "version", json_of_text(sends ? where.version : NULL),
+        "destinations", destinations_json(&where), "unchecked", json_count(where.unchecked), "nodes",
+        json_count(progress.nodes), "waiting", json_count(progress.waiting), "offered",
+        json_count(plan_sum(plan, NODE_REVERT_OFFERED)), "silent", json_count(plan->revert.silent),
+        "reverted", json_count(plan_sum(plan, NODE_REVERTED)), "failed", json_count(failed), "converged",
+        progress.state == REVERT_DONE && failed + progress.staying == 0, "started_at",
+        json_of_time(plan->revert.started_ms), "ended_at", json_of_time(progress.ended_ms), "message",
+        destinations_message(reader, plan, &where, arena));
+}
+
+/* @return NULL: a rollback wouldn't take all hosts to one version, or there are too many to check */
+static const char *find_rollback_to(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    if (!plan->started)
+        return NULL;
+    const struct destinations where =
+        destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, arena);
+    return where.staying + where.unchecked == 0 ? where.version : NULL;
 }
 
 static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t now_ms, bool with_nodes,
@@ -132,14 +155,17 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
         "plan_id", plan->plan_id, "phase", plan_phase_names[plan->phase], "halted", plan_halted(plan),
         "current_stage_id", json_of_text(plan_current_stage_id(plan)), "artifact",
         schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "nodes", nodes,
-        "nodes_total", json_count(plan->node_count), "nodes_cut", more, "revert", revert_json(plan, arena),
-        "created_at", json_of_time(plan->created_ms), "created_by", json_of_text(plan->created_by),
-        "updated_at", json_of_time(plan->updated_ms), "published_at", json_of_time(plan->published_ms),
-        "start_at", json_of_time(plan->start_ms), "ended_at", json_of_time(plan->ended_ms), "reason",
-        json_of_text(plan->reason), "last_actor", json_of_text(plan->last_actor), "last_reason",
-        json_of_text(plan->last_reason), "revision", json_count(plan->revision));
+        "nodes_total", json_count(plan->node_count), "nodes_cut", more, "revert",
+        revert_json(view_reader(view), plan, arena), "created_at", json_of_time(plan->created_ms),
+        "created_by", json_of_text(plan->created_by), "updated_at", json_of_time(plan->updated_ms),
+        "published_at", json_of_time(plan->published_ms), "start_at", json_of_time(plan->start_ms),
+        "ended_at", json_of_time(plan->ended_ms), "reason", json_of_text(plan->reason), "last_actor",
+        json_of_text(plan->last_actor), "last_reason", json_of_text(plan->last_reason), "revision",
+        json_count(plan->revision));
     if (view_shown(view, object, "plan", plan->plan_id) == NULL)
         return NULL;
+    json_object_set_new(object, "rollback_to",
+                        json_of_text(find_rollback_to(view_reader(view), plan, arena)));
     json_object_set_new(object, "monitor", monitor_summary(view, plan, arena));
     return object;
 }
@@ -287,8 +313,7 @@ struct stuck_walk {
 
 static json_t *stuck_row(struct stuck_walk *walk, const struct plan *plan, struct arena *arena)
 {
-    char waits[WAITS_BYTES];
-    plan_waits_for(plan, walk->now_ms, waits, sizeof waits);
+    const char *waits = destinations_stuck_reason(view_reader(walk->view), plan, walk->now_ms, arena);
     const char *reason = waits, *names = plan_awaited_names(walk->view, plan, &walk->looks, arena);
     if (names != NULL)
         reason = arena_printf(arena, "%s; no answer yet from %s", waits, names);

@@ -1,5 +1,5 @@
-/* The revert wave: after a rollback every node that had activated the artifact is offered the version that
- * the plan names to return to.
+/* The revert wave: after a rollback every node that had activated the artifact is offered its destination
+ * (destinations.h).
  *
  * Key 'N' lists these nodes by stage; a node leaves it with its offer, so the list is the wave's own queue,
  * and one entry takes no more of it than its budget. The rest stays due, and ticks go on with it. */
@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/destinations.h"
 
 void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
@@ -33,6 +33,14 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
     plan->revert.wave_seconds =
         request->wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : request->wave_seconds;
     plan->revert.to = plan_way_back(apply_reader(apply), plan, plan->arena);
+}
+
+void plan_revert_open_wave(struct plan *plan, uint64_t wave_seconds)
+{
+    plan->revert.state = REVERT_RUNNING;
+    plan->revert.policy = REVERT_PREVIOUS;
+    plan->revert.ended_ms = 0;
+    plan->revert.wave_seconds = wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : wave_seconds;
 }
 
 /* The wave visits stages in their order, and last the nodes that are in none. @return false past the last */
@@ -143,6 +151,18 @@ static void forget_host(struct apply *apply, struct plan *plan, const char *host
     plan_node_save(apply, plan, &node);
 }
 
+/* A node without an agent knows only previous_version. Since LEVEL_DESTINATIONS a plan may have a wave without one. */
+static void offer_previous(struct apply *apply, struct plan *plan, struct plan_node *node)
+{
+    if (text_given(plan->artifact.previous_version)) {
+        plan_node_move(apply, plan, node, NODE_REVERT_OFFERED);
+        return;
+    }
+    plan_node_count(apply, plan, node, NODE_REVERT_FAILED);
+    plan_node_expose(apply, plan, node, false);
+    node->detail = "the plan names no previous version, and the host has no agent";
+}
+
 /* @return what it cost */
 static uint32_t offer_one(struct apply *apply, struct plan *plan, const char *node_id)
 {
@@ -156,7 +176,7 @@ static uint32_t offer_one(struct apply *apply, struct plan *plan, const char *no
         if (plan_lineup_find(apply->lineup, plan->plan_id) != plan)
             forget_host(apply, plan, node_id);
     } else if (plan_node_read(apply_reader(apply), plan, node_id, apply->arena, &node)) {
-        plan_node_move(apply, plan, &node, NODE_REVERT_OFFERED);
+        offer_previous(apply, plan, &node);
         plan_node_save(apply, plan, &node);
         cost = plan->level < 2 ? 1 : plan_node_cost(&node);
     } /* else after a read error, which the store keeps */
@@ -231,6 +251,11 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
     struct plan_revert *revert = &plan->revert;
     const uint64_t concerned = plan_exposed(plan) + plan_sum(plan, NODE_REVERT_OFFERED) +
                                plan_sum(plan, NODE_REVERTED) + plan_sum(plan, NODE_REVERT_FAILED);
+    if (plan->level >= LEVEL_DESTINATIONS && revert->state == REVERT_NO_TARGET &&
+        plan_sum(plan, NODE_REVERT_OFFERED) > 0) {
+        revert->pace = REVERT_IMMEDIATE; /* hosts have begun to leave without a wave */
+        plan_revert_open_wave(plan, 0);
+    }
     if (revert->state != REVERT_RUNNING && revert->state != REVERT_DONE)
         return;
     revert->nodes =
@@ -248,38 +273,52 @@ uint64_t plan_revert_stay(const struct plan *plan)
     return plan->level < LEVEL_WANTED || running < waiting ? 0 : running - waiting;
 }
 
-static const char *say_who_stays(const struct plan *plan, struct arena *arena)
+static const char *say_who_stays(const struct plan *plan, uint64_t count, struct arena *arena)
 {
-    const uint64_t count = plan_revert_stay(plan);
     return count == 0
                ? ""
                : arena_printf(arena, "; %" PRIu64 " stay%s on version %s, by hand or for want of another one",
                               count, count == 1 ? "s" : "", plan->artifact.version);
 }
 
+const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying, struct arena *arena)
+{
+    return arena_printf(
+        arena, "the plan names no artifact.previous_version, so version %s stays on %" PRIu64 " node%s",
+        plan->artifact.version, PLAN_NODES(staying));
+}
+
+const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, uint64_t waiting,
+                                 uint64_t staying, struct arena *arena)
+{
+    const char *stay = say_who_stays(plan, staying, arena);
+    if (reverted == NULL)
+        return arena_printf(arena, "no node had activated the artifact%s", stay);
+    return arena_printf(
+        arena, "%s; %" PRIu64 " have not answered yet, %" PRIu64 " wait for the offer, %" PRIu64 " failed%s",
+        reverted, plan_sum(plan, NODE_REVERT_OFFERED), waiting, plan_sum(plan, NODE_REVERT_FAILED), stay);
+}
+
 const char *plan_revert_message(const struct plan *plan, struct arena *arena)
 {
     const struct plan_revert *revert = &plan->revert;
-    const uint64_t waiting = plan_exposed(plan), offered = plan_sum(plan, NODE_REVERT_OFFERED);
-    const uint64_t reverted = plan_sum(plan, NODE_REVERTED), broken = plan_sum(plan, NODE_REVERT_FAILED);
+    const uint64_t waiting = plan_exposed(plan);
+    const char *reverted = NULL;
     switch ((enum revert_state)revert->state) {
     case REVERT_KEPT:
         return arena_printf(arena, "version %s stays on %" PRIu64 " node%s, as asked for",
                             plan->artifact.version, PLAN_NODES(waiting));
     case REVERT_NO_TARGET:
         return arena_printf(
-            arena, "the plan names no artifact.previous_version, so version %s stays on %" PRIu64 " node%s%s",
-            plan->artifact.version, PLAN_NODES(waiting),
+            arena, "%s%s", plan_revert_say_no_target(plan, waiting, arena),
             plan->level < LEVEL_WANTED ? "" : ", but for hosts that an older plan has another one for");
     case REVERT_RUNNING:
     case REVERT_DONE:
-        if (revert->nodes == 0)
-            return arena_printf(arena, "no node had activated the artifact%s", say_who_stays(plan, arena));
-        return arena_printf(arena,
-                            "version %s is back on %" PRIu64 " of %" PRIu64 " node%s; %" PRIu64
-                            " have not answered yet, %" PRIu64 " wait for the offer, %" PRIu64 " failed%s",
-                            plan->artifact.previous_version, reverted, PLAN_NODES(revert->nodes), offered,
-                            waiting, broken, say_who_stays(plan, arena));
+        if (revert->nodes > 0)
+            reverted = arena_printf(arena, "version %s is back on %" PRIu64 " of %" PRIu64 " node%s",
+                                    plan->artifact.previous_version, plan_sum(plan, NODE_REVERTED),
+                                    PLAN_NODES(revert->nodes));
+        return plan_revert_say_wave(plan, reverted, waiting, plan_revert_stay(plan), arena);
     case REVERT_NONE:
         break;
     }

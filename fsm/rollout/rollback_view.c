@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/plan_view.h"
 #include "fsm/rollout/rollback.h"
 
@@ -55,19 +55,23 @@ static uint64_t nodes_affected(const struct plan *plan, enum plan_event event)
     return 0;
 }
 
-static const char *plan_message(const struct plan *plan, enum plan_event event, struct arena *arena)
+static const char *say_rollback(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    const uint64_t exposed = nodes_to_revert(plan);
-    if (event == EVENT_ROLLBACK && exposed > 0 && plan->artifact.previous_version == NULL)
-        return arena_printf(
-            arena, "version %s would stay on %" PRIu64 " host%s: the plan names no artifact.previous_version",
-            plan->artifact.version, PLAN_NODES(exposed));
-    if (event == EVENT_ROLLBACK && exposed > 0)
-        return arena_printf(arena, "version %s would be offered to %" PRIu64 " host%s",
-                            plan->artifact.previous_version, PLAN_NODES(exposed));
-    if (event == EVENT_ROLLBACK)
+    const struct destinations where =
+        destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_PREVIEW, arena);
+    const char *detail = destinations_detail(&where, plan, arena);
+    if (where.leaving + where.staying + where.unchecked == 0)
         return "no host has activated the artifact";
-    return NULL;
+    if (where.leaving + where.unchecked == 0)
+        return arena_printf(arena, "version %s would stay on %" PRIu64 " host%s: %s", plan->artifact.version,
+                            PLAN_NODES(where.staying),
+                            plan->artifact.previous_version == NULL
+                                ? "the plan names no artifact.previous_version"
+                                : "there is no version to go back to, or another plan has the same one");
+    if (detail != NULL)
+        return arena_printf(arena, "the destinations would be: %s", detail);
+    return arena_printf(arena, "version %s would be offered to %" PRIu64 " host%s", where.version,
+                        PLAN_NODES(where.leaving));
 }
 
 /* What every preview says of the choice, and after it what only this one does. Takes `more`. */
@@ -105,9 +109,10 @@ static json_t *plan_json(struct view *view, const struct plan *plan, const struc
                      plan_phase_names[allowed ? phase_after(plan, event, view_wall_ms(view)) : plan->phase],
                      "current_stage_id", plan_current_stage_id(plan), "stage_id", resource->stage_id,
                      "nodes_affected", (json_int_t)(allowed ? nodes_affected(plan, event) : 0), "message",
-                     is_too_old ? NULL : plan_message(plan, event, arena), "allowed", allowed, "code",
-                     allowed ? NULL : result_name(code), "refusal", allowed ? NULL : why, "preview_token",
-                     allowed ? token : NULL);
+                     is_too_old || event != EVENT_ROLLBACK ? NULL
+                                                           : say_rollback(view_reader(view), plan, arena),
+                     "allowed", allowed, "code", allowed ? NULL : result_name(code), "refusal",
+                     allowed ? NULL : why, "preview_token", allowed ? token : NULL);
 }
 
 static enum error_code wrong_form(const struct rollback_choice *choice, struct error *error)

@@ -15,7 +15,7 @@ static const struct rollback_target targets[] = {
      .orchestrated = true,
      .resource = "PLAN_ID",
      .strategies = {{"rollback", SAFETY_TERMINAL, false, true,
-                     "ends the plan as rolled_back and offers the previous version to every host that had "
+                     "ends the plan as rolled_back and offers an earlier version to every host that had "
                      "activated it"},
                     {"retry", SAFETY_REVERSIBLE, true, true,
                      "offers the version again to hosts that left it or gave it up, and looks at the gates"},
@@ -24,7 +24,7 @@ static const struct rollback_target targets[] = {
                             "a published or active plan has to end before it reaches more hosts",
                             "a plan is still stopped although the cause is gone (retry)"},
      .limitations = {"a plan that is rolled_back or cancelled stays that way; make a new plan",
-                     "hosts are brought back only when the plan names artifact.previous_version",
+                     "a host needs artifact.previous_version to go back to, or an agent and an older plan",
                      "a host that can't be reached keeps its version until it reports again",
                      "cancel is refused while a host runs the plan's version; use rollback"}},
     {.object = ROLLBACK_STAGE,

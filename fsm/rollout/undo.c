@@ -237,8 +237,7 @@ void undo_add_move(struct undo *self, const char *from, const char *to)
     (*at)->hosts++;
 }
 
-/* As a rollback does it now. */
-static void take_back(const struct plan *plan, struct wanted_plan *seen)
+void undo_take_back(const struct plan *plan, struct wanted_plan *seen)
 {
     if (plan_ends_anew(plan))
         seen->ended_ms = UINT64_MAX;
@@ -288,7 +287,7 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
         return true;
     for (uint32_t i = 0; i < self->count; i++)
         if (self->all[i].is_meant)
-            take_back(self->all[i].plan, &seats.plans[i]);
+            undo_take_back(self->all[i].plan, &seats.plans[i]);
     undo_add_move(self, seats.is.on, undo_destination(&seats));
     return true;
 }

@@ -6,6 +6,7 @@
 #define UNDO_LOOKS_MAX 50000u /* hosts, each times the plans: well below a second */
 
 struct seats;
+struct wanted_plan;
 
 struct undo_plan {
     const struct plan *plan;
@@ -51,6 +52,8 @@ void undo_look(struct undo *self);
 /** Finds out what is taken back, and where hosts go then.
  * @param version  NULL: the one that most hosts run */
 void undo_find(struct undo *self, const char *version);
+/** Changes a host's view of the plan as a rollback would change it now. */
+void undo_take_back(const struct plan *plan, struct wanted_plan *seen);
 /** The version that a host ends up on, by the plans as its seats have them. @return NULL: it stays */
 const char *undo_destination(const struct seats *seats);
 /** Counts one more host. @param to  NULL: it stays */

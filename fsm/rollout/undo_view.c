@@ -4,7 +4,7 @@
 #include "base/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
-#include "fsm/rollout/undo.h"
+#include "fsm/rollout/destinations.h"
 #include "fsm/rollout/wanted.h"
 
 static json_t *plans_json(const struct undo *self)
@@ -37,6 +37,13 @@ static json_t *choices_json(const struct undo *self)
     return choices;
 }
 
+static const char *say_progress(const struct undo *self, const struct plan *plan)
+{
+    const struct destinations where =
+        destinations_find(self->reader, plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, self->arena);
+    return destinations_message(self->reader, plan, &where, self->arena);
+}
+
 static json_t *taken_back_json(const struct undo *self, const char *asked)
 {
     json_t *plans = json_array();
@@ -44,12 +51,11 @@ static json_t *taken_back_json(const struct undo *self, const char *asked)
         const struct undo_plan *plan = &self->all[i];
         const uint64_t left = plan_exposed(plan->plan) + plan_sum(plan->plan, NODE_REVERT_OFFERED);
         if (plan->goes_on || plan == self->last || (plan->ended && version_same(plan->version, asked)))
-            json_array_append_new(plans,
-                                  json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s}", "plan_id",
-                                            plan->plan->plan_id, "version", plan->version, "by",
-                                            undo_actor(plan), "at", json_of_time(undo_taken_back_ms(plan)),
-                                            "goes_on", (int)plan->goes_on, "hosts_left", (json_int_t)left,
-                                            "message", plan_revert_message(plan->plan, self->arena)));
+            json_array_append_new(
+                plans, json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s}", "plan_id", plan->plan->plan_id,
+                                 "version", plan->version, "by", undo_actor(plan), "at",
+                                 json_of_time(undo_taken_back_ms(plan)), "goes_on", (int)plan->goes_on,
+                                 "hosts_left", (json_int_t)left, "message", say_progress(self, plan->plan)));
     }
     return plans;
 }

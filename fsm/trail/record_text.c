@@ -42,7 +42,7 @@ static const struct sentence {
     {"rollout.stage.promoted", NULL, STAGE " has passed its gates"},
     {"rollout.stage.halted", NULL, PLAN " was halted[ in stage {stage}]" WHY},
     {"rollout.gate.approved", NULL, STAGE " was approved" WHY},
-    {"rollout.recovered", "strategy=rollback", PLAN " was rolled back[ to {previous_version}]" WHY},
+    {"rollout.recovered", "strategy=rollback", PLAN " was rolled back[ to {previous_version}][ ({destinations})]" WHY},
     {"rollout.recovered", "strategy=retry", PLAN " was retried" WHY},
     {"rollout.recovered", NULL, PLAN " skips[ stage {stage_id}]" WHY},
     {"rollout.stuck.detected", NULL, PLAN " has not moved since {stuck_since} UTC[: {stuck_reason}]"},

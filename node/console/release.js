@@ -30,7 +30,7 @@ function deeds(plan) {
   const why = plan.rank ? sentence : `${plan.subject} is taken back`, failed = sum(stages, "failed") > 0;
   const offer = (label, verb, deed) => button(label, () => sheet({ path: `${path`/v1/rollouts/${id}`}/${verb}`, ...deed }), deed.exposes && "exposes");
   const waits = stage?.stage_phase === "open" && stage.gates.some(gate => gate.kind === "manual" && !gate.passed);
-  const target = artifact.previous_version ? `Roll back to ${artifact.previous_version}…` : "Roll back…";
+  const target = plan.rollback_to ? `Roll back to ${plan.rollback_to}…` : "Roll back…";
   return [
     (runs || phase === "completed" || (phase === "rolled_back" && !goesBackAtOnce(plan))) && button(target, () => rollBack(id, why), "safer"),
     runs && !halted && offer("Halt…", "halt", { why: plan.rank && sentence, done: `${plan.subject} is halted` }),

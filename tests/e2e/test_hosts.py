@@ -2,6 +2,7 @@
 """What a plan decides arrives on the hosts, and nobody who was cut off brings a bad version back."""
 import os
 import pathlib
+import json
 import shlex
 import threading
 import time
@@ -79,6 +80,22 @@ def test_undo_takes_back_what_hosts_run() -> None:
         again, = undo("oncall@example.com took 3 back at ")
         cli(env, *shlex.split(again)[1:])
         wait_for("all back on version 1", lambda: fleet.on("1") == 8)
+
+
+def test_watch_waits_for_hosts_that_return_to_an_older_plan() -> None:
+    """The plan names no previous version."""
+    with Cluster(1) as cluster, Fleet(cluster, 4) as fleet:
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
+        for version in "23":
+            publish(cluster, f"p{version}", version, "")
+            wait_for("all on the version", lambda: cluster.wait_leader().ask("GET", f"/v1/rollouts/p{version}").json()["phase"] == "completed"
+                     and fleet.on(version) == 4)
+        kept = cli(env, "rollout", "recover", "p3", "rollback", "--policy", "keep", "--dry-run", "--output", "json")
+        assert json.loads(kept.stdout)["message"] == "hosts would keep what they run", kept
+        act(cluster, "p3/recover", strategy="rollback")
+        last = cli(env, "rollout", "plan", "describe", "p3", "--watch", "--output", "json").stdout.splitlines()[-1]
+        revert = json.loads(last)["revert"]
+        assert fleet.on("2") == 4 and revert["converged"] and revert["version"] == "2", revert
 
 
 def test_cut_off_node_activates_nothing() -> None:

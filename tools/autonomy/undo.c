@@ -66,12 +66,15 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     }
     if (json_array_size(older) > 0)
         json_object_set(first, "older_plans", older);
+    if (exit == CLI_DONE &&
+        json_array_size(older) > 0) /* the first answer didn't know of the other rollbacks */
+        json_object_set_new(first, "message", json_string(arena_printf(&cli->arena, "this %s", effect)));
     json_decref(older);
     if (first != NULL)
         (void)answer_print(cli, CLI_DONE, first);
-    if (exit == CLI_DONE && !cli->json)
+    for (size_t i = 0; exit == CLI_DONE && !cli->json && i < json_array_size(plans); i++)
         hint_say(cli, "watch the hosts go back: autonomy rollout plan describe --plan-id %s --watch",
-                 json_string_value(json_array_get(plans, 0)));
+                 json_string_value(json_array_get(plans, i)));
     return exit;
 }
 
@@ -97,12 +100,16 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
         return no_way_back(cli, artifact, plan_id,
                            arena_printf(&cli->arena, "plan %s has no previous version of %s to return to",
                                         plan_id, artifact));
+    const json_t *known = json_object_get(plan, "rollback_to"); /* older nodes lack it */
+    const char *to = known == NULL           ? previous
+                     : json_is_string(known) ? member_text(cli, plan, "rollback_to")
+                                             : "an earlier version";
     const char *effect =
         arena_printf(&cli->arena,
                      "rolls back plan %s (%s): %s goes from %s to %s on %lld host%s, and on %lld more "
                      "that may be installing it",
                      plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
-                     previous, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
+                     to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
     if (cli_on(cli, "dry-run")) {
         fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
         return CLI_DONE;

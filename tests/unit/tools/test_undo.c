@@ -75,6 +75,18 @@ static void dry_run_only_tells(void **state)
     ran_done(&ran);
 }
 
+/* Goal: the destination comes from the node, which may know that previous_version was withdrawn. */
+static void dry_run_names_the_real_destination(void **state)
+{
+    static const struct fake_reply replies[] = {
+        {200, PLAN("completed", "\"9\"", "null, \"rollback_to\": \"8\""), FAKE_ANSWER}, UNKNOWN};
+    struct ran ran;
+    (void)state;
+    fake_free(undo(replies, 2, "--dry-run", &ran));
+    assert_non_null(strstr(ran.out, "web goes from 10 to 8 on 7 hosts"));
+    ran_done(&ran);
+}
+
 /* Goal: a plan that is rolled back already is shown with how far that is.
  * Method: one whose nodes have not all answered. */
 static void second_time_shows_how_far_it_is(void **state)
@@ -153,6 +165,7 @@ static void all_plans_are_rolled_back(void **state)
     json_t *answer = json_loads(ran.out, 0, NULL);
     assert_string_equal(json_string_value(json_object_get(answer, "plan_id")), "p3b");
     assert_int_equal(json_array_size(json_object_get(answer, "older_plans")), 1);
+    assert_non_null(strstr(json_string_value(json_object_get(answer, "message")), "90 hosts go from 3 to 2"));
     json_decref(answer);
     fake_free(server);
     ran_done(&ran);
@@ -243,6 +256,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(newest_plan_is_rolled_back),
         TEST(dry_run_only_tells),
+        TEST(dry_run_names_the_real_destination),
         TEST(second_time_shows_how_far_it_is),
         TEST(no_previous_version_is_refused),
         TEST(other_version_needs_its_plan),

@@ -1,5 +1,5 @@
 /* Drafts: trying a plan before it is there, and deleting one. */
-#include "support/plan_fixture.h"
+#include "support/fleet_fixture.h"
 
 #include "fsm/rollout/plan_draft.h"
 
@@ -97,6 +97,25 @@ static void trial_tells_what_a_plan_would_do(void **state)
         strstr(least, "a rollback couldn't bring hosts back: artifact.previous_version is missing"));
 }
 
+/* Goal: the warning about a rollback follows the older plans, and not previous_version alone. */
+static void trial_warns_of_the_real_destination(void **state)
+{
+    static const char *const format =
+        "{\"artifact\": {\"name\": \"web\", \"version\": \"3\"%s}, \"stages\": [{}]}";
+    struct fixture *fixture = *state;
+    struct fleet fleet;
+    fixture_found(fixture, LEVEL_WANTED);
+    fleet_start(&fleet, fixture);
+    publish(fixture, "old", "2", "1", "[{}]");
+    fleet_prove(&fleet);
+    assert_null(strstr(trial(fixture, arena_printf(&fixture->arena, format, "")), "a rollback"));
+    act(fixture, "old", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    assert_non_null(
+        strstr(trial(fixture, arena_printf(&fixture->arena, format, ", \"previous_version\": \"2\"")),
+               "a rollback would lead to 1, although artifact.previous_version is 2"));
+}
+
 /* Goal: a trial refuses what the command would refuse, in its words.
  * Method: both, for a plan that is there, and for one whose stages have one name. */
 static void trial_refuses_what_the_command_would(void **state)
@@ -160,10 +179,9 @@ static void only_drafts_can_be_deleted(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        plan_test(trial_tells_what_a_plan_would_do),
-        plan_test(trial_refuses_what_the_command_would),
-        plan_test(deleted_draft_leaves_only_its_record),
-        plan_test(only_drafts_can_be_deleted),
+        plan_test(trial_tells_what_a_plan_would_do),     plan_test(trial_refuses_what_the_command_would),
+        plan_test(deleted_draft_leaves_only_its_record), plan_test(only_drafts_can_be_deleted),
+        plan_test(trial_warns_of_the_real_destination),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -336,12 +336,12 @@ const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
                                   const struct plan_verdict *verdict)
 {
     const struct destinations *where = verdict->destinations;
-    if (plan->phase == PLAN_CANCELLED && (where == NULL || where->leaving == 0))
-        return where == NULL || where->staying == 0
-                   ? cancelled_message(apply, plan)
-                   : plan_revert_say_wave(plan, NULL, 0, where->staying, apply->arena);
-    return where == NULL ? plan_revert_message(plan, apply->arena)
-                         : destinations_message(apply_reader(apply), plan, where, apply->arena);
+    const bool is_cancelled = plan->phase == PLAN_CANCELLED;
+    if (where == NULL)
+        return is_cancelled ? cancelled_message(apply, plan) : plan_revert_message(plan, apply->arena);
+    if (is_cancelled && where->leaving == 0)
+        return plan_revert_say_wave(plan, NULL, 0, where->staying, apply->arena);
+    return destinations_message(apply_reader(apply), plan, where, apply->arena);
 }
 
 bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,

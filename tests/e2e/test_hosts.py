@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """What a plan decides arrives on the hosts, and nobody who was cut off brings a bad version back."""
+import json
 import os
 import pathlib
-import json
 import shlex
 import threading
 import time
@@ -86,10 +86,12 @@ def test_watch_waits_for_hosts_that_return_to_an_older_plan() -> None:
     """The plan names no previous version."""
     with Cluster(1) as cluster, Fleet(cluster, 4) as fleet:
         env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
+
+        def activated(plan_id: str) -> int:
+            return int(cluster.wait_leader().ask("GET", f"/v1/rollouts/{plan_id}").json()["stages"][0]["nodes"]["activated"])
         for version in "23":
             publish(cluster, f"p{version}", version, "")
-            wait_for("all on the version", lambda: cluster.wait_leader().ask("GET", f"/v1/rollouts/p{version}").json()["phase"] == "completed"
-                     and fleet.on(version) == 4)
+            wait_for("all on the version", lambda: activated(f"p{version}") == 4)
         kept = cli(env, "rollout", "recover", "p3", "rollback", "--policy", "keep", "--dry-run", "--output", "json")
         assert json.loads(kept.stdout)["message"] == "hosts would keep what they run", kept
         act(cluster, "p3/recover", strategy="rollback")

@@ -66,8 +66,8 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     }
     if (json_array_size(older) > 0)
         json_object_set(first, "older_plans", older);
-    if (exit == CLI_DONE &&
-        json_array_size(older) > 0) /* the first answer didn't know of the other rollbacks */
+    /* The first answer's message doesn't cover the other rollbacks. */
+    if (exit == CLI_DONE && json_array_size(older) > 0)
         json_object_set_new(first, "message", json_string(arena_printf(&cli->arena, "this %s", effect)));
     json_decref(older);
     if (first != NULL)

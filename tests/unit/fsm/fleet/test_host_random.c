@@ -5,6 +5,7 @@
  * applies the log once more in other groups, and compares digests. SEEDS=A..B or SEEDS=N plays other histories. */
 #include <inttypes.h>
 
+#include "fsm/rollout/destinations.h"
 #include "support/fleet_fixture.h"
 #include "support/preview_fixture.h"
 
@@ -165,6 +166,25 @@ static const char *find_false_preview(struct play *play, const struct fleet *bef
                                                        "previewed \"%s\", and %u left", preview->text, left);
 }
 
+/* NULL: the plan's rollback has ended, and lists every version that a host left for. */
+static const char *find_false_revert(struct play *play, const struct fleet *before, const char *plan_id)
+{
+    struct arena *arena = &play->fleet.fixture->arena;
+    json_t *plan = plan_get(play->fleet.fixture, plan_id);
+    const char *version = json_string_value(json_at(plan, "artifact.version"));
+    char *revert = json_dumps(json_at(plan, "revert"), JSON_ENCODE_ANY | JSON_COMPACT);
+    bool is_true = strstr(revert, "\"running\"") == NULL;
+    for (uint32_t i = 0; i < before->count; i++) {
+        const char *to = play->fleet.hosts[i].version;
+        if (strcmp(before->hosts[i].version, version) == 0 && strcmp(to, version) != 0)
+            is_true &= strstr(revert, arena_printf(arena, "{\"version\":\"%s\"", to)) != NULL;
+    }
+    const char *untruth = is_true ? NULL : arena_printf(arena, "left %s with the revert %s", plan_id, revert);
+    free(revert);
+    json_decref(plan);
+    return untruth;
+}
+
 /* How far the plans of other versions are. */
 static json_int_t progress_beside(struct play *play, const char *version)
 {
@@ -219,6 +239,9 @@ static void undo(struct play *play, const char *version)
     const char *untruth = stood_still ? find_untruth(play, &before, said) : NULL;
     if (stood_still && untruth == NULL && i == 1)
         untruth = find_false_preview(play, &before, taken_back, &preview);
+    if (stood_still && untruth == NULL && i == 1)
+        untruth = find_false_revert(play, &before,
+                                    json_string_value(json_array_get(json_object_get(said, "plans"), 0)));
     json_decref(said);
     play->undone += stood_still;
     if (untruth != NULL)
@@ -278,7 +301,9 @@ static void hosts_run_what_they_should(void **state)
         struct play play = {.fleet.fixture = *state, .random = random_of(seed, 0)};
         play.goes_on = seed / 2 % 2 == 0;
         play.raised_at = seed % 2 == 0 ? 0 : 1 + draw(&play, STEPS);
-        fixture_found(*state, play.raised_at == 0 ? LEVEL_WANTED : 2);
+        fixture_found(*state, play.raised_at != 0 ? 2
+                              : seed / 4 % 2 == 0 ? LEVEL_WANTED
+                                                  : LEVEL_DESTINATIONS);
         live_through(&play);
         undo_twice(&play);
         assert_true(play.compared > 0);

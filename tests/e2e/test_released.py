@@ -63,6 +63,10 @@ LET_GO = re.compile(r"/rollout(s|_rows)/([^/]+)/(updated_at|revert/(converged|en
                     r"|nodes/[^/]+/(state|updated_at))\b")
 
 
+# Earlier releases named a withdrawn version as the destination of this rollback.
+CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
+
+
 def let_go(node: Node, difference: str) -> bool:
     place = LET_GO.match(difference)
     return bool(place) and any(n["state"] == "superseded" for n in ask(node, f"/v1/rollouts/{place[2]}")["nodes"])
@@ -73,7 +77,7 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
     was = content(release)
     now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
-    found = [one for one in found if not (migrated and let_go(node, one))]
+    found = [one for one in found if not (migrated and let_go(node, one)) and one not in CORRECTED]
     assert not found, "\n".join(found)
     was, now = was["audit"], ask(node, "/v1/audit/verify")
     assert now["valid"] and now["anchor"] == was["anchor"] and now["first_seq"] == was["first_seq"], now

@@ -26,6 +26,7 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
                                      {"dry-run", no_argument, NULL, 'd'},
                                      {"help", no_argument, NULL, 'h'},
                                      self->own,
+                                     self->second,
                                      {NULL, 0, NULL, 0}};
     const char **const texts[] = {
         ['c'] = &out->config, ['i'] = &out->cluster_id, ['o'] = &out->operator_name, ['r'] = &out->reason};
@@ -42,6 +43,8 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
             out->dry_run = true;
         else if (option == 'y')
             out->yes = true;
+        else if (option == 'f')
+            out->force = true;
         else
             *texts[option] = optarg;
     }

@@ -24,14 +24,15 @@ typedef int recover_visit_fn(const struct config *config,
 struct recover_arguments {
     const char *config, *cluster_id, *operator_name, *reason;
     uint64_t index; /* of an entry */
-    bool dry_run, yes;
+    bool dry_run, yes, force;
 };
 
 struct recover_command {
     const char *title, *verb, *usage; /* its messages begin with the title */
     bool takes_index;
-    const char *missing; /* what to say when the verb, or the index, isn't there */
-    struct option own;   /* beside those of both */
+    const char *missing;  /* what to say when the verb, or the index, isn't there */
+    struct option own;    /* beside those of both */
+    struct option second; /* another of its own; optional */
     /** @return what is wrong; NULL: nothing */
     const char *(*check_arguments)(const struct recover_arguments *arguments);
     enum error_code (*check_folder)(const struct config *config, struct error *error);

@@ -6,10 +6,12 @@
 #include "base/disk.h"
 #include "base/exit_code.h"
 #include "fsm/entry_skip.h"
+#include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"
 #include "node/offline/recover_command.h"
 #include "node/offline/skip_report.h"
 #include "node/requests/internal.h"
+#include "node/state/applying.h"
 
 static const char usage[] =
     "autonomyd recover skip-entry: an entry of the log that ends every node that applies it becomes a "
@@ -18,23 +20,24 @@ static const char usage[] =
     "\n"
     "Usage, on each host of the cluster, while autonomyd is stopped on all of them, as the user that it runs "
     "as:\n"
-    "  autonomyd recover skip-entry INDEX --config FILE --dry-run\n"
-    "  autonomyd recover skip-entry INDEX --config FILE --operator NAME --reason TEXT --yes\n"
+    "  autonomyd recover skip-entry INDEX --dry-run\n"
+    "  autonomyd recover skip-entry INDEX --reason TEXT --yes\n"
     "\n"
-    "  INDEX            which entry: the last line of the node's log names it\n"
+    "  INDEX            which entry: the last line of the node's log names it\n" DEFAULTS_CONFIG_HELP
+        DEFAULTS_OPERATOR_HELP
     "  --dry-run        shows what it is, and changes nothing; like each start, it sets a damaged store "
     "aside and\n"
     "                   removes what is left of old ones\n"
-    "  --operator NAME  who does it, for the audit trail (or AUTONOMY_OPERATOR)\n"
     "  --reason TEXT    why, for the audit trail\n"
     "  --yes            does it\n"
+    "  --force          skips an entry at which this node didn't crash; use it if another node did\n"
     "\n"
     "While another node answers, this is refused: whoever goes on has survived the entry. Start the nodes "
     "when\n"
     "all of them were told. One that wasn't, and survives the entry, is fenced.\n"
     "\n"
     "Example:\n"
-    "  autonomyd recover skip-entry 4711 --config /etc/autonomy/autonomyd.yaml --dry-run\n"
+    "  sudo -u autonomy autonomyd recover skip-entry 4711 --dry-run\n"
     "\n"
     "Exit codes: 0 done, or the dry run found nothing against it; 1 refused, the message says why; 2 wrong\n"
     "usage; 3 environment (data folder held: stop the node; disk full).\n";
@@ -90,6 +93,23 @@ static enum error_code refuse_living(const struct service *service, struct error
     return ERROR_OK;
 }
 
+/** After a kill or a power cut the log holds entries that the store doesn't have yet, and clients were told that
+ * they succeeded. A mistyped index must not remove one. */
+static enum error_code refuse_without_crash(const char *data_dir, uint64_t index, struct error *error)
+{
+    char instead[64] = "";
+    const uint64_t crashed = applying_last_crash(data_dir);
+    if (crashed == index)
+        return ERROR_OK;
+    if (crashed != 0)
+        snprintf(instead, sizeof instead, " (its last crash was at entry %" PRIu64 ")", crashed);
+    return error_set(error, ERROR_CONFLICT,
+                     "this node has no record of a crash at entry %" PRIu64
+                     "%s. Skipping it may undo a change that was acknowledged. "
+                     "Check the index in the nodes' logs; if a node did crash at this entry, add --force",
+                     index, instead);
+}
+
 static enum error_code replace(struct service *service, const struct recover_arguments *arguments,
                                struct span command, struct error *error)
 {
@@ -120,6 +140,8 @@ static enum error_code skip_entry(struct service *service, void *context, struct
         (void)fflush(stdout);
         if (arguments->yes)
             code = refuse_living(service, error);
+        if (code == ERROR_OK && !about.skipped && !arguments->force)
+            code = refuse_without_crash(service->config->data_dir, arguments->index, error);
         if (arguments->yes && code == ERROR_OK)
             code = replace(service, arguments, bytes_span(&command), error);
     }
@@ -150,6 +172,7 @@ const struct recover_command skip_entry_command = {.title = "autonomyd recover s
                                                    .missing =
                                                        "the entry's INDEX is required, and nothing else",
                                                    .own = {"yes", no_argument, NULL, 'y'},
+                                                   .second = {"force", no_argument, NULL, 'f'},
                                                    .check_arguments = check_arguments,
                                                    .check_folder = check_folder,
                                                    .run = run};

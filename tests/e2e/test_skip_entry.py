@@ -29,13 +29,14 @@ def force_quorum(node: Node) -> str:
     return run.stdout
 
 
-def tell(node: Node, index: int, reason: str) -> None:
-    assert "Done on this node" in skip(node, index, "--operator", "oncall@example.com", "--reason", reason, "--yes")
+def tell(node: Node, index: int, reason: str, *more: str) -> None:
+    assert "Done on this node" in skip(node, index, "--operator", "oncall@example.com", "--reason", reason, "--yes", *more)
 
 
 @contextlib.contextmanager
 def ended_cluster() -> Iterator[tuple[Cluster, int]]:
-    """Its nodes are stopped, and each start would end at the entry with that index. The last node is behind, and hasn't got it yet."""
+    """Its nodes are stopped, and each start would end at the entry with that index. The first node has crashed there; the second
+    has the entry, but may not have reached it; the last is behind, and hasn't got it yet."""
     with Cluster(3) as cluster:
         assert cluster.client().change("PUT", "/v1/flags/kept/definition", DEFINITION).status == 201
         for node in cluster.nodes:
@@ -53,6 +54,7 @@ def ended_cluster() -> Iterator[tuple[Cluster, int]]:
         for node in cluster.nodes:
             node.kill()
             node.log_path.unlink()  # the harness takes a failed check for a fault
+        cluster.nodes.sort(key=lambda node: node is not leader)
         yield cluster, int(found[1])
 
 
@@ -70,8 +72,8 @@ def test_a_cluster_that_one_entry_ends_starts_again_without_it() -> None:
         assert "flag.define" in shown and "tester@example.com" in shown and "deadly" in shown, shown
         assert "the log has no entry" in skip(first, index + 1000, "--dry-run", code=1)
         assert "--reason TEXT is required" in skip(first, index, "--yes", code=2)
-        for node in told:
-            tell(node, index, f"it ends {node.name}")  # each in other words
+        tell(first, index, f"it ends {first.name}")
+        tell(told[1], index, f"it ends {told[1].name}", "--force")  # in other words
         assert "was behind and needs nothing" in skip(behind, index, "--operator", "oncall@example.com", "--reason", "too", "--yes", code=1)
         assert "is skipped already" in skip(first, index, "--dry-run")
         for node in cluster.nodes:
@@ -87,6 +89,23 @@ def test_a_cluster_that_one_entry_ends_starts_again_without_it() -> None:
         assert again.status == 422 and again.json()["code"] == "request_reused", again
         assert leader.stop() == 0
         assert "has applied entry" in skip(leader, index, "--dry-run", code=1)
+
+
+def test_an_entry_without_a_crash_is_skipped_only_by_force() -> None:
+    with Cluster(1) as cluster:
+        node = cluster.wait_ready()
+        answer = node.ask("PUT", "/v1/flags/acknowledged/definition", DEFINITION)
+        assert answer.status == 201
+        index = answer.json()["index"]
+        node.kill()  # before its store is flushed: only the log has the entry
+        for arguments in (("--dry-run",), ("--operator", "oncall@example.com", "--reason", "a typo", "--yes")):
+            refused = skip(node, index, *arguments, code=1)
+            assert f"no record of a crash at entry {index}" in refused and "--force" in refused, refused
+        assert "is skipped already" not in skip(node, index, "--dry-run", "--force")
+        tell(node, index, "I mean it", "--force")
+        tell(node, index, "a repeat needs no force")
+        node.start()
+        assert cluster.wait_ready().ask("GET", "/v1/flags/acknowledged").status == 404
 
 
 def test_a_node_that_was_not_told_is_fenced() -> None:

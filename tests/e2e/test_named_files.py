@@ -45,5 +45,15 @@ def test_only_regular_files_are_replaced() -> None:
         assert sorted(os.listdir(folder)) == ["a", "kept", "key", "program", "source"]
 
 
+def test_a_linked_configuration_stays_linked() -> None:
+    with tempfile.TemporaryDirectory() as name:
+        folder = pathlib.Path(name)
+        assert autonomy(folder, "config set orchestrator.url http://127.0.0.1:1").returncode == 0
+        link = folder / ".config/autonomy/config.yaml"
+        link.symlink_to(link.rename(folder / "dotfile"))
+        assert autonomy(folder, "config set orchestrator.url http://127.0.0.1:2").returncode == 0
+        assert link.is_symlink() and "127.0.0.1:2" in (folder / "dotfile").read_text()
+
+
 if __name__ == "__main__":
     main(globals())

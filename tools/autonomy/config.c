@@ -106,7 +106,12 @@ static enum error_code write_settings(struct arena *arena, const json_t *setting
     if (document_write(settings, &text, error) != ERROR_OK)
         return error->code;
     folder_make(arena, path);
-    const enum error_code code = file_make(path, span_text(text), 0644, true, error);
+    char *resolved = realpath(path, NULL); /* people link this file to a folder of dotfiles */
+    const char *target = resolved ? resolved : path;
+    enum error_code code = file_check_replaceable(target, error);
+    if (code == ERROR_OK)
+        code = file_make(target, span_text(text), 0644, true, error);
+    free(resolved);
     free(text);
     return code;
 }

@@ -11,8 +11,6 @@
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_view.h"
 
-#define THRESHOLD_FLAG "ROLLBACK_ERROR_THRESHOLD"
-
 /* --- tasks --- */
 
 /* What the flag says, where it is set: a text like "0.15". One that isn't a rate doesn't count. */
@@ -24,8 +22,8 @@ static void fill_from_flags(struct view *view, struct arena *arena, struct monit
     struct error error = {0};
     struct bytes text;
     const struct reader reader = view_reader(view);
-    if (!flag_read(reader, THRESHOLD_FLAG, arena, &flag) ||
-        !flag_evaluate(reader, THRESHOLD_FLAG, arena, &now))
+    if (!flag_read(reader, FLAG_ERROR_THRESHOLD, arena, &flag) ||
+        !flag_evaluate(reader, FLAG_ERROR_THRESHOLD, arena, &now))
         return;
     bytes_init(&text, 0);
     if (value_to_line(now.value, &text)) {
@@ -33,7 +31,7 @@ static void fill_from_flags(struct view *view, struct arena *arena, struct monit
         const size_t length = strlen(line);
         if (length >= 2 && line[0] == '"')
             line = arena_text(arena, line + 1, length - 2);
-        if (monitor_setting_read(&set, THRESHOLD_FLAG, line, arena, &error) == ERROR_OK)
+        if (monitor_setting_read(&set, FLAG_ERROR_THRESHOLD, line, arena, &error) == ERROR_OK)
             monitor_settings_fill(settings, &set);
     }
     bytes_done(&text);

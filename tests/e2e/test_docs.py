@@ -89,8 +89,9 @@ def run_document(path):
 def test_pages_explain_the_variables_in_their_commands():
     """A reader has neither the test's environment nor the page's comments."""
     assert unexplained_variables('Set `A`.\n<!-- test: B=1 -->\n```sh\nC=1\necho "$A $B $C ${D//x/y}"\n```\n') == {"B", "D"}
-    pages = sorted((ROOT / "docs/runbooks").glob("*.md"))
-    found = {page.name: names for page in pages if (names := unexplained_variables(page.read_text()))}
+    pages = sorted((ROOT / "docs").rglob("*.md"))
+    of_manifests = {"PORT"}  # the agent fills it in, not the shell
+    found = {page.name: names for page in pages if (names := unexplained_variables(page.read_text()) - of_manifests)}
     assert pages and not found, found
 
 

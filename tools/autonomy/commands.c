@@ -627,7 +627,7 @@ const struct command command_table[] = {
      .detail = "Secrets are redacted. A source that can't be read is listed as `failed` in manifest.json. An "
                "existing file is never overwritten.",
      .example = "autonomy support-bundle generate --output /tmp/incident.tar.gz --config-file "
-                "/etc/autonomy/config.yaml"},
+                "/etc/autonomy/autonomyd.yaml"},
     ARTIFACT_COMMANDS,
     {.path = "version",
      .summary = "The version of this program and of the node",

@@ -221,7 +221,7 @@ static void connect_to_node(struct client *client)
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     CHECK(fd >= 0, "socket: %s", strerror(errno));
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    channel_open(&client->channel, fd, client->driver->tokens[0] != '\0');
+    channel_open(&client->channel, fd, client->driver->tokens[0] != '\0', false);
     if (connect(fd, (const struct sockaddr *)to, sizeof *to) != 0 && errno != EINPROGRESS) {
         broke(client, false);
         return;

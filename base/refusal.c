@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -39,10 +40,16 @@ void refusal_title(const char *code, char out[REFUSAL_TITLE_BYTES])
     out[0] = (char)toupper((unsigned char)out[0]);
 }
 
+bool refusal_is_ours(const struct json_t *json)
+{
+    const char *type = json_string_value(json_object_get(json, "type"));
+    return type && strncmp(type, PROBLEM_TYPE_PREFIX, strlen(PROBLEM_TYPE_PREFIX)) == 0;
+}
+
 struct json_t *refusal_problem(uint32_t status, const char *code, const char *detail)
 {
     char title[REFUSAL_TITLE_BYTES];
     refusal_title(code, title);
-    return json_pack("{s:s+, s:s, s:i, s:s, s:s}", "type", "urn:autonomy:problem:", code, "title", title,
+    return json_pack("{s:s+, s:s, s:i, s:s, s:s}", "type", PROBLEM_TYPE_PREFIX, code, "title", title,
                      "status", (int)status, "detail", detail, "code", code);
 }

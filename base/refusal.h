@@ -3,6 +3,7 @@
  * Threads: any. */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/error.h"
@@ -22,8 +23,12 @@ uint32_t refusal_status(enum refusal_by by, enum error_code code);
 struct json_t *refusal_json(const char *code, const char *detail);
 
 #define PROBLEM_CONTENT_TYPE "application/problem+json"
+#define PROBLEM_TYPE_PREFIX  "urn:autonomy:problem:"
 #define REFUSAL_TITLE_BYTES  64u
 /** "plan_terminal" -> "Plan terminal" */
 void refusal_title(const char *code, char out[REFUSAL_TITLE_BYTES]);
+/** Whether an answer's body is a problem that one of our servers wrote. An error page of a proxy is not: whatever its status,
+ * the request may have arrived. @param json  may be NULL */
+bool refusal_is_ours(const struct json_t *json);
 /** {type, title, status, detail, code}, a new reference. */
 struct json_t *refusal_problem(uint32_t status, const char *code, const char *detail);

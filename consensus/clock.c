@@ -52,6 +52,11 @@ uint64_t consensus_time_ms(struct consensus *self)
     return by_wall_ms;
 }
 
+uint64_t consensus_heard_time_ms(const struct consensus *self)
+{
+    return self->steady.known ? (uint64_t)((int64_t)consensus_now(self) + self->steady.offset_ms) : 0;
+}
+
 bool consensus_clock_parted(struct consensus *self, int64_t *ahead_ms)
 {
     const struct machine_clock clock = machine_clock(self);

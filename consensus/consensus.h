@@ -292,6 +292,8 @@ uint32_t consensus_traffic(const struct consensus *self, struct consensus_traffi
 /** The state's time, which a leader stamps on commands. It neither leaps nor stands, whatever wall clocks do.
  */
 uint64_t consensus_time_ms(struct consensus *self);
+/** The same on any node, extrapolated from what a leader said last. @return 0: none has, since this node started */
+uint64_t consensus_heard_time_ms(const struct consensus *self);
 /** Was the wall clock set, so that the state has to learn by how much it is ahead of it now? */
 bool consensus_clock_parted(struct consensus *self, int64_t *ahead_ms);
 /** Decodes a configuration payload (an ENTRY_CHANGE's data): bounded, for the state machine's describe and

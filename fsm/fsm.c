@@ -306,7 +306,11 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
     }
     const struct command_type *type = &command->entry->type;
     const bool system = strcmp(type->permission, PERMISSION_SYSTEM) == 0;
-    if (state == REQUEST_REUSED)
+    if (state == REQUEST_TOO_OLD && system) /* the record of a backup, say, comes long after its request */
+        state = REQUEST_NEW;
+    if (state == REQUEST_TOO_OLD)
+        apply_refuse(apply, RESULT_REQUEST_TOO_OLD, REQUEST_TOO_OLD_DETAIL);
+    else if (state == REQUEST_REUSED)
         apply_refuse(apply, RESULT_REQUEST_REUSED,
                      "request id \"%s\" was used for another request; use a new one", command->request_id);
     else if (remembered && !system && !request_has_room(apply->store, &name, type->urgent))
@@ -317,12 +321,11 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
         handler_run(apply, command);
 
     *out = (struct result){.index = apply->index, .audit_seq = apply->audit_seq, .code = apply->code};
-    if (remembered && state == REQUEST_NEW && apply->code != RESULT_REQUESTS_FULL &&
-        apply->code != RESULT_FORBIDDEN) {
+    if (remembered && state == REQUEST_NEW && result_is_remembered(apply->code)) {
         const struct request done = {
             .index = apply->index,
             .term = apply->term,
-            .expires_ms = request_expires_ms(command->request_id, apply->time_ms),
+            .expires_ms = request_expires_ms(store_meta(apply->store), command->request_id),
             .audit_seq = apply->audit_seq,
             .code = apply->code,
             .body_hash = span_of(body_hash, DIGEST_BYTES),
@@ -338,6 +341,8 @@ static void command_enter(struct apply *apply, struct request_filter *requests, 
                           struct result *out)
 {
     struct store_meta *meta = store_meta(apply->store);
+    if (strcmp(command->entry->type.name, "leader.elected") == 0)
+        request_note_election(meta, command->wall_ms);
     if (command->wall_ms > meta->time_ms)
         meta->time_ms = command->wall_ms;
     apply->time_ms = meta->time_ms;

@@ -39,6 +39,10 @@ extern const struct fsm_build fsm_build;
 /** Such an id: six bytes of the state's time, its date, and then the random ones. */
 void request_id_make(uint64_t time_ms, const uint8_t random[REQUEST_ID_RANDOM_BYTES],
                      char out[REQUEST_ID_NODE_BYTES]);
+/** @return when a node made this id, in state time; 0: the id has no date */
+uint64_t request_id_date_ms(const char *request_id);
+/** For an id made by a node that doesn't know the state's time yet: the latest date, which is never too old. */
+#define REQUEST_DATE_UNKNOWN_MS ((1ull << 48) - 1)
 
 struct fsm_state {
     char cluster_id[CLUSTER_ID_BYTES];

@@ -37,7 +37,7 @@ void request_id_make(uint64_t time_ms, const uint8_t random[REQUEST_ID_RANDOM_BY
     hex_encode(raw, sizeof raw, out + 1);
 }
 
-static uint64_t date_of(const char *request_id)
+uint64_t request_id_date_ms(const char *request_id)
 {
     uint8_t raw[DATE_BYTES + REQUEST_ID_RANDOM_BYTES];
     if (request_id[0] != REQUEST_ID_NODE || !hex_decode(request_id + 1, raw, sizeof raw))
@@ -47,7 +47,7 @@ static uint64_t date_of(const char *request_id)
 
 struct request_name request_name(const char *principal, const char *request_id)
 {
-    struct request_name name = {.date_ms = date_of(request_id)};
+    struct request_name name = {.date_ms = request_id_date_ms(request_id)};
     char text[PRINCIPAL_BYTES_MAX + 1 + REQUEST_ID_BYTES_MAX];
     const size_t principal_bytes = strlen(principal);
     const size_t id_bytes = strlen(request_id);
@@ -79,7 +79,34 @@ static struct store_key dated_key(uint64_t date_ms, const uint8_t hash[DIGEST_BY
     return key;
 }
 
+/* --- outages --- */
+
+void request_note_election(struct store_meta *meta, uint64_t time_ms)
+{
+    if (meta->level < LEVEL_REQUEST_AGE || time_ms <= meta->time_ms + REQUEST_DATE_LATE_MS)
+        return;
+    meta->outage_began_ms = meta->time_ms;
+    meta->outage_ended_ms = time_ms;
+}
+
+static uint64_t grace_ends_ms(const struct store_meta *meta)
+{
+    return meta->outage_ended_ms == 0 ? 0 : meta->outage_ended_ms + REQUEST_KEEP_NODE_MS;
+}
+
+/** The time by which requests are forgotten. It never decreases. */
+static uint64_t forgetting_time_ms(const struct store_meta *meta, uint64_t time_ms)
+{
+    return time_ms < grace_ends_ms(meta) ? meta->outage_began_ms : time_ms;
+}
+
 /* --- finding and remembering --- */
+
+static bool may_be_forgotten(const struct store_meta *meta, const struct request_name *name)
+{
+    return meta->level >= LEVEL_REQUEST_AGE && name->date_ms != 0 &&
+           name->date_ms + DATED_KEEP_MS <= forgetting_time_ms(meta, meta->time_ms);
+}
 
 void request_hash(uint32_t type, uint32_t version, struct span body, uint8_t out[DIGEST_BYTES])
 {
@@ -114,7 +141,7 @@ enum request_state request_find(struct store *store, struct arena *arena, const 
 {
     struct request found;
     if (!read_request((struct reader){.store = store}, arena, filter, name, &found))
-        return REQUEST_NEW;
+        return may_be_forgotten(store_meta(store), name) ? REQUEST_TOO_OLD : REQUEST_NEW;
     if (memcmp(found.body_hash.data, body_hash, DIGEST_BYTES) != 0)
         return REQUEST_REUSED;
     *out = found;
@@ -128,9 +155,16 @@ bool request_recall(struct reader reader, struct arena *arena, const char *princ
     return read_request(reader, arena, NULL, &name, out);
 }
 
-uint64_t request_expires_ms(const char *request_id, uint64_t time_ms)
+uint64_t request_expires_ms(const struct store_meta *meta, const char *request_id)
 {
-    return time_ms + (request_id[0] == REQUEST_ID_NODE ? REQUEST_KEEP_NODE_MS : REQUEST_KEEP_MS);
+    const uint64_t earliest_ms = meta->time_ms + REQUEST_KEEP_NODE_MS,
+                   latest_ms = meta->time_ms + REQUEST_KEEP_MS;
+    if (request_id[0] != REQUEST_ID_NODE)
+        return latest_ms;
+    const uint64_t by_date_ms = request_id_date_ms(request_id) + DATED_KEEP_MS;
+    if (meta->level < LEVEL_REQUEST_AGE || by_date_ms < earliest_ms)
+        return earliest_ms;
+    return by_date_ms < latest_ms ? by_date_ms : latest_ms;
 }
 
 /* A client may send any date. One long past would be forgotten early, one far ahead never. */
@@ -280,8 +314,9 @@ static void expire_dated(struct store *store, uint64_t time_ms, uint32_t count_m
 void request_expire(struct store *store, uint64_t time_ms, uint32_t count_max)
 {
     CHECK(count_max <= REQUEST_EXPIRE_TICK_MAX, "%u at once", count_max);
-    expire_table(store, time_ms, count_max);
-    expire_dated(store, time_ms, count_max);
+    const uint64_t until_ms = forgetting_time_ms(store_meta(store), time_ms);
+    expire_table(store, until_ms, count_max);
+    expire_dated(store, until_ms, count_max);
 }
 
 static bool next_visit(void *context, struct span key, struct span value)
@@ -305,5 +340,7 @@ uint64_t request_next_deadline_ms(struct view *view)
         due_ms = meta->first_date_ms + DATED_KEEP_MS;
     if (due_ms == UINT64_MAX)
         return 0;
+    if (due_ms < grace_ends_ms(meta))
+        due_ms = grace_ends_ms(meta);
     return (due_ms + REQUEST_DEADLINE_MS - 1) / REQUEST_DEADLINE_MS * REQUEST_DEADLINE_MS;
 }

@@ -8,7 +8,13 @@
  *
  * Such an id has a date. From level 3 on, a request that comes near its date is a *dated* one: it is kept in one row, under
  * that date, and takes no room in the table. Any other request is in the table: a row under its hash, and one in the order
- * of expiry. When the first attempt came isn't known to a repeat, so an id with a date is looked for in both places. */
+ * of expiry. When the first attempt came isn't known to a repeat, so an id with a date is looked for in both places.
+ *
+ * From level 4 on:
+ *   (1) An id with a date is remembered until 130 s after that date, at least. If it isn't found after that, it may have been
+ *       forgotten, so it is refused.
+ *   (2) An entry is stamped when it is appended, and may be committed only after an outage. So for two minutes after an
+ *       outage, requests are forgotten and refused by the time at which the outage began. */
 #pragma once
 
 #include <stdbool.h>
@@ -31,6 +37,12 @@
 #define REQUEST_DATE_LATE_MS  10000ull /* and how long after it */
 #define REQUEST_DATE_STEP_MS  100ull   /* dated requests leave in steps: one scan serves many */
 
+#define LEVEL_REQUEST_AGE 4u
+#define REQUEST_TOO_OLD_DETAIL                                                                               \
+    "this request id is too old to be remembered, so the outcome of earlier attempts is unknown, "           \
+    "and this one was not applied. Check the current state, or look for the request_id in the audit "        \
+    "trail (autonomy audit query --output json); if the change is missing, send it with a new request id"
+
 struct reader;
 struct request_filter;
 struct view;
@@ -50,8 +62,9 @@ struct request { /* as it is kept */
 
 enum request_state {
     REQUEST_NEW,
-    REQUEST_KNOWN,  /* `out` is what it gave */
-    REQUEST_REUSED, /* known, with another body */
+    REQUEST_KNOWN,   /* `out` is what it gave */
+    REQUEST_REUSED,  /* known, with another body */
+    REQUEST_TOO_OLD, /* not found, but it may have been forgotten */
 };
 
 struct request_name request_name(const char *principal, const char *request_id);
@@ -64,8 +77,11 @@ enum request_state request_find(struct store *store, struct arena *arena, const 
 /** What is remembered of it, whatever its body was. */
 bool request_recall(struct reader reader, struct arena *arena, const char *principal, const char *request_id,
                     struct request *out);
-/** When a request of this id may be forgotten. */
-uint64_t request_expires_ms(const char *request_id, uint64_t time_ms);
+/** When a request of this id that is applied now may be forgotten. */
+uint64_t request_expires_ms(const struct store_meta *meta, const char *request_id);
+/** Call it for a new leader's first command, before the state's time moves on to `time_ms`. A long gap before that command
+ * counts as an outage. */
+void request_note_election(struct store_meta *meta, uint64_t time_ms);
 /** Can it be remembered? @param urgent  may it take one of the table's last rows? */
 bool request_has_room(struct store *store, const struct request_name *name, bool urgent);
 void request_remember(struct store *store, struct request_filter *filter, const struct request_name *name,

@@ -66,7 +66,8 @@
     X(RESULT_RESTART_PHASE, "restart_phase", 409)                                                            \
     X(RESULT_ISSUER_NOT_FOUND, "issuer_not_found", 404)                                                      \
     X(RESULT_INCIDENT_NOT_FOUND, "incident_not_found", 404)                                                  \
-    X(RESULT_INCIDENT_CLOSED, "incident_closed", 409)
+    X(RESULT_INCIDENT_CLOSED, "incident_closed", 409)                                                        \
+    X(RESULT_REQUEST_TOO_OLD, "request_too_old", 504) /* 504: an earlier attempt may have been applied */
 
 #define RESULT_ENUM(code, name, status) code,
 enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };
@@ -74,6 +75,11 @@ enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };
 
 const char *result_name(uint32_t code); /* "plan_terminal"; "unknown" past the table */
 uint32_t result_status(uint32_t code);  /* HTTP */
+/** Whether every later attempt under the same request id gets this result, too. */
+static inline int result_is_remembered(uint32_t code)
+{
+    return code != RESULT_REQUESTS_FULL && code != RESULT_FORBIDDEN && code != RESULT_REQUEST_TOO_OLD;
+}
 static inline int result_succeeded(uint32_t code)
 {
     return code == RESULT_OK || code == RESULT_CREATED || code == RESULT_APPROVAL_PENDING;

@@ -62,7 +62,7 @@ struct meta_record {
     int64_t ahead_ms;
     uint64_t role_holder_count, break_glass_count;
     struct span authority;
-    uint64_t moment_ms, first_date_ms;
+    uint64_t moment_ms, first_date_ms, outage_began_ms, outage_ended_ms;
 };
 
 static const struct field meta_fields[] = {
@@ -89,6 +89,8 @@ static const struct field meta_fields[] = {
     ROW(meta_record, authority, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES, .level = 2),
     ROW(meta_record, moment_ms, FIELD_U64, .level = 3),
     ROW(meta_record, first_date_ms, FIELD_U64, .level = 3),
+    ROW(meta_record, outage_began_ms, FIELD_U64, .level = 4),
+    ROW(meta_record, outage_ended_ms, FIELD_U64, .level = 4),
 };
 static const struct schema meta_schema = SCHEMA("meta", struct meta_record, meta_fields);
 
@@ -129,6 +131,8 @@ static void meta_pack(const struct store_meta *meta, struct bytes *out)
         .authority = span_of(meta->authority, is_set(meta->authority) ? DIGEST_BYTES : 0),
         .moment_ms = meta->moment_ms,
         .first_date_ms = meta->first_date_ms,
+        .outage_began_ms = meta->outage_began_ms,
+        .outage_ended_ms = meta->outage_ended_ms,
     };
     schema_pack(&meta_schema, &record, out);
 }
@@ -160,6 +164,8 @@ static enum error_code meta_unpack(struct span packed, struct store_meta *out, s
             .break_glass_count = record.break_glass_count,
             .moment_ms = record.moment_ms,
             .first_date_ms = record.first_date_ms,
+            .outage_began_ms = record.outage_began_ms,
+            .outage_ended_ms = record.outage_ended_ms,
         };
         if (record.cluster_id)
             snprintf(out->cluster_id, sizeof(out->cluster_id), "%s", record.cluster_id);

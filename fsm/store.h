@@ -129,7 +129,8 @@ struct store_meta {
     uint64_t break_glass_count;      /* that nobody else has looked at yet */
     uint8_t authority[DIGEST_BYTES]; /* the pin of the one that took over last; all 0: none has */
     uint64_t moment_ms;              /* of the last change of a plan: see plan_moment() */
-    uint64_t tally[TALLY_COUNT];     /* in memory only: see fsm_open() */
+    uint64_t outage_began_ms, outage_ended_ms; /* of the last outage; 0: none. See request_note_election() */
+    uint64_t tally[TALLY_COUNT];               /* in memory only: see fsm_open() */
 };
 
 /** What the wall clock showed at this time of the state; 0 stays 0. */

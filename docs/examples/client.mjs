@@ -29,12 +29,15 @@ function nextNode() {
   return sleep(200);
 }
 
-// The answer of whichever node gives one. No answer, 429, 503 and 507 (nothing happened) and 502 and 504 (it may have happened) go
-// on to the next node. All attempts at a change carry the same Idempotency-Key: it happens once, and a repeat gets the first answer.
+// The answer of whichever node gives one. After no answer, 429, 502, 503, 504 or 507 the next node is asked. All attempts at a
+// change carry the same Idempotency-Key: it happens once, and a retry gets the first answer. A 401, a 403 or a proxy's refusal says
+// nothing about earlier attempts.
 async function ask(method, path, body, key = randomUUID(), timeoutMs = 10_000) {
   const headers = { ...who };
   if (method !== "GET") headers["Idempotency-Key"] = key;
   if (body) headers["Content-Type"] = "application/json";
+  const again = method === "GET" ? "" : `repeat it with Idempotency-Key ${key}; `;
+  let sent = false;
   for (const end = Date.now() + patienceMs; ; await nextNode()) {
     let why;
     try {
@@ -42,13 +45,18 @@ async function ask(method, path, body, key = randomUUID(), timeoutMs = 10_000) {
       const answer = await fetch(nodes[0] + path, { method, headers, signal, body: body && JSON.stringify(body) });
       const json = answer.headers.get("Content-Type")?.includes("json") ? await answer.json() : { title: answer.statusText };
       if (answer.ok) return json;
-      if (![429, 502, 503, 504, 507].includes(answer.status)) throw new Refused(`${json.code}: ${json.detail ?? json.title}`);
-      why = json.detail;
+      why = json.detail ?? json.title;
+      if (![429, 502, 503, 504, 507].includes(answer.status)) {
+        const fromNode = answer.headers.get("Content-Type")?.startsWith("application/problem+json");
+        const inDoubt = answer.status >= 500 || (sent && ([401, 403].includes(answer.status) || !fromNode));
+        throw again && inDoubt ? new Unknown(`the outcome is unknown; ${again}last: ${why}`) : new Refused(`${json.code}: ${why}`);
+      }
+      sent = true;
     } catch (error) {
-      if (error instanceof Refused) throw error;
+      if (error instanceof Refused || error instanceof Unknown) throw error;
+      sent ||= error.cause?.code !== "ECONNREFUSED";
       why = `${nodes[0]}: ${error.cause?.message ?? error.message}`;
     }
-    const again = method === "GET" ? "" : `repeat it with Idempotency-Key ${key}; `;
     if (Date.now() > end) throw new Unknown(`no answer within ${patienceMs} ms; ${again}last: ${why}`);
   }
 }

@@ -55,12 +55,13 @@ def open_url(node, method, path, body=None, key=None, timeout_s=10, **headers):
 def ask(method, path, body=None, key=None, timeout_s=10):
     """The answer of whichever node gives one.
 
-    No answer, 429, 503 and 507 (nothing happened) and 502 and 504 (it may have happened) go on to the next node. All attempts at a
-    change carry the same Idempotency-Key: it happens once, and whoever asks again gets the first answer.
+    After no answer, 429, 502, 503, 504 or 507 the next node is asked. All attempts at a change carry the same Idempotency-Key: it
+    happens once, and a retry gets the first answer. A 401, a 403 or a proxy's refusal says nothing about earlier attempts.
     """
     if method != "GET":
         key = key or uuid.uuid4().hex
     end = time.monotonic() + PATIENCE_S
+    again, sent = f"repeat it with Idempotency-Key {key}; " if key else "", False
     while True:
         try:
             with open_url(NODES[0], method, path, body, key, timeout_s) as answer:
@@ -69,12 +70,15 @@ def ask(method, path, body=None, key=None, timeout_s=10):
             text = error.read()
             if error.code not in (429, 502, 503, 504, 507):
                 problem = {"title": error.reason, "detail": None, "code": None, "status": error.code}
-                raise Refused({**problem, **json.loads(text)} if "json" in error.headers["Content-Type"] else problem) from error
-            why = text.decode()
+                from_node = error.headers.get_content_type() == "application/problem+json"
+                if key and (error.code >= 500 or (sent and (error.code in (401, 403) or not from_node))):
+                    raise Unknown(f"the outcome is unknown; {again}last: {error.code} {text.decode()}") from error
+                raise Refused({**problem, **json.loads(text)} if from_node else problem) from error
+            why, sent = text.decode(), True
         except (OSError, http.client.HTTPException, ValueError) as error:
             why = f"{NODES[0]}: {error}"
+            sent = sent or not isinstance(getattr(error, "reason", None), ConnectionRefusedError)
         if time.monotonic() > end:
-            again = f"repeat it with Idempotency-Key {key}; " if key else ""
             raise Unknown(f"no answer within {PATIENCE_S} s; {again}last: {why}")
         NODES.append(NODES.pop(0))
         time.sleep(0.2)

@@ -29,11 +29,16 @@ next_node() {
     sleep 0.2
 }
 
-# ask METHOD PATH [BODY] [TIMEOUT_S]: leaves the answer of whichever node gives one in $answer. No answer, 429, 503 and 507 (nothing
-# happened) and 502 and 504 (it may have happened) go on to the next node. All attempts at a change carry the same Idempotency-Key:
-# it happens once, and whoever asks again gets the first answer.
+# is_in_doubt STATUS SENT_BEFORE: may the change have happened, although $answer is a refusal?
+is_in_doubt() {
+    [[ $1 == 5?? ]] || { [ -n "$2" ] && { [[ $1 == 40[13] ]] || ! grep -q urn:autonomy:problem: "$answer"; }; }
+}
+
+# ask METHOD PATH [BODY] [TIMEOUT_S]: leaves the answer of whichever node gives one in $answer. After no answer, 429, 502, 503, 504
+# or 507 the next node is asked. All attempts at a change carry the same Idempotency-Key: it happens once, and a retry gets the first
+# answer. A 401, a 403 or a proxy's refusal says nothing about earlier attempts.
 ask() {
-    local method=$1 path=$2 body=${3:-} timeout_s=${4:-10} status key again='' end=$((SECONDS + patience_s)) options=()
+    local method=$1 path=$2 body=${3:-} timeout_s=${4:-10} status key sent='' again='' end=$((SECONDS + patience_s)) options=()
     if [ "$method" != GET ]; then
         key=$(cat /proc/sys/kernel/random/uuid)
         again="repeat it with Idempotency-Key $key; "
@@ -42,11 +47,18 @@ ask() {
     [ -z "$body" ] || options+=(-H 'Content-Type: application/json' --data-binary "$body")
     while true; do
         status=$(curl -s -m "$timeout_s" -o "$answer" -w '%{http_code}' -X "$method" "${nodes[0]}$path" \
-            -H "@$who" "${options[@]}") || status=000
+            -H "@$who" "${options[@]}") || status=curl-$?
         case $status in
         2??) return 0 ;;
-        000 | 429 | 502 | 503 | 504 | 507) ;;
-        *) jq -r '"\(.code): \(.detail)"' "$answer" >&2 || cat "$answer" >&2; exit 1 ;;
+        curl-7) ;; # no connection
+        curl-* | 429 | 502 | 503 | 504 | 507) sent=yes ;;
+        *)
+            jq -r '"\(.code): \(.detail)"' "$answer" >&2 || cat "$answer" >&2
+            if [ -n "$again" ] && is_in_doubt "$status" "$sent"; then
+                echo "the outcome is unknown; ${again}last: $status of ${nodes[0]}" >&2
+                exit 5
+            fi
+            exit 1 ;;
         esac
         if [ "$SECONDS" -gt "$end" ]; then
             echo "no answer within $patience_s s; ${again}last: $status of ${nodes[0]}" >&2

@@ -23,7 +23,6 @@ struct client_call {
     struct bytes body, answer;
     uint64_t deadline_ms, connect_until_ms; /* the loop's time */
     bool waiting;                           /* for its host's address; libcurl doesn't have it yet */
-    bool sent;                              /* by an attempt before this one */
     client_done_fn *done;
     void *context;
     char detail[CURL_ERROR_SIZE];
@@ -144,9 +143,7 @@ void client_cancel(struct client_call *call)
 
 bool client_sent(const struct client_call *call)
 {
-    long request_bytes = 0;
-    (void)curl_easy_getinfo(call->easy, CURLINFO_REQUEST_SIZE, &request_bytes);
-    return call->sent || request_bytes > 0;
+    return call->secure.sent;
 }
 
 static void describe(struct client_call *call, CURLcode code, struct client_answer *answer)
@@ -155,8 +152,8 @@ static void describe(struct client_call *call, CURLcode code, struct client_answ
     (void)curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
     answer->status = (uint32_t)status;
     answer->body = bytes_span(&call->answer);
-    /* The code alone doesn't tell: when a kept connection dies, libcurl sends once more on a new one, and its
-     * refused port is what we hear; the bytes of both count. */
+    /* The code alone doesn't tell: when a kept connection dies, libcurl tries a new one, and its
+     * refused port is what we hear. */
     answer->sent = client_sent(call);
     if (code == CURLE_OK)
         return;
@@ -165,10 +162,10 @@ static void describe(struct client_call *call, CURLcode code, struct client_answ
                     : call->answer.overflow             ? ERROR_TOO_BIG
                                                         : ERROR_UNAVAILABLE;
     snprintf(answer->message, sizeof answer->message, "%s: %.400s", call->url,
-             call->secure.fault.code != ERROR_OK ? call->secure.fault.message
-             : code == CURLE_GOT_NOTHING         ? "closed the connection without an answer"
-             : call->detail[0]                   ? call->detail
-                                                 : curl_easy_strerror(code));
+             call->secure.fault.code != ERROR_OK                   ? call->secure.fault.message
+             : code == CURLE_GOT_NOTHING || call->secure.held_back ? "closed the connection without an answer"
+             : call->detail[0]                                     ? call->detail
+                                                                   : curl_easy_strerror(code));
 }
 
 /** The call is taken off before `done`, which may send the next one, but what it borrows is freed after. */
@@ -195,8 +192,6 @@ static void finish_calls(struct client *self)
         CURLcode code = message->data.result; /* the message dies with its handle */
         (void)curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&call);
         if (secure_again(&call->secure)) {
-            call->sent =
-                client_sent(call); /* on a kept connection that died then, and this one was the next */
             (void)curl_multi_remove_handle(self->multi, call->easy);
             call->waiting = true;
             uv_timer_start(self->lookup, on_lookup, 0, 0);
@@ -243,7 +238,7 @@ static bool start_calls(struct client *self)
         const enum error_code code = call->waiting ? start(call, &error) : ERROR_OK;
         if (code == ERROR_OK)
             continue;
-        struct client_answer answer = {.error = code};
+        struct client_answer answer = {.error = code, .sent = client_sent(call)};
         snprintf(answer.message, sizeof answer.message, "%s: %.400s", call->url, error.message);
         finish(call, &answer); /* whose owner may change the list */
         return false;
@@ -301,6 +296,7 @@ static void call_configure(struct client_call *call, const struct client_request
                                                    .fault = call->detail,
                                                    .answer = &call->answer,
                                                    .context = call});
+    call->secure.once = request->forwarded;
 }
 
 enum error_code client_send(struct client *self, const struct client_request *request,

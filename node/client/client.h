@@ -45,7 +45,9 @@ struct client_request {
     const char *base, *path;   /* "http://127.0.0.1:7101", "/v1/internal/change" */
     const struct json_t *json; /* the body, or ... */
     struct span body;          /* ... this one, of bytes; both are copied */
-    bool forwarded;            /* it was asked of this node: the other one must not send it on */
+    /* It was asked of this node: the other one must not send it on. It leaves at most once, so its answer speaks for all of
+     * it. Any other request may arrive twice, with only the second answer seen. */
+    bool forwarded;
     const char *request_id, *principal;
     const char *headers[4];  /* more of them: "Name: value", NULL after the last */
     uint64_t timeout_ms;     /* of the whole exchange; connecting may take a second of it */

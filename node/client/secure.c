@@ -52,12 +52,9 @@ static bool has_ended(const struct secure_sockets *sockets, int local_port)
 
 /* --- who is there --- */
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
-static int check_peer(void *context, char *remote, char *local, int remote_port, int local_port)
+static int check_peer(struct secure *self, int local_port)
 {
-    struct secure *self = context;
     struct curl_tlssessioninfo *info = NULL;
-    (void)remote, (void)local, (void)remote_port;
     self->stale = self->sockets && has_ended(self->sockets, local_port);
     if (self->stale)
         return CURL_PREREQFUNC_ABORT;
@@ -70,6 +67,20 @@ static int check_peer(void *context, char *remote, char *local, int remote_port,
     else if (tls_check_node(self->tls, info->internals, &self->fault) == ERROR_OK)
         return CURL_PREREQFUNC_OK;
     return CURL_PREREQFUNC_ABORT;
+}
+
+/* Runs before each copy of the request leaves. When a kept connection closes without an answer, libcurl sends the request
+ * again and reports only the second answer, although the server may have acted on the first copy. No option turns that off. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
+static int before_sending(void *context, char *remote, char *local, int remote_port, int local_port)
+{
+    struct secure *self = context;
+    (void)remote, (void)local, (void)remote_port;
+    self->held_back = self->once && self->sent;
+    if (self->held_back || (self->tls && check_peer(self, local_port) != CURL_PREREQFUNC_OK))
+        return CURL_PREREQFUNC_ABORT;
+    self->sent = true;
+    return CURL_PREREQFUNC_OK;
 }
 
 bool secure_again(struct secure *self)
@@ -90,7 +101,7 @@ CURL *secure_prepare(struct secure *self, struct tls *tls, struct secure_sockets
     call.protocols = tls_allows_plain(tls) ? NULL : "https";
     call.trust = tls ? TRUST_KEY : TRUST_ANYBODY;
     call.certificate = path[0] ? path : NULL;
-    call.check = tls ? check_peer : NULL;
+    call.check = before_sending;
     call.check_context = self;
     CURL *easy = http_call_prepare(reused, &call);
     *self = (struct secure){.tls = tls, .sockets = sockets, .easy = easy};

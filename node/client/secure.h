@@ -26,6 +26,9 @@ struct secure {
     CURL *easy;
     struct error fault; /* why the other end wasn't believed */
     bool stale; /* it took a kept connection whose other end is gone: nothing was sent there, so ask again */
+    bool sent;  /* something of the request may have left */
+    bool once;  /* the owner sets it after secure_prepare(): the request must not leave a second time */
+    bool held_back; /* libcurl tried to send it a second time */
 };
 
 /** http_call_prepare() for a request to a node.

@@ -100,7 +100,7 @@ class Sheet {
       if (!error) return this.finish(answer);
       if (error.code === "approval_pending") return this.show("end", "It waits for a second person", [h("p", null, error.message), actions(closer("Close"))]);
       if (error.code === "preview_stale") return this.preview(preview);
-      const keptOut = tries > 0 && [401, 403].includes(error.status); // that says nothing of the tries before
+      const keptOut = tries > 0 && ([401, 403].includes(error.status) || !error.code); // these, and a proxy's refusals, say nothing of the tries before
       if (certain(error) && !keptOut) return this.refuse(error, button("Back", () => this.preview()));
       this.show("unknown", "Not known yet whether it happened",
         [h("p", null, `Asking again. ${repeats}, and it may still happen if you close this.`), soft(error.message), actions(closer("Close"))]);

@@ -177,7 +177,7 @@ void problem_members(struct request *request, uint32_t status, const char *code,
         log_failure(request, code, detail);
     char title[REFUSAL_TITLE_BYTES], type[128];
     refusal_title(code, title);
-    snprintf(type, sizeof(type), "urn:autonomy:problem:%s", code);
+    snprintf(type, sizeof(type), PROBLEM_TYPE_PREFIX "%s", code);
 
     json_t *json = json_object();
     CHECK(json != NULL, "out of memory");

@@ -60,7 +60,7 @@ void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES]
 {
     uint8_t random[REQUEST_ID_RANDOM_BYTES];
     random_bytes(random, sizeof random);
-    request_id_make(service_state_time_ms(self->service), random, out);
+    request_id_make(service_request_date_ms(self->service), random, out);
 }
 
 const char *request_parameter(const struct request *self, const char *name)
@@ -151,7 +151,10 @@ static void begin_call(struct request *self, service_call_fn *begin, struct serv
 void request_change(struct request *self, struct span command, request_then_fn *then)
 {
     begin_call(self, service_change,
-               (struct service_call){.command = command, .deadline_ms = self->deadline_ms}, then);
+               (struct service_call){.command = command,
+                                     .date_ms = self->forwarded ? 0 : request_id_date_ms(self->request_id),
+                                     .deadline_ms = self->deadline_ms},
+               then);
 }
 
 void request_confirm(struct request *self, request_then_fn *then)

@@ -298,7 +298,7 @@ static void on_added(void *context, const struct result *result, const struct er
         return;
     }
     if (error) {
-        operation->maybe = error->code == ERROR_UNKNOWN;
+        operation->maybe = operation->maybe || error->code == ERROR_UNKNOWN;
         operation_retry(operation, error->message);
         operation_drop(operation);
         return;

@@ -12,7 +12,8 @@
  *   (1) `done` runs once. The memory is freed when consensus has let go of it, too.
  *   (2) `maybe` is set before a command leaves for a log. Only a certain "not in the log" about the attempt
  *       that set it clears it again.
- *   (3) A change that came from another node is never forwarded again. */
+ *   (3) A change that came from another node is never forwarded again.
+ *   (4) While an earlier attempt may be in a log, the only certain refusal is one that the state machine remembers. */
 #include "node/requests/change.h"
 
 #include <jansson.h>
@@ -23,6 +24,7 @@
 
 #include "base/check.h"
 #include "base/link.h"
+#include "fsm/request.h"
 #include "fsm/result.h"
 #include "node/audit/mirror_feed.h"
 #include "node/requests/forward.h"
@@ -45,6 +47,7 @@ struct change {
     enum step step;
     uint8_t *command;
     size_t command_bytes;
+    uint64_t date_ms; /* see struct service_call */
     bool forwarded;
     bool maybe;             /* it may be in a log */
     bool maybe_before;      /* it, before the attempt under way */
@@ -68,6 +71,8 @@ static enum service_change_end end_of(const struct outcome *outcome)
 {
     switch (outcome->error) {
     case ERROR_OK:
+        if (outcome->code == RESULT_REQUEST_TOO_OLD)
+            return CHANGE_UNKNOWN;
         return outcome->repeated                 ? CHANGE_REPEATED
                : result_succeeded(outcome->code) ? CHANGE_APPLIED
                                                  : CHANGE_REFUSED;
@@ -113,6 +118,13 @@ static void change_fail(struct change *change, enum error_code code, const char 
     change_answer(change, &outcome);
 }
 
+static void change_fail_unknown(struct change *change, const char *why)
+{
+    char message[ERROR_MESSAGE_BYTES];
+    waiter_say_unknown(why, message);
+    change_fail(change, ERROR_UNKNOWN, message);
+}
+
 /** It is over without a known end. */
 static void change_give_up(struct waiter *waiter)
 {
@@ -125,13 +137,7 @@ static void change_give_up(struct waiter *waiter)
     change_recall(change);
     const char *last = waiter->last[0] ? waiter->last : leader_missing(change->service);
     if (change->maybe) {
-        const char *advice = strstr(last, "; retry with"); /* said once, below */
-        int length = advice && advice - last < 300 ? (int)(advice - last) : 300;
-        snprintf(message, sizeof message,
-                 "the outcome is unknown: %.*s; retry with the same request id, which never applies the "
-                 "change twice",
-                 length, last);
-        change_fail(change, ERROR_UNKNOWN, message);
+        change_fail_unknown(change, last);
         return;
     }
     snprintf(message, sizeof message,
@@ -216,12 +222,26 @@ static bool is_final(enum error_code code)
     return code == ERROR_BUSY || code == ERROR_NO_SPACE || code == ERROR_TOO_BIG || code == ERROR_INVALID;
 }
 
+/** Ends a change whose refusal says nothing about an earlier attempt, which may still reach the log.
+ * @return false: the result stands for all attempts */
+static bool change_doubt_refusal(struct change *change, uint32_t code)
+{
+    char why[ERROR_MESSAGE_BYTES];
+    if (!change->maybe_before || result_is_remembered(code) || code == RESULT_REQUEST_TOO_OLD)
+        return false;
+    snprintf(why, sizeof why, "one attempt got no answer, and the next was refused as %s", result_name(code));
+    change_fail_unknown(change, why);
+    return true;
+}
+
 static void on_proposed(void *context, const struct result *result, const struct error *error)
 {
     struct change *change = context;
     if (!waiter_goes_on(&change->waiter))
         return;
     if (result) {
+        if (change_doubt_refusal(change, result->code))
+            return;
         keep_result(change, result);
         if (change->forwarded)
             change_answer(change, &change->outcome); /* who sent it waits for its own mirror */
@@ -235,11 +255,24 @@ static void on_proposed(void *context, const struct result *result, const struct
     bool over =
         change->forwarded || is_final(error->code); /* the node that sent it looks for the next leader */
     if (over && change->maybe)
-        change_fail(change, ERROR_UNKNOWN, error->message);
+        change_fail_unknown(change, error->message);
     else if (over)
         change_fail(change, error->code, error->message);
     else
         change_retry(change, error->message);
+}
+
+/** Answers as the state machine would, for an attempt that is in no log. */
+static void change_refuse(struct change *change, enum result_code code, const char *detail)
+{
+    struct bytes body;
+    bytes_init(&body, 0);
+    value_map(&body, 1);
+    value_text(&body, "detail", detail);
+    const struct outcome outcome = {
+        .code = code, .term = change->service->now.term, .body = bytes_span(&body)};
+    change_answer(change, &outcome);
+    bytes_done(&body);
 }
 
 /** Refuses a command that would stop the nodes of an older build. It is in no log, so nothing happened. */
@@ -247,19 +280,12 @@ static void change_refuse_level(struct change *change, uint32_t level)
 {
     struct service *self = change->service;
     char detail[ERROR_MESSAGE_BYTES];
-    struct bytes body;
     if (!leads(self)) { /* it may not know yet that the level was raised */
         change_retry(change, "the new leader is taking office");
         return;
     }
-    bytes_init(&body, 0);
     snprintf(detail, sizeof detail, "this needs level %u, the cluster is at %u", level, self->level);
-    value_map(&body, 1);
-    value_text(&body, "detail", detail);
-    const struct outcome outcome = {
-        .code = RESULT_LEVEL_NOT_REACHED, .term = self->now.term, .body = bytes_span(&body)};
-    change_answer(change, &outcome);
-    bytes_done(&body);
+    change_refuse(change, RESULT_LEVEL_NOT_REACHED, detail);
 }
 
 /** @return false when this node doesn't lead */
@@ -308,6 +334,8 @@ static void on_forwarded(void *context, const struct outcome *outcome)
     struct change *change = context;
     change->step = STEP_IDLE;
     if (outcome->error == ERROR_OK) {
+        if (change_doubt_refusal(change, outcome->code))
+            return;
         keep_outcome(change, outcome);
         change_apply_wait(change);
         return;
@@ -337,12 +365,28 @@ static void change_forward(struct change *change)
 
 /* --- the way --- */
 
+/** Below level 4 the state machine would apply a forgotten request again, so the first node keeps it out of the log. It does so
+ * REQUEST_DATE_LATE_MS before the request can be forgotten, which leaves time for the way there. */
+static bool is_too_old(const struct change *change)
+{
+    if (change->service->level >= LEVEL_REQUEST_AGE || change->date_ms == 0)
+        return false;
+    uint64_t now_ms = service_request_date_ms(change->service);
+    if (now_ms == REQUEST_DATE_UNKNOWN_MS)
+        now_ms = service_state_time_ms(change->service);
+    return change->date_ms + REQUEST_KEEP_NODE_MS <= now_ms;
+}
+
 static void change_advance(struct waiter *waiter)
 {
     struct change *change = (struct change *)waiter;
     struct service *self = change->service;
     if (change->step != STEP_IDLE || !self->joined || self->consensus_closed)
         return;
+    if (is_too_old(change)) {
+        change_refuse(change, RESULT_REQUEST_TOO_OLD, REQUEST_TOO_OLD_DETAIL);
+        return;
+    }
     if (self->quorum.out && !change->maybe) {
         char message[ERROR_MESSAGE_BYTES];
         snprintf(message, sizeof message, "no quorum, so nothing was changed: %s", self->quorum.missing);
@@ -373,6 +417,7 @@ void change_start(struct service *self, const struct service_call *call)
     memcpy(change->command, call->command.data, call->command.bytes);
     change->command_bytes = call->command.bytes;
     change->waiter.deadline_ms = call->deadline_ms;
+    change->date_ms = call->date_ms;
     change->forwarded = call->forwarded;
     change->done = call->done;
     change->context = call->context;

@@ -1,8 +1,11 @@
 #include "node/requests/forward.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/refusal.h"
+#include "base/schema/schema.h"
 #include "node/client/client.h"
 #include "node/requests/outcome.h"
 #include "node/requests/status.h"
@@ -111,6 +114,17 @@ static enum error_code trip_read(struct trip *self, struct span body, struct err
     return code;
 }
 
+/** The leader refused before it read anything: it is full, or stopping. A proxy's 503 doesn't say that. */
+static bool was_turned_away(const struct client_answer *answer)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    const bool is =
+        answer->status == 503 && json_parse(answer->body, &json, &error) == ERROR_OK && refusal_is_ours(json);
+    json_decref(json);
+    return is;
+}
+
 static void on_answer(void *context, const struct client_answer *answer)
 {
     struct trip *self = context;
@@ -119,7 +133,7 @@ static void on_answer(void *context, const struct client_answer *answer)
     self->holds++;
     if (answer->error != ERROR_OK) {
         trip_fail(self, answer->sent ? ERROR_UNKNOWN : ERROR_UNAVAILABLE, answer->message);
-    } else if (answer->status == 503) { /* refused before anything was read: full, or stopping */
+    } else if (was_turned_away(answer)) {
         trip_fail(self, ERROR_UNAVAILABLE, "the leader is busy or stopping");
     } else if (trip_read(self, answer->body, &error) != ERROR_OK) {
         error_prefix(&error, "the leader's answer (status %u) can't be read", answer->status);

@@ -98,9 +98,11 @@ struct service {
     char own_key[2 * DIGEST_BYTES + 1]; /* by which the others know it, as hex; "" with `security: off` */
     bool joined;                        /* consensus_start() has been called */
     bool stopping, consensus_closed;
-    _Atomic bool caught_up;        /* see service_caught_up() */
-    _Atomic int64_t time_ahead_ms; /* of the monotonic clock: the state's time */
-    _Atomic bool failed;           /* consensus can't go on: acknowledge nothing more */
+    _Atomic bool caught_up;         /* see service_caught_up() */
+    _Atomic int64_t time_ahead_ms;  /* of the monotonic clock: the state's time */
+    _Atomic int64_t heard_ahead_ms; /* the same by the leader's word, once ... */
+    _Atomic bool heard_time;        /* ... there is one */
+    _Atomic bool failed;            /* consensus can't go on: acknowledge nothing more */
     _Atomic bool founding; /* it is about to make a new cluster (bootstrap_check.h); any thread reads it */
     bool copy;             /* of another cluster, to be looked at: it acts on nobody (backup/copy.h) */
     char fenced[ERROR_MESSAGE_BYTES]; /* why it takes part in nothing, set at the start; "": it may */

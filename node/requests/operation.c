@@ -60,8 +60,22 @@ static void operation_release(struct waiter *waiter)
     free(operation);
 }
 
+/** Does a refusal with this status speak only of the last attempt? The others follow from the request or from the state. */
+static bool is_of_one_attempt(uint32_t status)
+{
+    return status == 401 || status == 403 || status == 429 || status == 503 || status == 507;
+}
+
 void operation_answer(struct operation *operation, uint32_t status, struct json_t *json)
 {
+    if (operation->maybe && is_of_one_attempt(status)) {
+        char detail[ERROR_MESSAGE_BYTES];
+        const char *why = json_string_value(json_object_get(json, "detail"));
+        waiter_say_unknown(why ? why : "the last attempt was refused", detail);
+        json_decref(json);
+        json = refusal_json(error_name(ERROR_UNKNOWN), detail);
+        status = 504;
+    }
     waiter_end(&operation->waiter);
     operation->poll = NULL;
     if (operation->call)
@@ -94,8 +108,10 @@ bool operation_refuse_outcome(struct operation *operation, const struct outcome 
                          error_name(outcome->error), "%s", outcome->message);
         return true;
     }
-    if (result_succeeded(outcome->code))
+    if (result_succeeded(outcome->code)) {
+        operation->maybe = true; /* whatever fails from here on, something has changed */
         return false;
+    }
     if (value_to_json(outcome->body, &json, &error) != ERROR_OK || !json_is_object(json)) {
         json_decref(json);
         json = json_object();
@@ -150,10 +166,11 @@ static void operation_give_up(struct waiter *waiter)
     const char *holder =
         kind_of(operation)->holder && self->joined && !self->stopping ? holder_of(operation) : NULL;
     if (operation->maybe || operation->running ||
-        (operation->call && client_sent(operation->call))) /* it may have arrived */
-        operation_refuse(operation, 504, "unknown",
-                         "the outcome is unknown: %.300s; repeat the request with the same request id", last);
-    else if (holder)
+        (operation->call && client_sent(operation->call))) { /* it may have arrived */
+        char detail[ERROR_MESSAGE_BYTES];
+        waiter_say_unknown(last, detail);
+        operation_refuse(operation, 504, "unknown", "%s", detail);
+    } else if (holder)
         operation_refuse(operation, 409, "node_silent", "%s has this backup and doesn't answer: %.300s",
                          holder, last);
     else
@@ -174,7 +191,8 @@ static void on_answer(void *context, const struct client_answer *answer)
         operation_retry(operation, answer->message);
         return;
     }
-    if (json_parse(answer->body, &json, &error) != ERROR_OK || !json_is_object(json)) {
+    if (json_parse(answer->body, &json, &error) != ERROR_OK || !json_is_object(json) ||
+        (answer->status >= 500 && !refusal_is_ours(json))) {
         json_decref(json);
         operation->maybe = true;
         operation_retry(operation, "the leader's answer can't be read");

@@ -45,8 +45,8 @@ struct operation {
     char request_id[REQUEST_ID_BYTES_MAX + 1], principal[PRINCIPAL_BYTES_MAX + 1],
         credential[CREDENTIAL_ID_BYTES];
     bool forwarded, running;
-    bool maybe;        /* something of it may have been done elsewhere */
-    uint64_t asked;    /* the leader when it was forwarded */
+    bool maybe;     /* something of it may have been done: it is never answered with "nothing was changed" */
+    uint64_t asked; /* the leader when it was forwarded */
     uint64_t moved_ms; /* when somebody else led instead; 0: nobody does */
     struct client_call *call;
     service_act_fn *done;

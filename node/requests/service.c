@@ -293,6 +293,16 @@ uint64_t service_state_time_ms(struct service *self)
     return (uint64_t)((int64_t)clock_now_ms(&self->clock) + atomic_load(&self->time_ahead_ms));
 }
 
+uint64_t service_request_date_ms(struct service *self)
+{
+    if (!atomic_load(&self->heard_time))
+        return REQUEST_DATE_UNKNOWN_MS;
+    const uint64_t heard_ms =
+        (uint64_t)((int64_t)clock_now_ms(&self->clock) + atomic_load(&self->heard_ahead_ms));
+    const uint64_t applied_ms = service_state_time_ms(self);
+    return heard_ms > applied_ms ? heard_ms : applied_ms;
+}
+
 const char *service_version(void)
 {
     return NODE_VERSION;

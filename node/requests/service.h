@@ -46,9 +46,10 @@ struct service_call {
                                 service_hear(): the host's report, packed */
     uint64_t index;          /* of service_wait(), and of service_hear(): that the caller has seen */
     bool differs;            /* of service_hear(): the host's record says something else */
-    uint64_t number;      /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
-    uint32_t flags;       /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
-    uint64_t switches;    /* ... and of this version of the switches that hold here alone */
+    uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
+    uint32_t flags;    /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
+    uint64_t switches; /* ... and of this version of the switches that hold here alone */
+    uint64_t date_ms; /* of service_change(): request_id_date_ms() of a client's request id; 0: it has none */
     uint64_t deadline_ms; /* monotonic (the service's clock) */
     bool forwarded;       /* it came from another node: never forward again */
     service_done_fn *done;
@@ -259,6 +260,9 @@ uint64_t service_now_ms(struct service *self); /* monotonic, for deadlines */
 uint64_t service_wall_ms(struct service *self);
 /** The state's time, which passes also while nothing is committed. */
 uint64_t service_state_time_ms(struct service *self);
+/** The date for a new request id. The time above is far behind while the last applied entry is old, as after a start; this one
+ * never is. @return REQUEST_DATE_UNKNOWN_MS until this node has heard the time from a leader */
+uint64_t service_request_date_ms(struct service *self);
 
 /* Checkpoints for state transfer: made on a worker, read by HTTP threads as files, deleted when unread for a
  * minute. */

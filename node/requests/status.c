@@ -356,6 +356,12 @@ static void fill_state(struct service *self, struct service_status *out)
         self->status->state_time_ms = state.time_ms;
         atomic_store(&self->time_ahead_ms, (int64_t)state.time_ms - (int64_t)clock_now_ms(&self->clock));
     }
+    const uint64_t heard_ms =
+        self->consensus && !self->consensus_closed ? consensus_heard_time_ms(self->consensus) : 0;
+    if (heard_ms != 0) {
+        atomic_store(&self->heard_ahead_ms, (int64_t)heard_ms - (int64_t)clock_now_ms(&self->clock));
+        atomic_store(&self->heard_time, true);
+    }
     memcpy(out->digest, state.digest, sizeof out->digest);
     out->digest_index = state.index;
     out->audit_seq = state.audit_seq;

@@ -1,6 +1,7 @@
 #include "node/requests/waiter.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "node/requests/internal.h"
@@ -46,6 +47,23 @@ void waiter_retry(struct waiter *waiter, const char *why)
 {
     waiter->retry_at_ms = clock_now_ms(waiter->list->clock) + RETRY_MS;
     snprintf(waiter->last, sizeof waiter->last, "%s", why);
+}
+
+static const char *text_after(const char *text, const char *lead)
+{
+    const char *found = strstr(text, lead);
+    return found ? found + strlen(lead) : text;
+}
+
+void waiter_say_unknown(const char *why, char out[ERROR_MESSAGE_BYTES])
+{
+    const char *cause = text_after(text_after(why, "nothing was changed: "), "the outcome is unknown: ");
+    const char *advice = strstr(cause, "; retry ");
+    const int length = advice && advice - cause < 300 ? (int)(advice - cause) : 300;
+    snprintf(
+        out, ERROR_MESSAGE_BYTES,
+        "the outcome is unknown: %.*s; retry with the same request id, which never applies the change twice",
+        length, cause);
 }
 
 void waiter_end(struct waiter *waiter)

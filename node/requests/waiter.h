@@ -43,6 +43,8 @@ void waiters_close(struct waiters *self);
 /** Its deadline is set. */
 void waiter_start(struct waiters *self, struct waiter *waiter);
 void waiter_retry(struct waiter *waiter, const char *why);
+/** The detail of a 504. @param why  the last attempt's fault; what it claims or advises about that attempt alone is left out */
+void waiter_say_unknown(const char *why, char out[ERROR_MESSAGE_BYTES]);
 /** Takes it off the list. Its owner answers, and then drops it. */
 void waiter_end(struct waiter *waiter);
 void waiter_hold(struct waiter *waiter);

@@ -21,6 +21,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "base/refusal.h"
 #include "fsm/cluster/leadership.h"
 #include "node/client/client.h"
 #include "node/membership/leader.h"
@@ -290,7 +291,9 @@ static void on_told(void *context, const struct client_answer *answer)
     if (answered && json_parse(answer->body, &json, &error) != ERROR_OK)
         json = NULL;
     const char *code = text_of(json, "code");
-    const bool is_unknown = answered ? strcmp(code, "unknown") == 0 : answer->sent;
+    const bool is_unknown =
+        answered ? strcmp(code, "unknown") == 0 || (answer->status >= 500 && !refusal_is_ours(json))
+                 : answer->sent;
     const bool is_away = !answered || is_unknown || answer->status == 503;
     const bool is_unread =
         is_away || answer->status == 401 || answer->status == 403; /* as by one without a state */

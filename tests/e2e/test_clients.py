@@ -127,6 +127,17 @@ def check_lost_answer(client, node, urls, version):
         proxy.close()
 
 
+def check_refusal_after_lost_answer(client, node):
+    """A 401 is certain only if no earlier attempt may have arrived."""
+    proxy = LosesAnswers(node)
+    try:
+        with unittest.mock.patch.dict(os.environ, AUTONOMY_TOKEN="aut_" + "0" * 64):
+            assert "Idempotency-Key" in run(client, [proxy.url, node.url], "flag", "PROMPT_MODE", "doubt", status=5)
+            run(client, [f"https://127.0.0.1:{free_base_port(1) + 1}", node.url], "flag", "PROMPT_MODE", "doubt", status=1)
+    finally:
+        proxy.close()
+
+
 def numbers(lines):
     return [int(line.split()[0]) for line in lines]
 
@@ -201,6 +212,7 @@ def test_clients_prove_who_they_are():
         for client in clients():
             basics(client, [node.url])
             assert run(client, [node.url], "follow", "0", "3").count("\n") == 2
+            check_refusal_after_lost_answer(client, node)
         actors = {r["actor"] for r in node.ask("GET", "/v1/audit?event_type=flags.set").json()["items"]}
         assert actors == {"robot@example.com"}, actors
 

@@ -562,6 +562,11 @@ bool service_caught_up(struct service *self)
     return true;
 }
 
+uint64_t service_request_date_ms(struct service *self)
+{
+    return service_wall_ms(self);
+}
+
 uint64_t service_now_ms(struct service *self)
 {
     return monotonic_ms(self);

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "base/refusal.h"
 #include "tools/autonomy/transfer.h"
 
 void cluster_client_init(struct cluster_client *self, struct arena *arena, uint64_t timeout_ms)
@@ -43,7 +44,8 @@ static enum error_code add_one(struct cluster_client *self, const char *text, bo
     const char *scheme = strstr(text, "://");
     const char *url = scheme ? arena_text(self->arena, text, length)
                              : arena_printf(self->arena, "http://%.*s", (int)length, text);
-    const char *host = strstr(url, "://") + 3;
+    const char *separator = strstr(url, "://"); /* "http://" has lost it with its slashes */
+    const char *host = separator ? separator + 3 : "";
     /* Without a scheme only a port tells an address from a word. */
     const char *port = strrchr(host, ':');
     bool bare_word = !scheme && (!port || port == host || port[1] < '0' || port[1] > '9');
@@ -338,6 +340,21 @@ static void refresh_members(struct cluster_client *self, const char *url)
     cluster_answer_done(&answer);
 }
 
+/* Would every attempt have got this answer? A 401, 403 or 500, or a proxy's refusal, says nothing about the others. */
+static bool settles_all_attempts(const struct cluster_answer *answer)
+{
+    return answer->exit == CLI_DONE || answer->exit == CLI_UNKNOWN ||
+           (answer->exit != CLI_DENIED && answer->status < 500 && refusal_is_ours(answer->json));
+}
+
+static void doubt_refusal(struct cluster_client *self, const struct round *round, struct cluster_answer *out)
+{
+    const char *refusal = arena_printf(self->arena, "%s", out->message);
+    out->exit = CLI_UNKNOWN;
+    snprintf(out->message, sizeof out->message, "%.500s; a later attempt was refused: %.480s",
+             round->unknown_why, refusal);
+}
+
 void cluster_client_send(struct cluster_client *self, const char *method, const char *path, const char *body,
                          struct cluster_answer *out)
 {
@@ -346,6 +363,9 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
     *out = (struct cluster_answer){.exit = CLI_UNREACHABLE};
     uint64_t wait_ms = 50;
     self->stopped = false;
+    round.unknown = self->unknown_why != NULL;
+    if (round.unknown)
+        snprintf(round.unknown_why, sizeof round.unknown_why, "%s", self->unknown_why);
     if (takes_long(self, method, path))
         self->closed = 0;
     for (uint32_t i = 0; i < self->url_count; i++)
@@ -367,6 +387,8 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
         self->answered_url = out->url;
         if (out->exit == CLI_DONE)
             refresh_members(self, out->url);
+        if (round.unknown && !settles_all_attempts(out))
+            doubt_refusal(self, &round, out);
         return;
     }
     if (round.unknown) {

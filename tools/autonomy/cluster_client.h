@@ -6,15 +6,16 @@
  *   - nothing was sent (refused, unknown host): the next node at once;
  *   - connected, but the handshake took too long: the next node. While nobody else answers, it is asked again, and may
  * take its whole share;
- *   - 503: nothing happened there; the next node, and round again until the deadline;
- *   - sent, and silence past the node's share of the deadline or 504: the next node, and for a change the
+ *   - a node's 503: nothing happened there; the next node, and round again until the deadline;
+ *   - sent, and silence past the node's share of the deadline, 504 or a proxy's 5xx: the next node, and for a change the
  * outcome stays unknown unless a later node knows better: the same Idempotency-Key makes that safe. Slow isn't
  * dead, so the silent node's request stays open, and the first definite answer of any node counts;
  *   - sent, and the connection was closed without an answer: the node was killed, or is dead behind a tunnel, or the
  * request has ended it and would end the next one, too. So it ends at most two nodes: a second close is the outcome.
  * A read is asked of one other node only, whatever that one says, and no node is asked twice. A change, or a read that
  * is repeated for hours (--watch), goes on, since those meet a node's end by chance;
- *   - anything else is the answer. */
+ *   - anything else is the answer. But after an attempt with an unknown outcome, a refusal that is about the caller, the node or a
+ * proxy leaves the outcome unknown. */
 #pragma once
 
 #include <stdbool.h>
@@ -38,6 +39,8 @@
 /* one answer; lists come in pages of at most 1,000 rows */
 #define CLUSTER_CLIENT_ANSWER_BYTES_MAX (32ul << 20)
 
+#define CODE_REQUEST_TOO_OLD "request_too_old" /* the one 504 that is final */
+
 struct cluster_url {
     const char *url;         /* "http://127.0.0.1:7101", no slash at its end */
     bool remembered;         /* a member seen earlier: asked only when it still belongs to `cluster_id` */
@@ -56,12 +59,13 @@ struct cluster_client {
     bool says_who;                             /* that was typed: it is sent beside a proof, too */
     char request_id[REQUEST_ID_BYTES_MAX + 1]; /* one for each invocation */
     uint64_t timeout_ms;
-    uint64_t give_up_ms;    /* "nothing happened" is asked again no longer than this; 0: until the timeout */
-    bool watches;           /* asks again and again */
-    uint32_t closed;        /* connections without an answer, of all reads of the command or of one change */
-    uint64_t token_ends_ms; /* a node has said that it does so soon; 0: none has */
-    bool member_sync;       /* refresh the remembered members after an answer */
-    void *multi;            /* libcurl's, made by the first request: it keeps connections */
+    uint64_t give_up_ms;     /* "nothing happened" is asked again no longer than this; 0: until the timeout */
+    const char *unknown_why; /* an earlier call left the outcome of this change unknown; NULL: none did */
+    bool watches;            /* asks again and again */
+    uint32_t closed;         /* connections without an answer, of all reads of the command or of one change */
+    uint64_t token_ends_ms;  /* a node has said that it does so soon; 0: none has */
+    bool member_sync;        /* refresh the remembered members after an answer */
+    void *multi;             /* libcurl's, made by the first request: it keeps connections */
     /* Called about ten times a second while a request is under way, with who is asked and for how long;
      * false ends the waiting. May be NULL. */
     bool (*look)(struct cluster_client *self, const char *url, uint64_t waited_ms);

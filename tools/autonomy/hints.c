@@ -73,6 +73,7 @@ static const struct {
     {"unhealthy", "wait for 15 minutes without an unhealthy check, or add --force"},
     {"records_pruned", "start again from the beginning: the remaining records are complete"},
     {"request_reused", "remove --request-id, or repeat the command exactly as before"},
+    {"request_too_old", "look for the request id in the audit trail: autonomy audit query --output json"},
     {"requests_full",
      "wait: old requests expire after 24 hours. Halts, rollbacks and kill switches still work"},
     {"member_not_found", "list the members: autonomy ha members list"},

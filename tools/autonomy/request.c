@@ -112,6 +112,11 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
             cli_fail(cli, answer->exit, "interrupted; nothing was changed");
         break;
     case CLI_UNKNOWN:
+        if (strcmp(answer->code, CODE_REQUEST_TOO_OLD) == 0) {
+            cli_fail(cli, answer->exit, "%s", answer->message);
+            hint_say(cli, "%s", next);
+            break;
+        }
         cli_fail(cli, answer->exit, "outcome unknown: %s", answer->message);
         if (!command_flag(cli->command, "request-id", 0)) {
             hint_say(cli,
@@ -129,6 +134,11 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
         if (explain_address(cli, answer))
             break;
         cli_fail(cli, answer->exit, "%s", answer->message);
+        if (change && cli_value(cli, "request-id") &&
+            (answer->status >= 500 || answer->status == 429 || answer->exit == CLI_DENIED))
+            fputs("this refusal is about this run only: an earlier run with the same request id may still "
+                  "have taken effect\n",
+                  cli->err);
         explain_unavailable(cli, answer);
         if (next)
             hint_say(cli, "%s", next);
@@ -256,8 +266,11 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
         path = watch_path(cli, path);
     cluster_client_send(client, method, path, body_text(cli, body), &answer);
     if (breaks_glass(cli, client, &answer)) {
+        client->unknown_why =
+            answer.exit == CLI_UNKNOWN ? "an attempt before the break-glass got no answer" : NULL;
         cluster_answer_done(&answer);
         cluster_client_send(client, method, path, body_text(cli, body), &answer);
+        client->unknown_why = NULL;
     }
     if (change)
         (void)interrupt_release();

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/refusal.h"
 #include "base/schema/schema.h"
 #include "tools/autonomy/user_identity.h"
 
@@ -142,6 +143,12 @@ static enum attempt read_answer(struct transfer *self)
     }
     read_problem(out);
     out->exit = out->status == 401 || out->status == 403 ? CLI_DENIED : CLI_FAILED;
+    if (change && out->status >= 500 && !refusal_is_ours(out->json))
+        return ATTEMPT_UNKNOWN; /* a proxy's own answer: it may have passed the request on */
+    if (strcmp(out->code, CODE_REQUEST_TOO_OLD) == 0) {
+        out->exit = CLI_UNKNOWN; /* and no node will know better */
+        return ATTEMPT_ANSWERED;
+    }
     /* 429 and 507: this node has too many of our connections, or a full disk; another one may not. */
     if (out->status == 503 || out->status == 507 || out->status == 429 || (out->status == 502 && !change))
         return ATTEMPT_NOTHING;

@@ -9,7 +9,7 @@
 enum attempt {
     ATTEMPT_ANSWERED, /* a definite answer */
     ATTEMPT_UNSENT,   /* nothing reached a server */
-    ATTEMPT_NOTHING,  /* 503: a server said that nothing happened */
+    ATTEMPT_NOTHING,  /* 503: a node said that nothing happened */
     ATTEMPT_CLOSED,   /* sent, and the server closed the connection instead of answering */
     ATTEMPT_UNKNOWN   /* sent, without a definite answer */
 };

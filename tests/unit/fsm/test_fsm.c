@@ -528,7 +528,7 @@ static void result_codes_have_names_and_statuses(void **state)
     for (uint32_t i = 0; i < RESULT_COUNT; i++) {
         const uint32_t status = result_status(i);
         assert_true(status == 200 || status == 201 || status == 403 || status == 404 || status == 409 ||
-                    status == 422 || status == 503);
+                    status == 422 || status == 503 || status == 504);
         assert_int_equal(result_succeeded(i), status < 300 || i == RESULT_APPROVAL_PENDING);
         for (uint32_t k = 0; k < i; k++)
             assert_string_not_equal(result_name(i), result_name(k));

@@ -550,6 +550,112 @@ static void filter_of_dates_speaks_only_of_what_it_saw(void **state)
     request_filter_free(filter);
 }
 
+/* --- ids that are too old --- */
+
+static void elect_after(struct fixture *fixture, uint64_t gap_ms)
+{
+    char json[100];
+    let_pass(fixture, gap_ms);
+    snprintf(json, sizeof json, "{\"node_id\": 1, \"term\": %u, \"cause\": \"election\"}",
+             (unsigned)++fixture->log->term);
+    assert_result(fixture_run_as(fixture, "leader.elected", "system", "", json), RESULT_OK);
+}
+
+/* Goal: whenever a generated id is retried, it is known or refused, never applied again; a refusal leaves nothing behind.
+ * Method: dates before, at and after the first attempt's time; a retry every five seconds for ten minutes. */
+static void late_retry_is_never_applied_again(void **state)
+{
+    static const int64_t ahead_ms[] = {0, -60000, 5000, 300000};
+    struct fixture *fixture = *state;
+    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    define(fixture, "a", "");
+    for (size_t i = 0; i < sizeof ahead_ms / sizeof ahead_ms[0]; i++) {
+        const char *id = dated_id(fixture->log->wall_ms + (uint64_t)ahead_ms[i], 0);
+        struct result result = set(fixture, "a", id, 5);
+        assert_result(result, RESULT_OK);
+        const uint64_t records = fixture_describe(fixture).audit_seq;
+        for (uint64_t passed_ms = 5000; passed_ms <= 600000; passed_ms += 5000) {
+            let_pass(fixture, 5000);
+            result = set(fixture, "a", id, 5);
+            assert_true(result.repeated ||
+                        (result.code == RESULT_REQUEST_TOO_OLD && passed_ms >= REQUEST_KEEP_NODE_MS));
+        }
+        assert_result(result, RESULT_REQUEST_TOO_OLD);
+        assert_non_null(strstr(fixture_json_text(result.body), "outcome of earlier attempts is unknown"));
+        assert_int_equal(fixture_describe(fixture).audit_seq, records);
+        assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE) + remembered(fixture), 0);
+    }
+}
+
+/* Goal: after an outage, a retry gets the first answer, or is applied if the first attempt was lost; two minutes later it is refused.
+ * Method: an election after two days, another soon after, and a restart. */
+static void outage_does_not_count_against_a_request(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t date_ms = fixture->log->wall_ms;
+    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    define(fixture, "a", "");
+    set(fixture, "a", dated_id(date_ms, 1), 5);
+    set(fixture, "a", "of-a-client", 6);
+    elect_after(fixture, 2 * REQUEST_KEEP_MS);
+    const uint64_t grace_ends_ms = fixture->log->wall_ms + REQUEST_KEEP_NODE_MS;
+    elect_after(fixture, 1000);
+    fixture_restart(fixture, true);
+    assert_in_range(next_deadline_ms(fixture), grace_ends_ms, grace_ends_ms + REQUEST_DEADLINE_MS);
+
+    fixture->log->wall_ms = grace_ends_ms - 1;
+    assert_result(fixture_run_as(fixture, "tick", "system", "", "{}"), RESULT_OK);
+    assert_true(set(fixture, "a", dated_id(date_ms, 1), 5).repeated);
+    assert_true(set(fixture, "a", "of-a-client", 6).repeated);
+    assert_result(set(fixture, "a", dated_id(date_ms, 2), 7), RESULT_OK);
+    assert_result(set(fixture, "a", dated_id(date_ms - DATED_KEEP_MS, 3), 7), RESULT_REQUEST_TOO_OLD);
+
+    let_pass(fixture, 1);
+    assert_result(set(fixture, "a", dated_id(date_ms, 1), 5), RESULT_REQUEST_TOO_OLD);
+}
+
+/* Goal: a cluster that keeps losing its leader still forgets. Method: an election every minute. */
+static void repeated_outages_do_not_keep_requests_forever(void **state)
+{
+    struct fixture *fixture = *state;
+    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    define(fixture, "a", dated_id(fixture->log->wall_ms, 1));
+    for (int i = 0; i < 4; i++)
+        elect_after(fixture, 60000);
+    assert_int_equal(fixture_rows(fixture, REQUEST_ID_NODE), 0);
+}
+
+/* Goal: no age refuses an id without a known date, or a command of the cluster itself. Method: an hour passes. */
+static void only_a_clients_dated_id_gets_too_old(void **state)
+{
+    struct fixture *fixture = *state;
+    const uint64_t date_ms = fixture->log->wall_ms;
+    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    define(fixture, "a", "");
+    assert_result(set(fixture, "a", dated_id(REQUEST_DATE_UNKNOWN_MS, 1), 5), RESULT_OK);
+    let_pass(fixture, 3600000);
+    assert_true(set(fixture, "a", dated_id(REQUEST_DATE_UNKNOWN_MS, 1), 5).repeated);
+    assert_result(set(fixture, "a", ".no-date", 5), RESULT_OK);
+    assert_result(fixture_run_as(fixture, "tick", "system", dated_id(date_ms, 2), "{}"), RESULT_OK);
+    let_pass(fixture, REQUEST_KEEP_MS);
+    set(fixture, "a", "", 6);
+    assert_int_equal(remembered(fixture), 0);
+}
+
+/* Goal: level 3 behaves as released. Method: a retry after an outage of five minutes is applied again. */
+static void level_3_forgets_during_an_outage(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *id = dated_id(fixture->log->wall_ms, 1);
+    fixture_found(fixture, LEVEL_REQUEST_AGE - 1);
+    define(fixture, "a", "");
+    set(fixture, "a", id, 5);
+    elect_after(fixture, 300000);
+    const struct result again = set(fixture, "a", id, 5);
+    assert_result(again, RESULT_OK);
+    assert_false(again.repeated);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
@@ -574,6 +680,11 @@ int main(void)
         TEST(dated_requests_need_no_room_and_leave_in_steps),
         TEST(dated_row_of_another_form_is_damage),
         TEST(filter_of_dates_speaks_only_of_what_it_saw),
+        TEST(late_retry_is_never_applied_again),
+        TEST(outage_does_not_count_against_a_request),
+        TEST(repeated_outages_do_not_keep_requests_forever),
+        TEST(only_a_clients_dated_id_gets_too_old),
+        TEST(level_3_forgets_during_an_outage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

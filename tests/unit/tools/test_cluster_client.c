@@ -13,6 +13,10 @@
 #include "unit/tools/fake_server.h"
 #include "unit/tools/run_cli.h"
 
+/* A node's refusal, as opposed to a proxy's. */
+#define PROBLEM(code, detail)                                                                                \
+    "{\"type\":\"urn:autonomy:problem:" code "\",\"code\":\"" code "\",\"detail\":\"" detail "\"}"
+
 #define COUNT(rows) (sizeof(rows) / sizeof((rows)[0]))
 
 /* A header's value in a captured request; "" when it isn't there. */
@@ -59,10 +63,12 @@ static void answers_map_to_exit_codes(void **state)
          "autonomy rollout plan list"},
         {{401, "{\"detail\":\"who are you?\"}", 0}, CLI_DENIED, CLI_DENIED, "who are you?"},
         {{403, "{\"detail\":\"not you\"}", 0}, CLI_DENIED, CLI_DENIED, "not you"},
-        {{507, "{\"detail\":\"the disk is full\"}", 0}, CLI_FAILED, CLI_FAILED, "the disk is full"},
-        {{503, "{\"detail\":\"no leader\"}", 0}, CLI_FAILED, CLI_FAILED, "no leader"},
+        {{507, PROBLEM("no_space", "the disk is full"), 0}, CLI_FAILED, CLI_FAILED, "the disk is full"},
+        {{503, PROBLEM("unavailable", "no leader"), 0}, CLI_FAILED, CLI_FAILED, "no leader"},
         {{504, "{\"detail\":\"not in time\"}", 0}, CLI_UNKNOWN, CLI_FAILED, "not in time"},
-        {{500, "", 0}, CLI_FAILED, CLI_FAILED, "answered 500 without a reason"},
+        {{500, PROBLEM("io", "the disk fails"), 0}, CLI_FAILED, CLI_FAILED, "the disk fails"},
+        {{500, "", 0}, CLI_UNKNOWN, CLI_FAILED, "answered 500 without a reason"},
+        {{503, "upstream connect error", 0}, CLI_UNKNOWN, CLI_FAILED, "answered 503 without a reason"},
         {{200, "<html>", 0}, CLI_FAILED, CLI_FAILED, "isn't JSON"},
         {{0, "", FAKE_HANG_UP}, CLI_UNKNOWN, CLI_UNREACHABLE, NULL},
         {{0, "", FAKE_SILENT}, CLI_UNKNOWN, CLI_UNREACHABLE, NULL},
@@ -71,8 +77,7 @@ static void answers_map_to_exit_codes(void **state)
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct fake_server *server = fake_start(&rows[i].reply, 1);
         /* What is asked again until the deadline gets a short one. */
-        bool again =
-            rows[i].reply.act != FAKE_ANSWER || rows[i].reply.status == 503 || rows[i].reply.status == 504;
+        bool again = rows[i].change == CLI_UNKNOWN || rows[i].reply.status == 503;
         const char *timeout = again ? "800ms" : "20s";
         struct ran change = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url",
                                 server->url, "--timeout", timeout, NULL);
@@ -94,7 +99,7 @@ static void answers_map_to_exit_codes(void **state)
  */
 static void too_late_to_ask_again(void **state)
 {
-    static const struct fake_reply busy = {503, "{\"detail\":\"no leader\"}", 0},
+    static const struct fake_reply busy = {503, PROBLEM("unavailable", "no leader"), 0},
                                    silent = {0, "", FAKE_SILENT};
     const struct fake_reply replies[] = {busy, busy, busy, busy, silent}; /* after 0, 50, 150, 350, 750 ms */
     (void)state;
@@ -130,7 +135,7 @@ static void refused_connection_moves_on(void **state)
  * Method: a port that takes connections and never shakes hands, before a node that has no leader twice. */
 static void slow_handshake_is_tried_once_while_others_answer(void **state)
 {
-    static const struct fake_reply busy = {503, "{\"detail\":\"no leader\"}", 0};
+    static const struct fake_reply busy = {503, PROBLEM("unavailable", "no leader"), 0};
     const struct fake_reply replies[] = {busy, busy, {200, "{\"plan_id\":\"p-7\",\"phase\":\"paused\"}", 0}};
     char frozen[64];
     int listener, connections = 0;
@@ -220,7 +225,7 @@ static void read_goes_on_to_one_other_node(void **state)
         const char *says;
     } rows[] = {
         {{200, "{\"phase\":\"paused\"}", 0}, CLI_DONE, ""},
-        {{503, "{\"detail\":\"no leader\"}", 0}, CLI_FAILED, "no leader"},
+        {{503, PROBLEM("unavailable", "no leader"), 0}, CLI_FAILED, "no leader"},
         {{0, "", FAKE_SILENT}, CLI_UNREACHABLE, "no server answered"},
     };
     (void)state;
@@ -311,9 +316,9 @@ static void unknown_outcome_prints_the_command_to_repeat(void **state)
  * Method: one node that refuses three times and then answers. */
 static void busy_node_is_asked_again(void **state)
 {
-    static const struct fake_reply replies[] = {{503, "{\"detail\":\"no leader\"}", 0},
-                                                {503, "{\"detail\":\"no leader\"}", 0},
-                                                {503, "{\"detail\":\"no leader\"}", 0},
+    static const struct fake_reply replies[] = {{503, PROBLEM("unavailable", "no leader"), 0},
+                                                {503, PROBLEM("unavailable", "no leader"), 0},
+                                                {503, PROBLEM("unavailable", "no leader"), 0},
                                                 {200, "{\"phase\":\"paused\"}", 0}};
     (void)state;
     struct fake_server *server = fake_start(replies, COUNT(replies));
@@ -330,13 +335,56 @@ static void busy_node_is_asked_again(void **state)
 static void refusal_after_silence_stays_unknown(void **state)
 {
     static const struct fake_reply replies[] = {{0, "", FAKE_HANG_UP},
-                                                {503, "{\"detail\":\"no leader\"}", 0}};
+                                                {503, PROBLEM("unavailable", "no leader"), 0}};
     (void)state;
     struct fake_server *server = fake_start(replies, COUNT(replies));
     struct ran ran = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url", server->url,
                          "--timeout=1s", NULL);
     fake_stop(server);
     assert_int_equal(ran.exit, CLI_UNKNOWN);
+    ran_done(&ran);
+    fake_free(server);
+}
+
+/* Goal: after an attempt without an answer, a refusal counts only if every attempt would have got it.
+ * Method: a node that hangs up once, then gives each kind of refusal. */
+static void only_a_decision_settles_an_unknown_outcome(void **state)
+{
+    static const struct {
+        struct fake_reply reply;
+        enum cli_exit exit;
+    } rows[] = {{{409, PROBLEM("plan_terminal", "it has ended"), 0}, CLI_FAILED},
+                {{401, PROBLEM("unproven", "the token has expired"), 0}, CLI_UNKNOWN},
+                {{403, PROBLEM("forbidden", "not you"), 0}, CLI_UNKNOWN},
+                {{500, PROBLEM("io", "the disk fails"), 0}, CLI_UNKNOWN},
+                {{404, "<html>", 0}, CLI_UNKNOWN}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const struct fake_reply replies[] = {{0, "", FAKE_HANG_UP}, rows[i].reply};
+        struct fake_server *server = fake_start(replies, COUNT(replies));
+        struct ran ran = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url", server->url,
+                             "--timeout=20s", NULL);
+        fake_stop(server);
+        if (ran.exit != (int)rows[i].exit || server->request_count != 2)
+            fail_msg("row %zu: exit %d after %zu requests: %s", i, ran.exit, server->request_count, ran.err);
+        ran_done(&ran);
+        fake_free(server);
+    }
+}
+
+/* Goal: an id that is too old is an unknown outcome, but isn't retried, and no retry is advised. Method: a node that says so. */
+static void too_old_id_is_an_unknown_outcome_at_once(void **state)
+{
+    static const struct fake_reply reply = {504, PROBLEM("request_too_old", "too old"), 0};
+    (void)state;
+    struct fake_server *server = fake_start(&reply, 1);
+    struct ran ran = run("rollout", "plan", "pause", "--plan-id=p-7", "--orchestrator-url", server->url,
+                         "--timeout=20s", NULL);
+    fake_stop(server);
+    assert_int_equal(ran.exit, CLI_UNKNOWN);
+    assert_int_equal(server->request_count, 1);
+    assert_non_null(strstr(ran.err, "autonomy audit query"));
+    assert_null(strstr(ran.err, "--request-id"));
     ran_done(&ran);
     fake_free(server);
 }
@@ -595,6 +643,10 @@ int main(void)
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(busy_node_is_asked_again, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(refusal_after_silence_stays_unknown, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test_setup_teardown(only_a_decision_settles_an_unknown_outcome, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test_setup_teardown(too_old_id_is_an_unknown_outcome_at_once, operator_set_up,
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(nobody_reachable_exits_3, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(url_order_is_flag_environment_file, operator_set_up,

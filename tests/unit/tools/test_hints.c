@@ -16,8 +16,9 @@
 static char *said_after(const char *code, unsigned status, const char *more)
 {
     char body[512], *next = NULL;
-    snprintf(body, sizeof body, "{\"title\":\"t\",\"detail\":\"the sentence\",\"code\":\"%s\"%s}", code,
-             more);
+    snprintf(body, sizeof body,
+             "{\"type\":\"urn:autonomy:problem:%s\",\"detail\":\"the sentence\",\"code\":\"%s\"%s}", code,
+             code, more);
     struct fake_reply reply = {(int)status, body, 0};
     struct fake_server *server = fake_start(&reply, 1);
     /* 503 is asked again until the time is over. */

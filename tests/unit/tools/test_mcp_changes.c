@@ -79,10 +79,11 @@ static void a_token_executes_once(void **state)
 }
 
 /* Goal: after a lost answer, the repeat is the same request: the cluster then tells what has become of it.
- * Method: a server that reads the change and hangs up; afterwards it answers. */
+ * Method: a server that reads the change and hangs up; afterwards it refuses the caller once, and then answers. */
 static void a_lost_answer_is_asked_for_again(void **state)
 {
     static const struct fake_reply replies[] = {{200, PLAN, FAKE_ANSWER}, {0, "", FAKE_HANG_UP}},
+                                   denied = {403, "{\"detail\":\"not you\"}", FAKE_ANSWER},
                                    done = {200, "{\"halted\":true}", FAKE_ANSWER};
     struct fake_server *server = fake_start(replies, 2);
     char token[64], first_key[128], last_key[128];
@@ -92,6 +93,10 @@ static void a_lost_answer_is_asked_for_again(void **state)
     json_t *lost = execute_halt(&talk, token, "first");
     assert_true(json_is_true(json_object_get(lost, "isError")));
     assert_non_null(strstr(text_of(lost, 1), "again with the same token"));
+    answer_from_now_on(server, &denied);
+    json_t *refused = execute_halt(&talk, token, "second");
+    assert_non_null(strstr(text_of(refused, 1), "may still have taken effect"));
+    json_decref(refused);
     answer_from_now_on(server, &done);
     json_t *found = execute_halt(&talk, token, "second");
     assert_true(json_is_true(json_object_get(json_object_get(found, "structuredContent"), "halted")));

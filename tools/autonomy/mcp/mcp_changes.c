@@ -228,7 +228,11 @@ static json_t *finish_execution(struct mcp_server *server, struct mcp_call *call
         mcp_result_add(result,
                        "It may have happened, or may still happen. Call this tool again with the same "
                        "token: it can't happen twice.");
-    } else
+    } else if (change->open)
+        mcp_result_add(result,
+                       "An earlier call with this token may still have taken effect. Check the current state "
+                       "before you preview the change again.");
+    else
         nothing_happened(change);
     return result;
 }

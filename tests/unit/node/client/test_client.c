@@ -31,6 +31,7 @@ struct fixture {
     char body[256];
     unsigned answers;
     bool again; /* send one more from inside `done` */
+    bool forwarded;
     const char *url;
 };
 
@@ -79,6 +80,7 @@ static void send_one(struct fixture *fixture, const char *url, uint64_t timeout_
                                      .path = "/v1/internal/change",
                                      .headers = {"Content-Type: application/octet-stream"},
                                      .body = {"command", 7},
+                                     .forwarded = fixture->forwarded,
                                      .timeout_ms = timeout_ms,
                                      .answer_bytes_max = 1000,
                                      .done = on_answer,
@@ -157,6 +159,43 @@ static void broken_connection_may_have_been_sent(void **state)
     assert_int_equal(fixture->last.error, ERROR_UNAVAILABLE);
     assert_true(fixture->last.sent);
     canned_close(server);
+}
+
+/* Keeps the first connection, reads a second request on it, and closes. Later requests are refused. */
+static void break_kept_connection(void *context, unsigned number, const char *request, int socket)
+{
+    static const char kept[] = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
+    char second[1024];
+    ssize_t got = 0;
+    (void)context, (void)request;
+    if (number > 1) {
+        canned_reply(socket, 503, "", "", 0);
+        return;
+    }
+    (void)!send(socket, kept, sizeof kept - 1, MSG_NOSIGNAL);
+    do
+        got = recv(socket, second, sizeof second, 0);
+    while (got > 0 && !memmem(second, (size_t)got, "POST ", 5));
+}
+
+/* Goal: a forwarded request leaves once, so the refusal of a second copy can't be taken for its outcome. Others are sent again.
+ * Method: a kept connection that closes instead of answering. */
+static void forwarded_request_is_never_sent_twice(void **state)
+{
+    struct fixture *fixture = *state;
+    struct client_call *call = NULL;
+    for (int forwarded = 0; forwarded < 2; forwarded++) {
+        struct canned *server = canned_open(break_kept_connection, NULL);
+        fixture->forwarded = forwarded;
+        for (int i = 0; i < 2; i++) {
+            send_one(fixture, canned_url(server), PATIENCE_MS, &call);
+            run_until(fixture, fixture->answers + 1);
+        }
+        assert_int_equal(fixture->last.error, forwarded ? ERROR_UNAVAILABLE : ERROR_OK);
+        assert_int_equal(fixture->last.status, forwarded ? 0 : 503);
+        assert_true(fixture->last.sent);
+        canned_close(server);
+    }
 }
 
 static void reply_late(void *context, unsigned number, const char *request, int socket)
@@ -352,6 +391,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(answer_comes_with_status_and_body, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused_connection_was_not_sent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(broken_connection_may_have_been_sent, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(forwarded_request_is_never_sent_twice, set_up, tear_down),
         cmocka_unit_test_setup_teardown(silence_ends_at_the_deadline, set_up, tear_down),
         cmocka_unit_test_setup_teardown(answer_past_its_bound_is_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(cancelled_call_never_answers, set_up, tear_down),

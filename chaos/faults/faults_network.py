@@ -1,7 +1,11 @@
 """Faults of the network between nodes. Clients reach every node all the time, and so see what a cut-off node says."""
 import signal
+import threading
 import time
-from contextlib import contextmanager
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from typing import Any, List, Optional
 
 from catalog import fault
 from common import Violation, wait_for
@@ -144,6 +148,47 @@ def resets(run):
             run.hold(0.05, 0.6)
             run.world.open()
             run.hold(0.05, 0.4)
+
+
+PROBED_FLAG, PROBE_BODY, PROBES = "/v1/flags/chaos-lost-answers", {"value": True, "reason": "chaos: is a refusal true?"}, 12
+
+
+def change_until_failure(node: Any, healed: threading.Event) -> Optional[str]:
+    """Returns the request id of the change that failed, if it was answered with 503."""
+    while not healed.is_set():
+        key = uuid.uuid4().hex
+        answer = node.ask("PUT", f"{PROBED_FLAG}?timeout=5s", PROBE_BODY, key, 15)
+        if not answer or answer[0] != 200:
+            return key if answer and answer[0] == 503 else None
+    return None
+
+
+def check_refusals(run: Any, keys: List[str]) -> None:
+    """A retry gets the first answer. So if it shows a version that the flag had already, the refused attempt was applied."""
+    for key in keys:
+        before = run.cluster.change("GET", PROBED_FLAG, None)[1]["version"]
+        if run.cluster.change("PUT", PROBED_FLAG, PROBE_BODY, key=key)[1]["version"] <= before:
+            run.violation(f"request {key} was answered with 503, and took effect")
+
+
+@fault("lost-answers", "network", "the quorum is lost, and kept connections break before forwarded changes are answered", NEEDS,
+       mixes=False)
+def lost_answers(run: Any) -> None:
+    """The run's clients seldom wait until a node gives up, so the fault sends patient changes of its own through the followers."""
+    run.cluster.change("PUT", f"{PROBED_FLAG}/definition", {"type": "bool", "default": False, "safe": False, "reason": "chaos"})
+    leader, healed = run.cluster.leader(), threading.Event()
+    followers = [node for node in run.cluster.nodes if node is not leader]
+    with run.network, run.fault("lost-answers", *run.cluster.nodes), ThreadPoolExecutor(PROBES) as pool, ExitStack() as faults:
+        try:
+            probes = [pool.submit(change_until_failure, followers[i % len(followers)], healed) for i in range(PROBES)]
+            run.hold(0.5, 1)  # their connections to the leader are kept by now
+            for node in [leader, *followers]:  # the leader first: it hands out entries that it can't commit
+                faults.enter_context(run.world.losing_answers(node.number))
+            refused = [key for probe in probes if (key := probe.result())]
+        finally:
+            healed.set()
+    run.cluster.wait_well("lost-answers")
+    check_refusals(run, refused)
 
 
 def changes_for(run, seconds):

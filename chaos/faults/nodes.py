@@ -190,9 +190,9 @@ class Cluster:
             seen = leader and [(m["name"], m["role"], m["reachable"]) for m in (leader.status() or {}).get("members", [])]
             raise Violation(f"{violation}; leader {leader and leader.name} sees {seen}") from violation
 
-    def change(self, method, path, body, patience_s=RECOVERY_S, first=0):
+    def change(self, method, path, body, patience_s=RECOVERY_S, first=0, key=None):
         """One change by any node, repeated under one key until its outcome is known."""
-        key, end, attempt = uuid.uuid4().hex, time.monotonic() + patience_s, first
+        key, end, attempt = key or uuid.uuid4().hex, time.monotonic() + patience_s, first
         while time.monotonic() < end:
             node = self.nodes[attempt % len(self.nodes)]
             attempt += 1

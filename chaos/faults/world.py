@@ -12,6 +12,8 @@ import socket
 import subprocess
 import sys
 import threading
+from contextlib import contextmanager
+from typing import Iterator
 
 from common import Environment
 from name_server import MOUNTS, NameServer
@@ -217,6 +219,23 @@ class Network:
         for source in self.numbers:
             if source != target:
                 self._rules(target, f"add rule inet chaos entrance {self._from(source)} meta l4proto tcp reject with tcp reset")
+
+    @contextmanager
+    def losing_answers(self, target: int) -> Iterator[None]:
+        """Raft's messages don't reach `target`, and each HTTP connection that it has open to another node closes in place of its next
+        answer. New connections work."""
+        kept = command(*self.prefix(target), "ss", "-Htn", "state", "established", f"dport = :{API_PORT}").stdout.splitlines()
+        ports = [line.split()[2].rpartition(":")[2] for line in kept]
+        # libcurl resends after an orderly close, not after a reset. So the packet is cut down to its headers and marked FIN, ACK.
+        close = "tcp flags & psh == psh tcp doff 8 ip length set 52 @th,104,8 set 17"
+        rules = [f"tcp dport {WIRE_PORT} drop", f"tcp sport {WIRE_PORT} drop",
+                 *(f"tcp sport {API_PORT} tcp dport {port} {close}" for port in ports)]
+        self._rules(target, "add table netdev answers\nadd chain netdev answers entrance { type filter hook ingress device eth0 priority 0; }"
+                    + "".join(f"\nadd rule netdev answers entrance {rule}" for rule in rules))
+        try:
+            yield
+        finally:
+            self._rules(target, "delete table netdev answers")
 
     def open(self, number=None):
         """Takes all rules away, of one node or of all."""

@@ -134,6 +134,7 @@ static struct attention_cluster see_cluster(struct request *request, struct view
 {
     struct service_status *status = arena_new(&request->arena, sizeof *status);
     struct switch_local *acts = arena_new(arena, LOCAL_ACTS_MAX * sizeof *acts);
+    service_update_status(request->service);
     service_status(request->service, status);
     struct attention_cluster cluster = {
         .name = status->name,

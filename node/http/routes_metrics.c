@@ -1,4 +1,4 @@
-/* GET /metrics: what this node counts, as Prometheus reads it. Local state only, never waiting for anyone. */
+/* GET /metrics: what this node counts, as Prometheus reads it. Local state only, never waiting for another node. */
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -24,6 +24,7 @@ void metrics_show(struct request *request)
 {
     struct metrics *metrics = memory_zero(1, sizeof(*metrics));
     struct bytes text;
+    service_update_status(request->service);
     service_status(request->service, &metrics->node);
     server_count(request->server, &metrics->http);
     usage_read(metrics->node.data_dir, &metrics->usage);

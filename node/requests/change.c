@@ -107,6 +107,7 @@ static void change_answer(struct change *change, const struct outcome *outcome)
     if (change->step == STEP_MIRRORING)
         link_remove(&change->mirror_link);
     self->counts.changes[end_of(outcome)]++;
+    status_mark_outdated(self);
     change->done(change->context, outcome);
     waiter_drop(&change->waiter);
 }

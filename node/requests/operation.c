@@ -76,6 +76,7 @@ void operation_answer(struct operation *operation, uint32_t status, struct json_
         json = refusal_json(error_name(ERROR_UNKNOWN), detail);
         status = 504;
     }
+    status_mark_outdated(operation->service);
     waiter_end(&operation->waiter);
     operation->poll = NULL;
     if (operation->call)

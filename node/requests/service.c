@@ -250,17 +250,27 @@ void service_view_close(struct service *self, struct view *view)
     state_view_close(self->state, view);
 }
 
+static uint64_t hang_after_ms(const struct service *self)
+{
+    const uint64_t elections_ms = (uint64_t)STALE_TIMEOUTS * self->config->election_timeout_ms;
+    return elections_ms > STALE_MS_MIN ? elections_ms : STALE_MS_MIN;
+}
+
+void service_update_status(struct service *self)
+{
+    status_await(self, hang_after_ms(self));
+}
+
 void service_status(struct service *self, struct service_status *out)
 {
     status_copy(self, out);
     /* A loop that hangs publishes nothing. After an election timeout another node may lead, so this one
      * can't claim any more that it does. */
-    uint64_t age_ms = clock_now_ms(&self->clock) - out->monotonic_ms,
-             stale_ms = self->config->election_timeout_ms;
-    if (age_ms <= stale_ms)
+    const uint64_t age_ms = clock_now_ms(&self->clock) - out->monotonic_ms;
+    if (age_ms <= self->config->election_timeout_ms)
         return;
     out->write_ready = out->cluster_write_ready = false;
-    if (age_ms < STALE_TIMEOUTS * stale_ms || age_ms < STALE_MS_MIN)
+    if (age_ms < hang_after_ms(self))
         return;
     out->consensus.quorum = false;
     out->quorum_health = "lost";
@@ -356,6 +366,7 @@ void service_on_applied(void *context, uint64_t index, uint64_t audit_seq, const
     self->applied_index = index;
     self->applied_term = state.term;
     self->level = state.level;
+    status_mark_outdated(self);
     mirror_feed_take(self->mirror, audit_seq, records);
     mirror_feed_pump(self->mirror);
     if (self->touched)

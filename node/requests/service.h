@@ -251,6 +251,9 @@ struct service_status {
     struct service_counts counts;
 };
 void service_status(struct service *self, struct service_status *out);
+/** Makes the next service_status() include all that this node has applied or answered. If something is missing, this blocks for a
+ * turn of the loop; if the loop hangs, until the status says so. Never call it on the loop thread. */
+void service_update_status(struct service *self);
 /** What this node can tell against others, of the same moment as the status. */
 void service_witness(struct service *self, struct detect_witness *out);
 /** Has this state all that was committed when the node started? Without a leader nobody can say, and after some seconds

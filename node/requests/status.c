@@ -36,9 +36,18 @@ struct status {
     bool confirming;
     struct service_call confirm;
 
-    pthread_mutex_t lock;
-    struct service_status published; /* any thread, under the lock */
-    struct detect_witness witness;   /* the same */
+    _Atomic bool outdated; /* set by the loop; cleared under the lock */
+
+    pthread_mutex_t lock; /* any thread may use what follows, under this lock */
+    struct service_status published;
+    struct detect_witness witness;
+    struct republish {
+        struct work work;
+        struct service *service;
+        bool queued;
+        uint64_t runs;
+        pthread_cond_t ran;
+    } republish; /* one trip through the mailbox serves all readers that wait */
 };
 
 struct status *status_open(struct clock clock)
@@ -48,6 +57,7 @@ struct status *status_open(struct clock clock)
     self->started_ms = clock_now_ms(&clock);
     random_id(self->process);
     CHECK(pthread_mutex_init(&self->lock, NULL) == 0, "a mutex needs only memory");
+    CHECK(pthread_cond_init(&self->republish.ran, NULL) == 0, "a condition needs only memory");
     return self;
 }
 
@@ -55,6 +65,7 @@ void status_close(struct status *self)
 {
     if (!self)
         return;
+    pthread_cond_destroy(&self->republish.ran);
     pthread_mutex_destroy(&self->lock);
     free(self);
 }
@@ -187,6 +198,9 @@ void status_refresh(struct service *self)
 
 static void sample(struct status *self, const struct consensus_status *now, uint64_t now_ms)
 {
+    const uint64_t last_ms = self->samples[(self->next + SAMPLES - 1) % SAMPLES].at_ms;
+    if (self->count > 0 && now_ms < last_ms + PUBLISH_MS / 2)
+        return; /* frequent readers must not shorten the time that the samples cover */
     self->samples[self->next].at_ms = now_ms;
     self->samples[self->next].last_index = now->last_index;
     self->samples[self->next].commit_index = now->commit_index;
@@ -195,7 +209,7 @@ static void sample(struct status *self, const struct consensus_status *now, uint
         self->count++;
 }
 
-/** How long ago, at least, there was something beyond `match`; samples are PUBLISH_MS apart. */
+/** How long ago, at least, there was something beyond `match`; samples are up to PUBLISH_MS apart. */
 static uint64_t lag_of(const struct status *self, uint64_t match, uint64_t now_ms, bool committed)
 {
     uint64_t lag = 0;
@@ -495,7 +509,46 @@ void status_publish(struct service *self)
     pthread_mutex_lock(&self->status->lock);
     self->status->published = out;
     self->status->witness = witness;
+    atomic_store(&self->status->outdated, false);
     pthread_mutex_unlock(&self->status->lock);
+}
+
+void status_mark_outdated(struct service *self)
+{
+    atomic_store_explicit(&self->status->outdated, true, memory_order_release);
+}
+
+static void run_republish(struct work *work)
+{
+    struct republish *self = (struct republish *)work;
+    status_publish(self->service);
+    pthread_mutex_lock(&self->service->status->lock);
+    self->queued = false;
+    self->runs++;
+    pthread_cond_broadcast(&self->ran);
+    pthread_mutex_unlock(&self->service->status->lock);
+}
+
+void status_await(struct service *self, uint64_t age_ms_max)
+{
+    struct status *status = self->status;
+    struct republish *republish = &status->republish;
+    struct error error = {0};
+    pthread_mutex_lock(&status->lock);
+    const uint64_t age_ms = clock_now_ms(&self->clock) - status->published.monotonic_ms,
+                   runs = republish->runs;
+    if (atomic_load(&status->outdated) && age_ms < age_ms_max) {
+        const uint64_t until_ms = clock_monotonic_ms() + age_ms_max - age_ms;
+        if (!republish->queued) {
+            republish->work.run = run_republish;
+            republish->service = self;
+            republish->queued = mailbox_push(self->mailbox, republish, &error) == ERROR_OK;
+        }
+        while (republish->queued && republish->runs == runs &&
+               clock_wait(&republish->ran, &status->lock, until_ms))
+            continue;
+    }
+    pthread_mutex_unlock(&status->lock);
 }
 
 bool status_cluster_ready(const struct service *self)

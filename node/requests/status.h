@@ -2,9 +2,10 @@
  *
  * status_refresh() brings `service->now`, the members and the epoch up to date. status_publish() also makes
  * the copy that any thread reads, under a small mutex: at least every PUBLISH_MS, and at once on a change.
+ * A reader that must see the latest changes asks for one more with status_await(), so changes themselves pay nothing for it.
  * Nothing in it waits for another node. The questions below answer from what was refreshed last.
  *
- * Threads: the loop thread, but for status_copy() and status_witness(). */
+ * Threads: the loop thread, unless a function says "any thread". */
 #pragma once
 
 #include "node/requests/internal.h"
@@ -14,6 +15,11 @@ void status_close(struct status *self);
 
 void status_refresh(struct service *self);
 void status_publish(struct service *self);
+/** The published status lacks something that was applied or answered. Call this before the answer leaves. */
+void status_mark_outdated(struct service *self);
+/** If the published status is outdated, has the loop publish again, and waits for that. Any thread but the loop's.
+ * @param age_ms_max  the wait ends when the published status is this old */
+void status_await(struct service *self, uint64_t age_ms_max);
 /** The last published one. Any thread. */
 void status_copy(const struct service *self, struct service_status *out);
 /** Two facts of it, without the copy: is this node in a cluster, and has it lost its state? Any thread. */

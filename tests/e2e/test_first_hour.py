@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import threading
 
-from harness import BIN, ROOT, SECURE, Cluster, cli, cli_env, free_base_port, main, make_records, wait_for
+from harness import BIN, ROOT, SECURE, UP_BUILD, Cluster, cli, cli_env, free_base_port, main, make_records, wait_for
 from terminal import Terminal
 
 ROWS, COLUMNS = 24, 80
@@ -103,7 +103,7 @@ def test_own_service_own_plan_and_a_bad_release():
         def hosts():
             return [(a["version"], a["state"]) for h in json.loads(type_in("autonomy fleet list --output json")) for a in h["artifacts"]]
 
-        lines[0] += f" --nodes 1 --base-port {free_base_port(1, 2)}" + " --secure" * SECURE + " --release" * ("/release/" in str(BIN))
+        lines[0] += f" --nodes 1 --base-port {free_base_port(1, 2)}" + " --secure" * SECURE + f" {UP_BUILD}"
         try:
             for line in lines[:7]:
                 type_in(line)

@@ -12,7 +12,7 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import BIN, ROOT, cli_env, curl_with_token, free_base_port, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, cli_env, curl_with_token, free_base_port, main, wait_for
 from runbooks import in_a_checkout
 from small_disk import fill, small_disk
 
@@ -50,10 +50,8 @@ class Shell:
         return json.loads(self.run(command).stdout)
 
     def __enter__(self):
-        preset = "release" if "/release/" in str(BIN) else "dev"
-        args = ["--release"] if preset == "release" else []
         try:
-            subprocess.run([str(ROOT / "tools/up"), "--dir", str(self.dir), "--base-port", str(free_base_port(3)), *args],
+            subprocess.run([str(ROOT / "tools/up"), "--dir", str(self.dir), "--base-port", str(free_base_port(3)), UP_BUILD],
                            check=True, capture_output=True, text=True, timeout=400)
         except subprocess.CalledProcessError as error:
             print(error.stdout, error.stderr)

@@ -25,7 +25,7 @@ os.environ["AUTONOMY_SECURITY"] = "on"
 # pylint: disable=wrong-import-position
 from edge import Json, free_port  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
-from harness import BIN, PEOPLE, ROOT, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
+from harness import BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
 from released import pages  # noqa: E402
 from test_clock import clock_of, set_clock  # noqa: E402
 
@@ -619,7 +619,7 @@ def test_a_node_joins_by_its_invitation_only():
 def test_tools_up_secure():
     """The local cluster with security on, and its own words for what to do next."""
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-secure-"))
-    up = [str(ROOT / "tools/up"), "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port(2))]
+    up = [str(ROOT / "tools/up"), UP_BUILD, "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port(2))]
     try:
         subprocess.run(up, check=True, capture_output=True, timeout=600)
         shell = (f". {folder}/env; export AUTONOMY_TIMEOUT=30s; "

@@ -7,9 +7,8 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, free_base_port, in_parallel, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, free_base_port, in_parallel, main, wait_for
 
-PRESET = ["--release"] if "/release/" in str(BIN) else []
 
 
 def tool(name, *arguments, check=True):
@@ -47,7 +46,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
     base = str(free_base_port(5))
     try:
-        tool("up", "--dir", str(folder), "--base-port", base, *PRESET)
+        tool("up", "--dir", str(folder), "--base-port", base, UP_BUILD)
         first = pids(folder)
         assert has_voters(folder, 3)
         tool("up", "--dir", str(folder))
@@ -68,7 +67,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
         assert [p for p in second.values() if runs(p)] == []
         tool("up", "--dir", str(folder))
         assert status(folder, "n1")["cluster_id"] == cluster_id, "data stays"
-        tool("up", "--dir", str(folder), "--fresh", "--base-port", base, *PRESET)
+        tool("up", "--dir", str(folder), "--fresh", "--base-port", base, UP_BUILD)
         assert status(folder, "n1")["cluster_id"] != cluster_id, "fresh means from nothing"
     finally:
         tool("down", "--dir", str(folder), check=False)
@@ -77,7 +76,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
 
 def test_two_at_once_make_one_cluster_and_agents_are_remembered():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
-    first = ["--dir", str(folder), "--base-port", str(free_base_port(1, 2)), "--nodes", "1", "--agents", "1", *PRESET]
+    first = ["--dir", str(folder), "--base-port", str(free_base_port(1, 2)), "--nodes", "1", "--agents", "1", UP_BUILD]
 
     def agent_is_up():
         """Without waiting: tools/up has."""

@@ -218,6 +218,13 @@ void request_lane(struct request *self, enum lane_kind kind, request_then_fn *wo
     request_resume(self);
 }
 
+void request_lane_or_here(struct request *self, enum lane_kind kind, request_then_fn *work)
+{
+    request_suspend(self, work);
+    if (!lane_push(server_lane(self->server, kind), on_lane, self))
+        on_lane(self);
+}
+
 /* --- answering --- */
 
 static void begin_answer(struct request *self, uint32_t status, const char *content_type)

@@ -151,6 +151,8 @@ void request_act(struct request *self, enum service_act act, const json_t *body,
 void request_checkpoint(struct request *self, request_then_fn *then);
 /** Lets `work`, which answers, run on a thread for long reads; its queue full: 503. */
 void request_lane(struct request *self, enum lane_kind kind, request_then_fn *work);
+/** The same for work that must not be refused: if the lane is full, it runs on this thread. */
+void request_lane_or_here(struct request *self, enum lane_kind kind, request_then_fn *work);
 /** What all of these begin with. */
 void request_suspend(struct request *self, request_then_fn *then);
 /** Any thread. The request may be gone as soon as its connection is awake: nothing of it is touched afterwards. */

@@ -193,6 +193,12 @@ static const char *command_of(struct request *request)
     return knows ? route->proven : route->command;
 }
 
+static void serve_with_current_status(struct request *request)
+{
+    service_update_status(request->service);
+    request->route->serve(request);
+}
+
 void route_serve(struct request *request)
 {
     const struct route *route = request->route;
@@ -205,7 +211,10 @@ void route_serve(struct request *request)
     switch (route->kind) {
     case ROUTE_LOCAL:
     case ROUTE_ACT:
-        route->serve(request);
+        if (route->current && service_status_is_outdated(request->service))
+            request_lane_or_here(request, LANE_STATUS, serve_with_current_status);
+        else
+            route->serve(request);
         break;
     case ROUTE_READ:
     case ROUTE_SCAN:

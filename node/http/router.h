@@ -39,6 +39,8 @@ struct route {
     const struct schema *tried;
     bool
         foretold; /* of an act: `serve` makes a command as a change does, and minds request->trial where it doesn't */
+    bool
+        current; /* of ROUTE_LOCAL: `serve` gets a status with every change that this node has acknowledged */
     bool previews;             /* of a read: `view` runs on the thread for previews */
     const struct schema *body; /* of an act, and of a read that is a POST; a change's is its command's, unless
                                   `prepare` makes that of something else */

@@ -158,7 +158,7 @@ const struct schema ha_status_shape = SHAPE("node status", status_fields);
 
 void ha_status(struct request *request)
 {
-    const struct service_status *node = status_take_current(request);
+    const struct service_status *node = status_take(request);
     const struct consensus_status *status = &node->consensus;
     char digest[2 * DIGEST_BYTES + 1], id[17];
     snprintf(id, sizeof id, "%016" PRIx64, status->node_id);
@@ -188,7 +188,7 @@ const struct schema ha_quorum_shape = SHAPE("quorum", quorum_fields);
 
 void ha_quorum(struct request *request)
 {
-    const struct service_status *node = status_take_current(request);
+    const struct service_status *node = status_take(request);
     json_t *json = json_object();
     QUORUM(SHOWN)
     answer_json(request, 200, json);
@@ -198,7 +198,7 @@ void ha_quorum(struct request *request)
 
 void ha_members(struct request *request)
 {
-    const struct service_status *node = status_take_current(request);
+    const struct service_status *node = status_take(request);
     const char *outside = node->removed != NULL && node->removed[0] != '\0' ? node->removed : node->fenced;
     if (outside != NULL && outside[0] != '\0') /* it knows who they were: another node knows who they are */
         problem_answer(request, 503, "unavailable", "%s", outside);

@@ -169,7 +169,7 @@ const struct schema health_audit_shape = SHAPE("audit health", audit_fields);
 /* The chain itself is checked by GET /v1/audit/verify. */
 void health_audit(struct request *request)
 {
-    const struct service_status *node = status_take_current(request);
+    const struct service_status *node = status_take(request);
     const uint64_t behind = node->audit_seq > node->mirror_seq ? node->audit_seq - node->mirror_seq : 0;
     const char *mirror = node->mirror_failed              ? "failed"
                          : node->mirror_damage[0] != '\0' ? "damaged"

@@ -24,7 +24,6 @@ void metrics_show(struct request *request)
 {
     struct metrics *metrics = memory_zero(1, sizeof(*metrics));
     struct bytes text;
-    service_update_status(request->service);
     service_status(request->service, &metrics->node);
     server_count(request->server, &metrics->http);
     usage_read(metrics->node.data_dir, &metrics->usage);

@@ -13,12 +13,6 @@ struct service_status *status_take(struct request *request)
     return node;
 }
 
-struct service_status *status_take_current(struct request *request)
-{
-    service_update_status(request->service);
-    return status_take(request);
-}
-
 bool status_leads(const struct service_status *node)
 {
     return node->consensus.role == CONSENSUS_LEADER && node->consensus.ready;

@@ -12,8 +12,6 @@
 
 /** What the loop last published; in the request's arena. The answer's index and term are taken from it. */
 struct service_status *status_take(struct request *request);
-/** The same, with every change that this node has acknowledged. Not for probes: it may wait for the loop. */
-struct service_status *status_take_current(struct request *request);
 /** It leads and has taken office: what the runbooks call holding the session lock. */
 bool status_leads(const struct service_status *node);
 /** A member's name, or 16 hex digits while none is known. */

@@ -256,6 +256,11 @@ static uint64_t hang_after_ms(const struct service *self)
     return elections_ms > STALE_MS_MIN ? elections_ms : STALE_MS_MIN;
 }
 
+bool service_status_is_outdated(struct service *self)
+{
+    return status_is_outdated(self);
+}
+
 void service_update_status(struct service *self)
 {
     status_await(self, hang_after_ms(self));

@@ -251,8 +251,10 @@ struct service_status {
     struct service_counts counts;
 };
 void service_status(struct service *self, struct service_status *out);
+/** Does the published status lack something that this node has applied or answered? */
+bool service_status_is_outdated(struct service *self);
 /** Makes the next service_status() include all that this node has applied or answered. If something is missing, this blocks for a
- * turn of the loop; if the loop hangs, until the status says so. Never call it on the loop thread. */
+ * turn of the loop; if the loop hangs, until the status says so. Call it in a lane, never on the loop thread. */
 void service_update_status(struct service *self);
 /** What this node can tell against others, of the same moment as the status. */
 void service_witness(struct service *self, struct detect_witness *out);

@@ -518,6 +518,11 @@ void status_mark_outdated(struct service *self)
     atomic_store_explicit(&self->status->outdated, true, memory_order_release);
 }
 
+bool status_is_outdated(const struct service *self)
+{
+    return atomic_load(&self->status->outdated);
+}
+
 static void run_republish(struct work *work)
 {
     struct republish *self = (struct republish *)work;
@@ -537,7 +542,7 @@ void status_await(struct service *self, uint64_t age_ms_max)
     pthread_mutex_lock(&status->lock);
     const uint64_t age_ms = clock_now_ms(&self->clock) - status->published.monotonic_ms,
                    runs = republish->runs;
-    if (atomic_load(&status->outdated) && age_ms < age_ms_max) {
+    if (status_is_outdated(self) && age_ms < age_ms_max) {
         const uint64_t until_ms = clock_monotonic_ms() + age_ms_max - age_ms;
         if (!republish->queued) {
             republish->work.run = run_republish;

@@ -17,6 +17,7 @@ void status_refresh(struct service *self);
 void status_publish(struct service *self);
 /** The published status lacks something that was applied or answered. Call this before the answer leaves. */
 void status_mark_outdated(struct service *self);
+bool status_is_outdated(const struct service *self); /* any thread */
 /** If the published status is outdated, has the loop publish again, and waits for that. Any thread but the loop's.
  * @param age_ms_max  the wait ends when the published status is this old */
 void status_await(struct service *self, uint64_t age_ms_max);

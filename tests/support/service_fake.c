@@ -537,6 +537,12 @@ enum error_code service_act(struct service *self, enum service_act act, const st
     return push(self, &job, error);
 }
 
+bool service_status_is_outdated(struct service *self)
+{
+    (void)self;
+    return true; /* so that these tests, and TSan, take the path through the lane */
+}
+
 void service_update_status(struct service *self)
 {
     (void)self; /* tests set the status directly */

@@ -7,10 +7,9 @@
 #include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
-#define HOLDERS_MAX        1000u   /* people, programs and groups */
-#define HOST_HOLDERS_MAX   125000u /* since LEVEL_IDENTITY, beside those */
-#define ADMIN_AMONG        16u     /* the first so many holders, an admin is looked for to be named */
-#define HOLDER_ARENA_BYTES (64u * 1024u)
+#define HOLDERS_MAX      1000u   /* people, programs and groups */
+#define HOST_HOLDERS_MAX 125000u /* since LEVEL_IDENTITY, beside those */
+#define ADMIN_AMONG      16u     /* the first so many holders, an admin is looked for to be named */
 
 #define ONLY_ROW(record, ...)                                                                                \
     ROW(record, only, FIELD_TEXTS, .count_offset = offsetof(struct record, only_count), .max = LIMITS_MAX,   \
@@ -75,7 +74,7 @@ struct admins {
     struct reader reader;
     struct arena *arena, one; /* `one` holder's record at a time: a thousand with long reasons are much */
     const char *first, *except;
-    uint32_t count, holders, holders_max;
+    uint32_t holders, holders_max;
 };
 
 /** Issuers fail, and groups change without us: only a plain name can be relied on. */
@@ -94,8 +93,9 @@ static bool admins_visit(void *context, struct span key, struct span value)
     if (!reader_unpack(admins->reader, &role_holder_schema, value, &admins->one, &holder))
         return false;
     admins->holders++;
-    if (is_admin(admins->reader, &holder) && strcmp(holder.principal, admins->except) != 0 &&
-        !blocked_in_other_spelling(admins->reader, admins->arena, holder.principal) && admins->count++ == 0)
+    if (admins->first == NULL && is_admin(admins->reader, &holder) &&
+        strcmp(holder.principal, admins->except) != 0 &&
+        !blocked_in_other_spelling(admins->reader, holder.principal))
         admins->first = arena_text(admins->arena, holder.principal, strlen(holder.principal));
     arena_clear(&admins->one);
     return admins->holders < admins->holders_max;
@@ -183,7 +183,7 @@ static bool may_change(struct apply *apply, const struct role_holder *before, co
     if (has_none(before))
         return has_room(apply, after, others.holders);
     if ((before->roles & both) == ROLE_BIT(ROLE_ADMIN) && (after->roles & both) != ROLE_BIT(ROLE_ADMIN) &&
-        others.count == 0)
+        others.first == NULL)
         apply_refuse(apply, RESULT_LAST_ADMIN, "%s is the last admin; make somebody else one first",
                      after->principal);
     return !apply_refused(apply);

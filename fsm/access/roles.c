@@ -19,6 +19,8 @@ const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approve
 #define READERS      (VIEWER | OPERATOR | APPROVER | AUDITOR)
 #define TO_OPERATORS "an operator or admin"
 
+#define SPELLINGS_BYTES (1u << 20) /* the names of all 1,000 holders would fit */
+
 /* An admin has all of them. */
 static const struct permission {
     const char *name;
@@ -97,14 +99,23 @@ static void add_holder(struct reader reader, struct arena *arena, const char *na
         self->limited |= ROLE_BIT(holder->limited[i].role);
 }
 
-bool blocked_in_other_spelling(struct reader reader, struct arena *arena, const char *principal)
+/* One command may ask this for every holder, so it keeps no memory. */
+bool blocked_in_other_spelling(struct reader reader, const char *principal)
 {
+    struct arena names, one;
     struct role_holder holder;
-    for (const struct spelling *other = spellings_under(reader, arena, 'g', principal)->next; other;
-         other = other->next)
-        if (role_holder_read(reader, other->name, arena, &holder) && holder.roles & ROLE_BIT(ROLE_BLOCKED))
-            return true;
-    return false;
+    bool blocked = false;
+    arena_init(&names, SPELLINGS_BYTES);
+    arena_init(&one, HOLDER_ARENA_BYTES);
+    for (const struct spelling *other = spellings_under(reader, &names, 'g', principal)->next;
+         other && !blocked; other = other->next) {
+        blocked =
+            role_holder_read(reader, other->name, &one, &holder) && holder.roles & ROLE_BIT(ROLE_BLOCKED);
+        arena_clear(&one);
+    }
+    arena_done(&one);
+    arena_done(&names);
+    return blocked;
 }
 
 static bool is_confined_host(struct reader reader, const char *principal)
@@ -128,7 +139,7 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
     for (size_t i = 0; i < group_count; i++)
         if (strcmp(proof->groups[i], principal) != 0) /* a job's name matches itself */
             add_holder(reader, arena, proof->groups[i], &self);
-    if (self.roles & ROLE_BIT(ROLE_BLOCKED) || blocked_in_other_spelling(reader, arena, principal)) {
+    if (self.roles & ROLE_BIT(ROLE_BLOCKED) || blocked_in_other_spelling(reader, principal)) {
         self.roles = ROLE_BIT(ROLE_BLOCKED);
         self.limited = 0;
     }

@@ -26,6 +26,8 @@
 #define PERMISSION_READ_PLANS   "rollout:read"
 #define PERMISSION_ROLES        "roles:write"
 
+#define HOLDER_ARENA_BYTES (64u * 1024u) /* for one holder's record */
+
 #define ROLE_BIT(role) (1ull << (role))
 
 struct command;
@@ -110,7 +112,7 @@ bool roles_have_for_parts(uint64_t roles, const char *permission);
 bool role_holder_read(struct reader reader, const char *principal, struct arena *arena,
                       struct role_holder *out);
 /** Is the role `blocked` stored under another spelling of this name? */
-bool blocked_in_other_spelling(struct reader reader, struct arena *arena, const char *principal);
+bool blocked_in_other_spelling(struct reader reader, const char *principal);
 /** @param proof  that has proven who it is; NULL: only the name counts */
 struct rights rights_of(struct reader reader, struct arena *arena, const char *principal,
                         const struct credential *proof);

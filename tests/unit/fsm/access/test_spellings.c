@@ -237,6 +237,24 @@ static void audit_filters_find_every_spelling(void **state)
     assert_int_equal(fixture_records(fixture, &(struct audit_filter){.actor = "host:bob"})->count, 1);
 }
 
+/* Goal: a role change for a person with many stored spellings fits into the memory of one log entry.
+ * Method: 128 spellings of one admin, each with a long reason. Reading all for each pair of them takes gigabytes. */
+static void many_spellings_fit_into_one_entry(void **state)
+{
+    struct fixture *fixture = *state;
+    for (unsigned capitals = 0; capitals < 128; capitals++) {
+        char name[] = "abcdefg";
+        for (unsigned i = 0; name[i] != '\0'; i++)
+            name[i] = (char)(capitals >> i & 1 ? name[i] - 'a' + 'A' : name[i]);
+        const char *body =
+            access_json(fixture, "{'principal': '%s', 'role': 'admin', 'reason': '%01000d'}", name, 0);
+        assert_result(access_run(fixture, "role.assign", "admin-token@n1", 0, body), RESULT_OK);
+    }
+    raise_level(fixture);
+    access_assign(fixture, "abcdefg", "auditor", "");
+    assert_true(log_lets_write(fixture, "ABCDEFG"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +266,7 @@ int main(void)
         ACCESS_TEST(the_last_admin_stays_under_any_spelling),
         ACCESS_TEST(below_level_4_a_node_refuses_what_would_miss_the_person),
         ACCESS_TEST(another_spelling_is_no_second_person),
+        ACCESS_TEST(many_spellings_fit_into_one_entry),
         ACCESS_TEST(audit_filters_find_every_spelling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -155,6 +155,7 @@ static void on_halted(void *context, const struct outcome *outcome)
         return;
     }
     if (result_succeeded(outcome->code) && !outcome->repeated) {
+        operation->maybe = true; /* a later halt that fails must not say that nothing was changed */
         json_array_append_new(self->halted, halt_shown(halt));
     } else {
         snprintf(why, sizeof why, "plan %s: %s", plan_id,
@@ -228,7 +229,8 @@ static void hear(struct operation *operation, const struct alert_news *news, str
     json_array_foreach(self->halts, i, halt)
     {
         if (self->dry_run)
-            json_array_append_new(self->halted, halt_shown(halt));
+            operation->maybe = true; /* a later halt that fails must not say that nothing was changed */
+        json_array_append_new(self->halted, halt_shown(halt));
     }
     if (self->dry_run)
         answer(operation);

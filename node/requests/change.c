@@ -366,16 +366,14 @@ static void change_forward(struct change *change)
 
 /* --- the way --- */
 
-/** Below level 4 the state machine would apply a forgotten request again, so the first node keeps it out of the log. It does so
- * REQUEST_DATE_LATE_MS before the request can be forgotten, which leaves time for the way there. */
-static bool is_too_old(const struct change *change)
+bool change_is_too_old(struct service *self, uint64_t date_ms)
 {
-    if (change->service->level >= LEVEL_REQUEST_AGE || change->date_ms == 0)
+    if (self->level >= LEVEL_REQUEST_AGE || date_ms == 0)
         return false;
-    uint64_t now_ms = service_request_date_ms(change->service);
+    uint64_t now_ms = service_request_date_ms(self);
     if (now_ms == REQUEST_DATE_UNKNOWN_MS)
-        now_ms = service_state_time_ms(change->service);
-    return change->date_ms + REQUEST_KEEP_NODE_MS <= now_ms;
+        now_ms = service_state_time_ms(self);
+    return date_ms + REQUEST_KEEP_NODE_MS <= now_ms;
 }
 
 static void change_advance(struct waiter *waiter)
@@ -384,7 +382,7 @@ static void change_advance(struct waiter *waiter)
     struct service *self = change->service;
     if (change->step != STEP_IDLE || !self->joined || self->consensus_closed)
         return;
-    if (is_too_old(change)) {
+    if (change_is_too_old(self, change->date_ms)) {
         change_refuse(change, RESULT_REQUEST_TOO_OLD, REQUEST_TOO_OLD_DETAIL);
         return;
     }

@@ -108,6 +108,8 @@ def test_id_that_is_too_old_is_refused_before_the_level_is_raised():
     with cluster:
         assert cluster.nodes[0].record()["level"] < 4
         check_too_old(cluster)
+        late = cluster.nodes[0].ask("POST", "/v1/ha/failover", {"reason": "late"}, {"Idempotency-Key": generated_id(age_s=3 * 10**8)})
+        assert (late.status, late.json()["code"]) == (504, "request_too_old"), late
 
 
 main(globals())

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/json_text.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor.h"
 #include "fsm/rollout/plan_internal.h"
@@ -134,7 +135,7 @@ static json_t *revert_json(struct reader reader, const struct plan *plan, struct
 /* @return NULL: a rollback wouldn't take all hosts to one version, or there are too many to check */
 static const char *find_rollback_to(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    if (!plan->started)
+    if (!plan->started || (plan_exposed(plan) > DESTINATIONS_UNITS && host_any(reader)))
         return NULL;
     const struct destinations where =
         destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, arena);

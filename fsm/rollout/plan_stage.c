@@ -9,7 +9,8 @@
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_target.h"
 
-#define RECORD_FIELDS_MAX 16u
+#define RECORD_FIELDS_MAX  16u
+#define LEVEL_FAILED_HOSTS 4u /* from it on, a record that names failed hosts has the outcome `failure` */
 
 size_t plan_stage_find(const struct plan *plan, const char *stage_id)
 {
@@ -54,6 +55,7 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
 {
     struct field_pair *fields = arena_new(apply->arena, RECORD_FIELDS_MAX * sizeof *fields);
     size_t count = 0;
+    bool names_failed_hosts = false;
     va_list pairs;
     va_start(pairs, reason);
     for (const char *key = va_arg(pairs, const char *); key != NULL; key = va_arg(pairs, const char *)) {
@@ -62,11 +64,12 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
             continue;
         CHECK(count < RECORD_FIELDS_MAX, "%s has more than %u fields", event_name, RECORD_FIELDS_MAX);
         fields[count++] = (struct field_pair){key, value};
+        names_failed_hosts |= strcmp(key, "failed_ids") == 0;
     }
     va_end(pairs);
     const struct audit_record record = {
         .category = AUDIT_ROLLOUT,
-        .outcome = AUDIT_SUCCESS,
+        .outcome = names_failed_hosts && apply->level >= LEVEL_FAILED_HOSTS ? AUDIT_FAILURE : AUDIT_SUCCESS,
         .event_name = event_name,
         .action = action,
         .reason = reason,

@@ -106,7 +106,7 @@ static const struct {
     {"malformed", "the node doesn't understand the request; compare the versions: autonomy version --server"},
     {"invalid_header", "use printable characters only in --operator and --request-id"},
     {"unproven", "log in with your token, or add --sso: autonomy login URL"},
-    {"other_identity", "leave --operator out"},
+    {"other_identity", "a token acts only for its owner: use the right one, and leave --operator out"},
     {"https_required", "begin the URL with https://"},
     {"denied", "see who you are to the cluster: autonomy rbac whoami"},
     {"route_not_found",

@@ -18,10 +18,11 @@ static void print_progress(struct cli *cli, const json_t *plan)
     }
     fprintf(cli->out, "Plan %s has been rolled back since %s: %s\n", member_text(cli, plan, "plan_id"),
             member_text(cli, revert, "started_at"), member_text(cli, revert, "message"));
-    hint_say(cli,
-             "see the hosts that haven't answered: autonomy rollout plan nodes --plan-id %s --state "
-             "revert_offered",
-             member_text(cli, plan, "plan_id"));
+    const bool failed = json_integer_value(json_object_get(revert, "failed")) > 0;
+    if (failed || !json_is_true(json_object_get(revert, "converged")))
+        hint_say(cli, "see the hosts that %s: autonomy rollout plan nodes --plan-id %s --state %s",
+                 failed ? "couldn't go back" : "haven't answered", member_text(cli, plan, "plan_id"),
+                 failed ? "revert_failed" : "revert_offered");
 }
 
 static enum cli_exit no_way_back(struct cli *cli, const char *artifact, const char *plan_id, const char *why)

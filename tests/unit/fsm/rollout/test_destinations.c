@@ -283,6 +283,19 @@ static void budget_limits_the_hosts_checked(void **state)
                         "3 hosts to 2, 5 more not checked");
 }
 
+static void failed_revert_is_no_success(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", "2", ALL);
+    fleet.broken = "2";
+    roll_back(&fleet, "p", "");
+    fleet_prove(&fleet);
+    assert_shown(&fleet, "revert.failed", "8");
+    assert_int_equal(find_newest(&fleet, "rollout.node.reverted")->outcome,
+                     stores_destinations(&fleet) ? AUDIT_FAILURE : AUDIT_SUCCESS);
+}
+
 static int set_up_level_3(void **state)
 {
     fixture_set_up(state);
@@ -310,7 +323,7 @@ int main(void)
         AT_BOTH(hosts_have_different_destinations),   AT_BOTH(destination_outlives_later_plans),
         AT_BOTH(hosts_without_a_destination_stay),    AT_BOTH(cancelled_plan_shows_its_revert),
         AT_BOTH(monitor_rolls_back_to_an_older_plan), AT_LEVEL(4, wave_needs_no_previous_version),
-        AT_LEVEL(4, budget_limits_the_hosts_checked),
+        AT_LEVEL(4, budget_limits_the_hosts_checked), AT_BOTH(failed_revert_is_no_success),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,7 +25,8 @@ os.environ["AUTONOMY_SECURITY"] = "on"
 # pylint: disable=wrong-import-position
 from edge import Json, free_port  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
-from harness import BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main, wait_for  # noqa: E402
+from harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main,  # noqa: E402
+                     wait_for)
 from released import pages  # noqa: E402
 from test_clock import clock_of, set_clock  # noqa: E402
 

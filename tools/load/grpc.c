@@ -3,16 +3,16 @@
 #include <nghttp2/nghttp2.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "base/check.h"
+#include "base/link.h"
 
 #define PREFIX_BYTES 5u                 /* before a message: not compressed (1), and its length (4) */
 #define OUTPUT_BYTES (32u * 1024u)      /* one more frame, of at most 16 KiB, may follow */
 #define WINDOW_BYTES (16 * 1024 * 1024) /* so that the server never waits for us to acknowledge answers */
 
 struct call {
-    LIST_ENTRY(call) link;
+    struct link link; /* first, so that a link is its call */
     uint64_t tag;
     bool succeeded;
     size_t sent, length;
@@ -22,7 +22,7 @@ struct call {
 struct grpc {
     struct grpc_options options;
     nghttp2_session *session;
-    LIST_HEAD(, call) calls;
+    struct link calls;
     uint32_t pending;
 };
 
@@ -58,7 +58,7 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t c
     struct call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (call == NULL)
         return 0;
-    LIST_REMOVE(call, link);
+    link_remove(&call->link);
     self->pending--;
     self->options.done(self->options.context, call->tag, call->succeeded ? 200 : 500);
     free(call);
@@ -75,6 +75,7 @@ struct grpc *grpc_new(const struct grpc_options *options)
     struct grpc *self = memory_zero(1, sizeof *self);
     nghttp2_session_callbacks *callbacks = NULL;
     self->options = *options;
+    link_init(&self->calls);
     check_nghttp2(nghttp2_session_callbacks_new(&callbacks));
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_closed);
@@ -90,9 +91,9 @@ void grpc_free(struct grpc *self)
     if (self == NULL)
         return;
     nghttp2_session_del(self->session);
-    for (struct call *call = LIST_FIRST(&self->calls), *next; call != NULL; call = next) {
-        next = LIST_NEXT(call, link);
-        free(call);
+    for (struct link *link = self->calls.next, *next; link != &self->calls; link = next) {
+        next = link->next;
+        free(link);
     }
     free(self);
 }
@@ -119,7 +120,7 @@ void grpc_call(struct grpc *self, const char *method, struct span message, uint6
     call->length = PREFIX_BYTES + message.bytes;
     put_u32(call->body + 1, (uint32_t)message.bytes);
     memcpy(call->body + PREFIX_BYTES, message.data, message.bytes);
-    LIST_INSERT_HEAD(&self->calls, call, link);
+    link_append(&self->calls, &call->link);
     self->pending++;
     const nghttp2_data_provider body = {.source.ptr = call, .read_callback = read_body};
     check_nghttp2(nghttp2_submit_request(self->session, NULL, headers, header_count, &body, call));

@@ -98,6 +98,7 @@ struct service {
     char own_key[2 * DIGEST_BYTES + 1]; /* by which the others know it, as hex; "" with `security: off` */
     bool joined;                        /* consensus_start() has been called */
     bool stopping, consensus_closed;
+    _Atomic bool status_outdated;   /* set by the loop; cleared with the next published status */
     _Atomic bool caught_up;         /* see service_caught_up() */
     _Atomic int64_t time_ahead_ms;  /* of the monotonic clock: the state's time */
     _Atomic int64_t heard_ahead_ms; /* the same by the leader's word, once ... */

@@ -36,8 +36,6 @@ struct status {
     bool confirming;
     struct service_call confirm;
 
-    _Atomic bool outdated; /* set by the loop; cleared under the lock */
-
     pthread_mutex_t lock; /* any thread may use what follows, under this lock */
     struct service_status published;
     struct detect_witness witness;
@@ -509,18 +507,18 @@ void status_publish(struct service *self)
     pthread_mutex_lock(&self->status->lock);
     self->status->published = out;
     self->status->witness = witness;
-    atomic_store(&self->status->outdated, false);
+    atomic_store(&self->status_outdated, false);
     pthread_mutex_unlock(&self->status->lock);
 }
 
 void status_mark_outdated(struct service *self)
 {
-    atomic_store_explicit(&self->status->outdated, true, memory_order_release);
+    atomic_store_explicit(&self->status_outdated, true, memory_order_release);
 }
 
 bool status_is_outdated(const struct service *self)
 {
-    return atomic_load(&self->status->outdated);
+    return atomic_load(&self->status_outdated);
 }
 
 static void run_republish(struct work *work)

@@ -3,6 +3,7 @@
 content.json is what the release itself answered over its data: populate.py took it by look(), and test_released.py takes another one
 from the build under test. A member that is new is fine; one that is gone or has another value is a difference.
 """
+import fcntl
 import json
 import pathlib
 import re
@@ -40,32 +41,39 @@ def git(*arguments: str) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(["git", "-C", str(ROOT), *arguments], capture_output=True, text=True, check=False)
 
 
-def last_release() -> str:
-    """The commit that it was built from."""
-    build = re.fullmatch(r"autonomyd \S+ \(([0-9a-f]+)\)", content(releases()[-1])["build"])
+def last_release(version: str = "") -> str:
+    """The commit that it was built from, or that the release with this version was."""
+    build = re.fullmatch(r"autonomyd \S+ \(([0-9a-f]+)\)", content(RELEASED / version if version else releases()[-1])["build"])
     assert build, "the release doesn't say what it was built from"
     if git("cat-file", "-e", f"{build[1]}^{{commit}}").returncode:
-        raise Skip(f"this checkout has no history with {build[1]}, the commit of the last release")
+        raise Skip(f"this checkout has no history with {build[1]}, the commit of a release")
     return build[1]
 
 
-def last_released(name: str = "autonomyd") -> pathlib.Path:
-    """A program of the last release, autonomyd or edged, built once; where `tools/bench against` builds it, too, so that the compiler's
-    cache has it."""
-    commit = git("rev-parse", "--short", last_release()).stdout.strip()
-    program, tree = ROOT / f"build/released/{commit}/{name}", ROOT / f"build/against/{commit}"
-    if not program.exists():
-        git("worktree", "remove", "--force", str(tree))  # of a run that was killed
-        added = git("worktree", "add", "--quiet", "--detach", str(tree), commit)
-        assert added.returncode == 0, added.stderr
-        try:
-            build = ["bash", "-c", f". tools/lib.sh; build release {name}"]
-            built = subprocess.run(build, cwd=tree, capture_output=True, text=True, check=False)
-            assert built.returncode == 0, built.stderr[-3000:]
-            program.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(tree / f"build/release/bin/{name}", program)
-        finally:
-            git("worktree", "remove", "--force", str(tree))
+def build_program(commit: str, program: pathlib.Path) -> None:
+    """Builds where `tools/bench against` does, so that the compiler's cache serves both."""
+    tree = ROOT / f"build/against/{commit}"
+    git("worktree", "remove", "--force", str(tree))  # of a run that was killed
+    added = git("worktree", "add", "--quiet", "--detach", str(tree), commit)
+    assert added.returncode == 0, added.stderr
+    try:
+        build = ["bash", "-c", f". tools/lib.sh; build release {program.name}"]
+        built = subprocess.run(build, cwd=tree, capture_output=True, text=True, check=False)
+        assert built.returncode == 0, built.stderr[-3000:]
+        shutil.copy(tree / f"build/release/bin/{program.name}", program)
+    finally:
+        git("worktree", "remove", "--force", str(tree))
+
+
+def last_released(name: str = "autonomyd", version: str = "") -> pathlib.Path:
+    """A program (autonomyd or edged) of the last release, or of the one with this version. It is built once."""
+    commit = git("rev-parse", "--short", last_release(version)).stdout.strip()
+    program = ROOT / f"build/released/{commit}/{name}"
+    program.parent.mkdir(parents=True, exist_ok=True)
+    with open(program.parent / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side share the build's folder
+        if not program.exists():
+            build_program(commit, program)
     return program
 
 
@@ -98,8 +106,8 @@ def without(item: Json, *names: str) -> Json:
 
 
 def plan(node: Node, plan_id: str) -> Json:
-    """A plan without what moves with the clock (a soak or a healthy time that ends) and without sentences that are made for the answer."""
-    found: Json = ask(node, f"/v1/rollouts/{plan_id}")
+    """A plan without what moves with the clock (a soak that ends, a plan that gets stuck) and without sentences that are made for the answer."""
+    found = without(ask(node, f"/v1/rollouts/{plan_id}"), "condition", "rank", "text", "detail", "since")
     for stage in found["stages"]:
         stage.pop("unproven", None)
         stage["gates"] = [without(g, "detail", *(["passed"] if g["kind"] == "time_soak" else [])) for g in stage["gates"]]

@@ -21,6 +21,7 @@ class Host(threading.Thread):
         self.labels = labels or {}
         self.offer = ""
         self.failed = False
+        self.by_hand = False  # an operator chose the version on the host; agents say so from level 3 on
         self.broken: set[str] = set()  # versions that don't come up here
         self.seen: dict[str, Any] = {}
         self.hold: str | None = None
@@ -31,6 +32,8 @@ class Host(threading.Thread):
 
     def body(self) -> dict[str, Any]:
         has = {"name": self.artifact, "version": self.version, "offer_id": self.offer, "failed": self.failed}
+        if self.by_hand:
+            has["by_hand"] = True
         self.requests += 1
         return {"incarnation": self.incarnation, "seq": self.requests, "labels": self.labels, "seen": self.seen,
                 "artifacts": [has] if self.version or self.offer else []}
@@ -46,7 +49,7 @@ class Host(threading.Thread):
             self.offer = offer["offer_id"]
             self.failed = offer["version"] in self.broken
             if not self.failed:
-                self.version = offer["version"]
+                self.version, self.by_hand = offer["version"], False
 
     def run(self) -> None:
         at = hash(self.name)

@@ -167,14 +167,14 @@ def test_pauses_grow_when_connections_end_and_nothing_gets_through() -> None:
 
 
 def go_back(site: Site) -> None:
-    """To the last release."""
+    """To release 0.2.0, whose relay knows no subfolders."""
     settings = json.loads(site.config.read_text())
     settings["relay"].pop("settle", None)
     site.config.write_text(json.dumps(settings))
-    site.restart(program=last_released("edged"))
+    site.restart(program=last_released("edged", "0.2.0"))
 
 
-def test_hub_of_the_last_release_refuses_subfolders_plainly_and_takes_the_rest() -> None:
+def test_hub_of_release_0_2_refuses_subfolders_plainly_and_takes_the_rest() -> None:
     with pair(hub=full_hub()) as (here, there, link):
         go_back(there)
         expect_full_hub_to_cost_little(here, link)
@@ -193,7 +193,7 @@ def test_hub_of_the_last_release_refuses_subfolders_plainly_and_takes_the_rest()
         assert there.arrived()["day/nested"] == b"nested"
 
 
-def test_site_of_the_last_release_is_understood_and_its_backlog_keeps_its_order() -> None:
+def test_site_of_release_0_2_is_understood_and_its_backlog_keeps_its_order() -> None:
     with pair() as (here, there, link):
         go_back(here)
         here.drop("door", b"1")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A cluster of the last release is upgraded as docs/runbooks/upgrade.md says, in the middle of rollouts and rollbacks, and every host
+"""A cluster of an earlier release is upgraded as docs/runbooks/upgrade.md says, in the middle of rollouts and rollbacks, and every host
 ends where its operator wants it.
 
 Method: the nodes are the release's own at first. Each artifact has four hosts and a story, told by what they run: "2111" is a canary of
@@ -23,10 +23,10 @@ class Story:
         answer = self.cluster.client().change("POST", f"/v1/rollouts{path}", {"reason": "test", **body})
         assert answer.status in (200, 201), (path, answer)
 
-    def publish(self, version: str, previous: str, **more: Any) -> None:
+    def publish(self, version: str, previous: str) -> None:
         """The canary waits for its host and for an approval; then come the others."""
         canary = {"stage_id": "canary", "target": {"labels": {"artifact": self.artifact, "site": "lab"}},
-                  "gates": [{"kind": "health"}, {"kind": "manual"}], **more}
+                  "gates": [{"kind": "health"}, {"kind": "manual"}], "healthy_seconds": 1}
         rest = {"stage_id": "all", "target": {"labels": {"artifact": self.artifact}}, "gates": [{"kind": "manual"}]}
         artifact = {"name": self.artifact, "version": version, "previous_version": previous, "url": f"http://127.0.0.1:1/{version}.tar"}
         self.change("", plan_id=f"{self.artifact}-{version}", artifact=artifact, stages=[canary, rest], publish=True)
@@ -37,8 +37,8 @@ class Story:
     def approve(self, version: str) -> None:
         self.act(version, "stages/canary/gates/approve")
 
-    def ship(self, version: str, previous: str, until: str, **more: Any) -> None:
-        self.publish(version, previous, **more)
+    def ship(self, version: str, previous: str, until: str) -> None:
+        self.publish(version, previous)
         self.approve(version)
         self.wait(until)
 
@@ -69,7 +69,7 @@ class Stories(contextlib.ExitStack):
     def hosts(self) -> list[Host]:
         return [host for story in self.all for host in story.hosts]
 
-    def begin(self) -> None:
+    def begin(self, level: int) -> None:
         self.canary.hosts[3].away = True
         self.canary.publish("2", "1")
         self.canary.wait("2111")
@@ -79,7 +79,7 @@ class Stories(contextlib.ExitStack):
         self.gave_up.hosts[1].broken = {"2"}
         self.gave_up.ship("2", "1", "2122")
         self.by_hand.ship("2", "1", "2222")
-        self.by_hand.hosts[1].version = "x"
+        vars(self.by_hand.hosts[1]).update(version="x", by_hand=level >= 3)  # both at once: its thread reports meanwhile
         self.back.ship("2", "1", "2222")
         self.back.hosts[3].away = True
         self.back.take_back("2")
@@ -114,7 +114,7 @@ class Stories(contextlib.ExitStack):
         self.gave_up.wait("2222")
         assert self.by_hand.runs() == "2x22"
         for story in self.all:
-            story.ship("4", "1", "4444", healthy_seconds=1)
+            story.ship("4", "1", "4444")
 
 
 def upgrade(node: Node) -> None:
@@ -144,12 +144,12 @@ def raise_level(cluster: Cluster) -> None:
     cluster.wait_equal()
 
 
-def test_rollouts_and_rollbacks_go_on() -> None:
+def upgrade_under_way(version: str) -> None:
     cluster = Cluster(3)
     for node in cluster.nodes:
-        node.program = str(last_released())
+        node.program = str(last_released(version=version))
     with cluster, Stories(cluster) as stories:
-        stories.begin()
+        stories.begin(cluster.wait_leader().ask("GET", "/v1/ha/level").json()["level"])
         leader = cluster.wait_leader()
         first, second = (node for node in cluster.nodes if node is not leader)
         upgrade(first)
@@ -163,6 +163,14 @@ def test_rollouts_and_rollbacks_go_on() -> None:
         stories.check()
         stories.end()
         cluster.wait_equal()
+
+
+def test_rollouts_and_rollbacks_go_on_from_0_2() -> None:
+    upgrade_under_way("0.2.0")
+
+
+def test_rollouts_and_rollbacks_go_on_from_0_3() -> None:
+    upgrade_under_way("0.3.0")
 
 
 if __name__ == "__main__":

@@ -46,9 +46,13 @@ if(AUTONOMY_LTO AND CMAKE_C_COMPILER_ID STREQUAL GNU)
   target_link_options(autonomy_flags INTERFACE $<IF:$<STREQUAL:$<TARGET_PROPERTY:NAME>,autonomyd>,-flto=auto,-fno-lto>)
 endif()
 
+# All checkouts share one cache: ccache passes paths relative to the build folder, and objects don't name the checkout.
 find_program(CCACHE ccache)
 if(CCACHE)
-  set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
+  set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
+  file(RELATIVE_PATH source_from_build ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
+  string(REGEX REPLACE "/$" "" source_from_build "${source_from_build}")
+  target_compile_options(autonomy_flags INTERFACE -fmacro-prefix-map=${source_from_build}/= -fdebug-prefix-map=${CMAKE_SOURCE_DIR}=.)
 endif()
 
 find_package(PkgConfig REQUIRED)

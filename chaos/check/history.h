@@ -104,7 +104,8 @@ struct history_register { /* a flag's state before the first operation; without:
 struct history_audit { /* one record of the trail, read after the last operation */
     uint64_t seq, index;
     const char *request, *event, *resource, *category; /* may be NULL */
-    bool success; /* false: a record of a refusal (`denied`) or of a failure */
+    bool
+        success; /* its command was applied, even if it reports a failure; false: it was refused (`denied`) */
 };
 struct history_follower { /* of an event stream */
     const char *name;

@@ -11,5 +11,5 @@ struct service;
 
 struct local_acts *local_acts_open(struct service *service, struct local_switches *switches);
 void local_acts_close(struct local_acts *self);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void local_acts_turn(struct local_acts *self);

@@ -28,36 +28,20 @@
 #include "base/version.h"
 #include "base/wake.h"
 #include "node/alerts/alerts.h"
-#include "node/audit/compressor.h"
-#include "node/audit/mirror_feed.h"
+#include "node/background.h"
 #include "node/backup/jobs.h"
-#include "node/fleet/hosts.h"
-#include "node/fleet/reach.h"
-#include "node/fleet/shares.h"
-#include "node/fleet/silence.h"
-#include "node/local_acts.h"
-#include "node/login/issuers.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/membership/join.h"
 #include "node/membership/leader.h"
-#include "node/membership/moved.h"
 #include "node/membership/quorum.h"
-#include "node/monitor/monitors.h"
 #include "node/node_internal.h"
-#include "node/offline/skip_report.h"
-#include "node/renewal.h"
 #include "node/requests/change.h"
 #include "node/requests/forward.h"
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/read.h"
 #include "node/requests/status.h"
-#include "node/security/identity.h"
-#include "node/split_brain/detect.h"
 #include "node/split_brain/fence.h"
-#include "node/state/checkpoints.h"
-#include "node/state/flush.h"
-#include "node/state/transfer.h"
 #include "node/trust.h"
 
 #define HANDOVER_MS     3000u
@@ -73,6 +57,7 @@ void node_finish(struct node *self, int code, const struct error *error)
     if (self->phase == PHASE_OVER)
         return;
     self->phase = PHASE_OVER;
+    self->serving = false;
     self->code = code == EXIT_AGAIN && self->service.stopping ? EXIT_CLEAN : code;
     if (error)
         self->error = *error;
@@ -172,10 +157,12 @@ static void on_prepare(uv_prepare_t *handle)
 {
     struct node *self = handle->data;
     self->ticked = false;
+    background_run(self);
     gather(self);
     consensus_run_turn(&self->service);
     forwards_turn(self->service.forwards);
     sweep_while_needed(self);
+    background_arm(self);
     count_turn(self);
     atomic_store(&self->turn_began_ms, 0);
 }
@@ -233,68 +220,6 @@ void node_set_timer(void *context, uint64_t at_ms)
         (void)uv_idle_start(&self->consensus_soon, on_consensus_soon);
     else
         (void)uv_timer_start(&self->consensus_timer, on_consensus_timer, at_ms > now ? at_ms - now : 0, 0);
-}
-
-static void note_space(struct node *self)
-{
-    bool full = self->service.now.disk_full;
-    if (full && !self->disk_full)
-        log_error("node", "the disk is full",
-                  "data_dir=%s leads=%s go_on=\"make space: until then this node %s\"",
-                  self->service.config->data_dir, leads(&self->service) ? "yes" : "no",
-                  "takes no entries and refuses writes; a leader hands over while a majority has space");
-    else if (!full && self->disk_full)
-        log_info("node", "there is space again", "data_dir=%s", self->service.config->data_dir);
-    self->disk_full = full;
-}
-
-static void note_clock(struct node *self)
-{
-    const int64_t jump_ms = self->service.now.clock_jump_ms;
-    if (jump_ms != 0 && !self->clock_jumped)
-        log_warn("node", "this host's clock has jumped",
-                 "by_s=%lld go_on=\"the cluster keeps its time; if this lasts a minute, its records follow. "
-                 "See what sets this clock\"",
-                 (long long)(jump_ms / 1000));
-    else if (jump_ms == 0 && self->clock_jumped)
-        log_info("node", "this host's clock is trusted again", "data_dir=%s", self->service.config->data_dir);
-    self->clock_jumped = jump_ms != 0;
-}
-
-void node_on_publish(uv_timer_t *handle)
-{
-    struct node *self = handle->data;
-    status_publish(&self->service);
-    leader_turn(self->leader);
-    hosts_turn(self->hosts);
-    silence_turn(self->silence);
-    reach_turn(self->reach);
-    local_acts_turn(self->local_acts);
-    if (bootstrap_check_asks(self->bootstrap_check))
-        bootstrap_check_turn(self->bootstrap_check);
-    else
-        join_turn(self->join);
-    moved_turn(self->moved);
-    removal_turn(&self->removal, &self->service);
-    skip_report_turn(self->skip_report);
-    if (!self->service.stopping)
-        flush_turn(self->flush);
-    compressor_turn(self->compressor);
-    damage_turn(&self->damage);
-    detector_turn(self->detector);
-    mirror_feed_pump(self->service.mirror);
-    checkpoints_sweep(self->service.checkpoints);
-    transfer_sweep(self->service.transfer);
-    backup_jobs_turn(self->backups);
-    monitors_turn(self->monitors);
-    shares_turn(self->shares);
-    alerts_turn(self->alerts);
-    issuers_turn(self->issuers);
-    identity_turn(self->identity, self->service.store_worker);
-    renewal_turn(self);
-    note_space(self);
-    note_clock(self);
-    supervisor_turn(&self->supervisor, self);
 }
 
 /** A thread that notices when a turn of the loop takes too long. It only says so: the log's own thread and
@@ -490,7 +415,7 @@ static void each_handle(struct node *self, void (*visit)(struct node *self, uv_h
 {
     uv_handle_t *const handles[] = {
         (uv_handle_t *)&self->consensus_timer, (uv_handle_t *)&self->consensus_soon,
-        (uv_handle_t *)&self->sweep_timer,     (uv_handle_t *)&self->publish_timer,
+        (uv_handle_t *)&self->sweep_timer,     (uv_handle_t *)&self->agenda_timer,
         (uv_handle_t *)&self->prepare,         (uv_handle_t *)&self->check,
         (uv_handle_t *)&self->gather_timer,    (uv_handle_t *)&self->signals};
     for (size_t i = 0; i < sizeof handles / sizeof handles[0]; i++)
@@ -517,7 +442,7 @@ static void handles_open(struct node *self)
     CHECK(uv_timer_init(&self->loop, &self->consensus_timer) == 0, "timer");
     CHECK(uv_idle_init(&self->loop, &self->consensus_soon) == 0, "idle");
     CHECK(uv_timer_init(&self->loop, &self->sweep_timer) == 0, "timer");
-    CHECK(uv_timer_init(&self->loop, &self->publish_timer) == 0, "timer");
+    CHECK(uv_timer_init(&self->loop, &self->agenda_timer) == 0, "timer");
     CHECK(uv_timer_init(&self->loop, &self->gather_timer) == 0, "timer");
     (void)pthread_once(&once, signal_event_open);
     CHECK(uv_poll_init(&self->loop, &self->signals, signal_event) == 0, "signals");
@@ -572,8 +497,10 @@ static void serve(struct node *self)
     CHECK(uv_thread_create(&self->watchdog, watch_stalls, self) == 0, "a thread needs only memory");
     (void)uv_poll_start(&self->signals, UV_READABLE, heed_signal);
     supervisor_ready(&self->supervisor);
+    self->serving = self->phase == PHASE_RUNNING;
     uv_run(&self->loop, UV_RUN_DEFAULT);
     (void)uv_poll_stop(&self->signals);
+    (void)uv_timer_stop(&self->agenda_timer);
     (void)uv_timer_stop(&self->sweep_timer);
     (void)uv_timer_stop(&self->gather_timer);
     (void)eventfd_write(self->watchdog_ends, 1);

@@ -85,7 +85,8 @@ struct node {
     /* The loop. */
     uv_loop_t loop;
     struct wake *wake; /* the mailbox has something */
-    uv_timer_t consensus_timer, sweep_timer, publish_timer, gather_timer;
+    uv_timer_t consensus_timer, sweep_timer, agenda_timer, gather_timer;
+    uint64_t agenda_armed_ms;
     uv_idle_t consensus_soon; /* what a tick left over */
     uv_poll_t signals;
     uv_prepare_t prepare;
@@ -104,6 +105,7 @@ struct node {
 
     /* Start and stop. */
     uint32_t started; /* steps */
+    bool serving;     /* all steps have started, and node_finish() hasn't been called */
     enum phase phase;
     uint64_t phase_until_ms;
     bool handing_over;
@@ -118,7 +120,6 @@ void node_finish(struct node *self, int code, const struct error *error);
 /* What is asked for while consensus is opened, and while the node runs. */
 void node_set_timer(void *context, uint64_t at_ms);
 void node_on_fatal(void *context, const struct error *error);
-void node_on_publish(uv_timer_t *handle);
 
 /* startup.c */
 /** Starts the steps in order, up to the one with the name `last`; NULL: all.

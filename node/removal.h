@@ -20,5 +20,5 @@ struct removal {
     bool stays_out;
 };
 
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void removal_turn(struct removal *self, struct service *service);

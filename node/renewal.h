@@ -22,6 +22,6 @@ enum error_code renewal_open(struct node *self, struct error *error) MUST_USE;
 void renewal_run(struct operation *operation);
 /** POST /v1/internal/authority: keeps what the leader offers. */
 void renewal_offer_run(struct operation *operation);
-/** Takes the authority that the state names, and asks others when this node lacks it. Call it every PUBLISH_MS. */
+/** Takes the authority that the state names, and asks others when this node lacks it. Call it in each background pass. */
 void renewal_turn(struct node *self);
 void renewal_close(struct node *self);

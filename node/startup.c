@@ -256,7 +256,6 @@ static void consensus_finish(struct node *self)
     if (service->mirror)
         mirror_feed_follow(service->mirror, false);
     service->consensus = NULL; /* what it calls back may not call it again */
-    uv_timer_stop(&self->publish_timer);
     consensus_close(consensus, consensus_is_closed, self);
     while (!service->consensus_closed)
         uv_run(&self->loop, UV_RUN_ONCE);
@@ -554,7 +553,6 @@ static enum error_code work_start(struct node *self, struct error *error)
     self->service.touched = hosts_touched;
     self->service.hear_context = self->hosts;
     operations_start(self);
-    (void)uv_timer_start(&self->publish_timer, node_on_publish, PUBLISH_MS, PUBLISH_MS);
     return ERROR_OK;
 }
 
@@ -562,7 +560,6 @@ static enum error_code work_start(struct node *self, struct error *error)
 static void work_end(struct node *self)
 {
     uv_timer_stop(&self->sweep_timer);
-    uv_timer_stop(&self->publish_timer);
     consensus_finish(self);
     renewal_close(self);
     worker_drain(self->service.store_worker);

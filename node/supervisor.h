@@ -31,7 +31,7 @@ void supervisor_init(struct supervisor *self);
 void supervisor_say(struct supervisor *self, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /** Requests are answered, and what was on the disk is recovered. */
 void supervisor_ready(struct supervisor *self);
-/** Called every PUBLISH_MS: says what the node does, and that it lives. */
+/** Called in each background pass: says what the node does, and that it lives. */
 void supervisor_turn(struct supervisor *self, const struct node *node);
 void supervisor_stopping(struct supervisor *self);
 /** A turn of the loop or a write that takes this long hangs. Without a watchdog: as with that of the package. */

@@ -2,7 +2,6 @@
  * lost its processor there. A race whose window is a few microseconds then shows within a few runs.
  *
  * A thread pauses for a bounded share of its time, and one of a running node never for as long as an election timeout.
- * Pauses hinder a client as much as a node. So that a client also outruns a node, what a node does on the side comes late.
  *
  * Threads: any. */
 #include <dlfcn.h>
@@ -15,7 +14,6 @@
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
-#include <uv.h>
 
 struct program {
     const char *name; /* how it begins */
@@ -79,17 +77,6 @@ int listen(int fd, int n)
     if (program != NULL)
         pause_for(3 * (uint64_t)program->pause_ms_max);
     return (int)syscall(SYS_listen, fd, n);
-}
-
-/* A node's turn of 100 ms: its status, ticks, reports, monitors and alerts. */
-int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_t repeat)
-{
-    static _Thread_local __typeof__(uv_timer_start) *next;
-    if (next == NULL)
-        *(void **)&next = dlsym(RTLD_NEXT, "uv_timer_start");
-    if (program != NULL && repeat == 100)
-        timeout = repeat = 250;
-    return next(handle, cb, timeout, repeat);
 }
 
 /* Defines `name` anew: one call in `before` may pause before it, and one in `after` after it. */

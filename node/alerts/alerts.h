@@ -13,7 +13,7 @@ struct operation;
 struct service;
 
 struct alerts *alerts_open(struct service *service);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void alerts_turn(struct alerts *self);
 /** Targets that don't take what this node sends them, while it leads. @param self  may be NULL */
 uint32_t alerts_failing(const struct alerts *self);

@@ -21,7 +21,7 @@ enum error_code backup_jobs_open(struct service *service, struct backup_jobs **o
                                  struct error *error) MUST_USE;
 /** Compares the folder with what is on record once more, and tells the cluster of its restore. */
 void backup_jobs_look_again(struct backup_jobs *self);
-/** Called every PUBLISH_MS. */
+/** Called in each background pass. */
 void backup_jobs_turn(struct backup_jobs *self);
 /** Wall time of the newest on record; 0: there is none. */
 uint64_t backup_jobs_newest_ms(const struct backup_jobs *self);

@@ -20,6 +20,7 @@
 
 #define BUCKETS            65536u /* 100,000 hosts: one or two in each */
 #define REPORT_AGAIN_MS    1000u
+#define EXPIRE_AGAIN_MS    100u   /* between two walks over all waiting hosts */
 #define GONE_MS            45000u /* a host that asks waits 30 s, and pauses up to 10 */
 #define BEHIND_NAMED_MAX   10u
 #define REPORT_ARENA_BYTES (4u * 1024u * 1024u)
@@ -58,6 +59,7 @@ struct hosts {
     bool sending;
     struct batch batch;
     uint64_t again_ms;
+    uint64_t first_deadline_ms, expired_ms; /* no wait ends earlier; the last walk over all of them */
 };
 
 #define OF_LINK(link, member) ((struct heard *)(void *)((char *)(link)-offsetof(struct heard, member)))
@@ -322,6 +324,8 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     if (host->touched_index > call->index || self->transfer_index > call->index || news ||
         call->deadline_ms <= now_ms || self->service->stopping)
         end_wait(self, host);
+    else if (call->deadline_ms < self->first_deadline_ms)
+        self->first_deadline_ms = call->deadline_ms;
     send_reports(self);
 }
 
@@ -417,6 +421,21 @@ void hosts_reach_run(struct operation *operation)
 
 /* --- life --- */
 
+static void expire_waits(struct hosts *self, uint64_t now_ms)
+{
+    self->expired_ms = now_ms;
+    self->first_deadline_ms = UINT64_MAX;
+    struct link *link = self->waiting.next;
+    while (link != &self->waiting) {
+        struct heard *host = OF_LINK(link, waiting);
+        link = link->next;
+        if (host->call.deadline_ms <= now_ms)
+            end_wait(self, host);
+        else if (host->call.deadline_ms < self->first_deadline_ms)
+            self->first_deadline_ms = host->call.deadline_ms;
+    }
+}
+
 void hosts_turn(struct hosts *self)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
@@ -425,13 +444,8 @@ void hosts_turn(struct hosts *self)
     if (ready && !self->ready) /* now hosts get all flags, and not only killed ones */
         hosts_answer_all(self);
     self->ready = ready;
-    struct link *link = self->waiting.next;
-    while (link != &self->waiting) {
-        struct heard *host = OF_LINK(link, waiting);
-        link = link->next;
-        if (host->call.deadline_ms <= now_ms)
-            end_wait(self, host);
-    }
+    if (now_ms >= self->first_deadline_ms && now_ms >= self->expired_ms + EXPIRE_AGAIN_MS)
+        expire_waits(self, now_ms);
     send_reports(self);
 }
 

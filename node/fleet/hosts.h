@@ -31,7 +31,7 @@ struct hosts *hosts_open(struct service *service, struct monitors *monitors,
 /** For struct service: see there. */
 void hosts_hear(void *context, const struct service_call *call);
 void hosts_touched(void *context, uint64_t index, const struct fsm_records *records);
-/** Sends reports and ends waits whose time is up: call it every PUBLISH_MS. */
+/** Sends reports and ends waits whose time is up: call it in each background pass. */
 void hosts_turn(struct hosts *self);
 /** What is known of a host. */
 struct host_heard {

@@ -126,7 +126,8 @@ static void on_answer(void *context, const struct client_answer *answer)
     struct question *question = context;
     struct error error = {0};
     json_t *json = NULL;
-    question->owner->waiting--;
+    if (--question->owner->waiting == 0)
+        agenda_note_news(&question->owner->service->agenda);
     if (answer->error != ERROR_OK || answer->status != 200 ||
         json_parse(answer->body, &json, &error) != ERROR_OK)
         return;

@@ -10,6 +10,6 @@ struct reach;
 struct service;
 
 struct reach *reach_open(struct service *service);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void reach_turn(struct reach *self);
 void reach_close(struct reach *self);

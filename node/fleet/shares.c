@@ -8,7 +8,7 @@
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
-#define HOSTS_A_TURN 1000u       /* some 10 ms */
+#define HOSTS_A_TURN 250u        /* some 3 ms: a change needs several turns of the loop */
 #define COUNT_ARENA  (16u << 20) /* one plan */
 
 struct shares {
@@ -44,6 +44,8 @@ void shares_turn(struct shares *self)
     if (self->is_proposing)
         change_by_node(service, "rollout.share", "", SYSTEM_PRINCIPAL,
                        schema_to_json(&plan_share_schema, &share), on_proposed, self);
+    else if (self->count.plan_id[0] != '\0')
+        agenda_add(&service->agenda, AGENDA_NOW);
     arena_done(&arena);
 }
 

@@ -9,5 +9,5 @@ struct shares;
 
 struct shares *shares_open(struct service *service);
 void shares_close(struct shares *self);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void shares_turn(struct shares *self);

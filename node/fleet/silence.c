@@ -64,6 +64,8 @@ static void on_told(void *context, const struct client_answer *answer)
     self->call = NULL;
     if (answer->error != ERROR_OK || answer->status != 200)
         tell_all_again(self);
+    else if (json_array_size(self->untold) > 0)
+        agenda_add(&self->service->agenda, AGENDA_NOW);
 }
 
 static bool add_heard(void *context, const struct host_heard *host)
@@ -159,6 +161,8 @@ static void load(struct silence *self, uint64_t now_ms)
     struct view *view = state_view(self->service->state);
     self->loading = view_host_ids(view, self->loaded, LOAD_HOSTS, load_host, &loading) == LOAD_HOSTS;
     state_view_close(self->service->state, view);
+    if (self->loading)
+        agenda_add(&self->service->agenda, AGENDA_NOW);
 }
 
 /* Has everybody who lives told lately, and were the others lost long enough ago? */

@@ -13,7 +13,7 @@ struct service;
 struct silence;
 
 struct silence *silence_open(struct service *service, struct hosts *hosts);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void silence_turn(struct silence *self);
 void silence_close(struct silence *self);
 /** POST /v1/internal/heard: another node has heard these. */

@@ -30,11 +30,11 @@ struct guarded {
 };
 
 struct guard {
-    pthread_mutex_t lock; /* list, stopping */
-    pthread_cond_t stop;
+    pthread_mutex_t lock; /* list, stopping, idle */
+    pthread_cond_t wake;  /* for the stop, and for a connection while the thread is idle */
     pthread_t thread;
     struct guarded *list;
-    bool stopping;
+    bool stopping, idle;
     int ends; /* an epoll set of all sockets: whose client has shut down its side */
     _Atomic uint64_t cut_total, displaced_total;
 };
@@ -96,7 +96,10 @@ static void *watch(void *context)
         const uint64_t now_ms = clock_monotonic_ms();
         cut_late(self, now_ms);
         point_out_ends(self);
-        (void)clock_wait(&self->stop, &self->lock, now_ms + GUARD_TICK_MS);
+        (void)clock_wait(&self->wake, &self->lock, now_ms + GUARD_TICK_MS);
+        self->idle = self->list == NULL;
+        while (self->idle && !self->stopping)
+            pthread_cond_wait(&self->wake, &self->lock);
     }
     pthread_mutex_unlock(&self->lock);
     return NULL;
@@ -106,7 +109,7 @@ struct guard *guard_new(void)
 {
     struct guard *self = memory_zero(1, sizeof(*self));
     pthread_mutex_init(&self->lock, NULL);
-    pthread_cond_init(&self->stop, NULL);
+    pthread_cond_init(&self->wake, NULL);
     self->ends = epoll_create1(EPOLL_CLOEXEC);
     CHECK(self->ends >= 0, "epoll_create1: %d", errno);
     self->thread = thread_start("http-guard", watch, self);
@@ -120,11 +123,11 @@ void guard_free(struct guard *self)
     pthread_mutex_lock(&self->lock);
     CHECK(self->list == NULL, "a connection is still guarded");
     self->stopping = true;
-    pthread_cond_signal(&self->stop);
+    pthread_cond_signal(&self->wake);
     pthread_mutex_unlock(&self->lock);
     pthread_join(self->thread, NULL);
     close(self->ends);
-    pthread_cond_destroy(&self->stop);
+    pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
     free(self);
 }
@@ -142,6 +145,9 @@ struct guarded *guard_enter(struct guard *self, int socket, const void *group, u
     if (self->list != NULL)
         self->list->previous = connection;
     self->list = connection;
+    if (self->idle)
+        pthread_cond_signal(&self->wake);
+    self->idle = false;
     pthread_mutex_unlock(&self->lock);
     return connection;
 }

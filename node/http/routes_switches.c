@@ -130,6 +130,7 @@ static void activate(struct request *request)
         return;
     }
     stream_hub_walk(server_streams(request->server));
+    service_wake(request->service);
     json_t *answer = schema_to_json(&switch_local_schema, &act);
     answer_json(request, 200,
                 json_pack("{s:s, s:s, s:O}", "name", act.name, "act_id", act.act_id, "activated_at",
@@ -168,6 +169,7 @@ static void take_told(struct request *request)
         return;
     }
     stream_hub_walk(server_streams(request->server));
+    service_wake(request->service);
     answer_json(request, 200, json_pack("{s:I}", "taken", (json_int_t)told->act_count));
 }
 

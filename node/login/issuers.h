@@ -16,7 +16,7 @@ struct operation;
 struct service;
 
 struct issuers *issuers_open(struct service *service);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void issuers_turn(struct issuers *self);
 /** After every operation was answered. */
 void issuers_close(struct issuers *self);

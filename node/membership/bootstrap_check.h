@@ -30,7 +30,7 @@ struct bootstrap_check;
  * @return NULL when `join` is empty: found it at once, `decided` isn't called */
 struct bootstrap_check *bootstrap_check_open(struct service *service,
                                              void (*decided)(void *context, bool elsewhere), void *context);
-/** Called every PUBLISH_MS: the next round. */
+/** Called in each background pass: the next round. */
 void bootstrap_check_turn(struct bootstrap_check *self);
 /** True until `decided` was called. */
 bool bootstrap_check_asks(const struct bootstrap_check *self);

@@ -21,7 +21,7 @@ struct join *join_open(struct service *service, void (*joined)(void *context), v
 void join_return_to(struct join *self, const char *cluster_id);
 /** True from then until it is let in. @param self  may be NULL */
 bool join_is_returning(const struct join *self);
-/** Called every PUBLISH_MS. */
+/** Called in each background pass. */
 void join_turn(struct join *self);
 void join_close(struct join *self);
 /** Lets another node in. Runs on a ready leader. */

@@ -16,7 +16,10 @@
 #include "node/requests/status.h"
 
 #define CLOCK_PARTED_MS  3000u /* a new leader has yet to hear what the others' clocks show */
-#define TICK_AGAIN_MS    1000u /* between two ticks for deadlines; work that waits gets one in each turn */
+#define TICK_AGAIN_MS    1000u /* between two ticks for deadlines; ticks for waiting work follow each other */
+#define TICKS_AHEAD      3u    /* that a follower may have yet to apply: its changes wait behind them */
+#define LAG_LOOK_MS      5u    /* between two looks at a follower that is further behind */
+#define LAG_WAIT_MS      100u  /* the longest that it delays a tick */
 #define ADOPT_ACTION_MS  2000u /* an open action is left to its operation for so long */
 #define ACTIONS_ARENA    (1u << 20)
 #define EPOCHS_LOOKED_AT 1000u
@@ -26,7 +29,8 @@ struct leader {
     uint64_t term; /* in which this node has been leading */
     bool ticking, setting_clock;
     uint64_t parted_ms; /* since when the wall clock and the state's time differ; 0: they don't */
-    uint64_t tick_again_ms;
+    uint64_t tick_again_ms, ticked_ms;
+    uint64_t tick_indexes[TICKS_AHEAD];   /* of the last ticks, the oldest first */
     uint64_t deadline_index, deadline_ms; /* of the state, as of that index */
     struct membership *membership;
     struct retention *retention;
@@ -66,8 +70,33 @@ static void keep_clock(struct leader *self)
 static void on_ticked(void *context, const struct outcome *outcome)
 {
     struct leader *self = context;
-    (void)outcome;
     self->ticking = false;
+    if (outcome->error != ERROR_OK)
+        return;
+    memmove(self->tick_indexes, self->tick_indexes + 1, (TICKS_AHEAD - 1) * sizeof self->tick_indexes[0]);
+    self->tick_indexes[TICKS_AHEAD - 1] = outcome->index;
+    agenda_add(&self->service->agenda, AGENDA_NOW);
+}
+
+static bool has_lagging_follower(const struct leader *self)
+{
+    const struct consensus_status *now = &self->service->now;
+    for (uint32_t i = 0; i < now->member_count; i++)
+        if (now->members[i].connected && !now->members[i].fetching &&
+            now->members[i].applied_index < self->tick_indexes[0])
+            return true;
+    return false;
+}
+
+/** When the next tick is due, by the monotonic clock. */
+static uint64_t tick_due_ms(const struct leader *self, uint64_t now_ms)
+{
+    if (self->deadline_ms == FSM_DEADLINE_SWEEP)
+        return has_lagging_follower(self) && now_ms < self->ticked_ms + LAG_WAIT_MS ? now_ms + LAG_LOOK_MS
+                                                                                    : now_ms;
+    const uint64_t time_ms = consensus_time_ms(self->service->consensus);
+    const uint64_t due_ms = self->deadline_ms > time_ms ? now_ms + (self->deadline_ms - time_ms) : now_ms;
+    return due_ms > self->tick_again_ms ? due_ms : self->tick_again_ms;
 }
 
 static void tick(struct leader *self)
@@ -82,13 +111,11 @@ static void tick(struct leader *self)
         self->deadline_index = view_index(view);
         state_view_close(service->state, view);
     }
-    if (self->deadline_ms == 0 || self->deadline_ms > consensus_time_ms(service->consensus))
+    if (self->deadline_ms == 0 || !agenda_is_due(&service->agenda, tick_due_ms(self, now), now))
         return;
-    if (self->deadline_ms != FSM_DEADLINE_SWEEP) {
-        if (now < self->tick_again_ms)
-            return;
+    if (self->deadline_ms != FSM_DEADLINE_SWEEP)
         self->tick_again_ms = now + TICK_AGAIN_MS;
-    }
+    self->ticked_ms = now;
     self->ticking = true;
     json_t *body = json_pack("{s:I}", "stuck_after_ms", (json_int_t)service->config->rollout_stuck_after_ms);
     change_by_node(service, "tick", "", SYSTEM_PRINCIPAL, body, on_ticked, self);
@@ -177,7 +204,7 @@ static void finish_actions(struct leader *self)
     state_view_close(service->state, view);
 }
 
-/* --- the timer --- */
+/* --- life --- */
 
 struct leader *leader_open(struct service *service)
 {

@@ -1,4 +1,4 @@
-/* The room of leadership and members. This file is what only the leader does, on a timer.
+/* The room of leadership and members. This file is what only the leader does in the background.
  *
  * The leader lets time pass in the state (a tick at its earliest deadline), looks after the membership
  * (membership.h), prunes expired audit records (retention.h), and finishes what its predecessors left open.
@@ -18,7 +18,7 @@ struct service;
 struct leader;
 
 struct leader *leader_open(struct service *service);
-/** Called every PUBLISH_MS, after service->now was refreshed; does nothing unless this node leads and is
+/** Called in each background pass, after service->now was refreshed; does nothing unless this node leads and is
  * ready. */
 void leader_turn(struct leader *self);
 void leader_close(struct leader *self);

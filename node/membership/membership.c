@@ -182,6 +182,7 @@ static void on_altered(void *context, const struct result *result, const struct 
     struct membership *self = context;
     (void)result;
     self->busy = false;
+    agenda_note_news(&self->service->agenda);
     if (error) {
         log_info("membership", "a change of Raft's configuration ended with an error", "error=\"%s\"",
                  error->message);
@@ -358,7 +359,7 @@ void membership_turn(struct membership *self)
     }
     away_watch(self->away);
     if (self->busy || service->now.membership_pending || service->now.transferring ||
-        clock_now_ms(&service->clock) < self->again_ms || record(self))
+        !agenda_is_due(&service->agenda, self->again_ms, clock_now_ms(&service->clock)) || record(self))
         return;
     arena_init(&arena, CHANGE_ARENA);
     struct view *view = state_view(service->state);

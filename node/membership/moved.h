@@ -12,7 +12,7 @@ struct moved;
 struct service;
 
 struct moved *moved_open(struct service *service);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void moved_turn(struct moved *self);
 /** After client_close(): no answer may be on its way. */
 void moved_close(struct moved *self);

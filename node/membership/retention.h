@@ -18,7 +18,7 @@ struct retention_wait {
 };
 
 struct retention *retention_open(struct service *service);
-/** Called every PUBLISH_MS while this node leads. */
+/** Called in each background pass while this node leads. */
 void retention_turn(struct retention *self);
 /** As of the last look; nothing waits on a node that doesn't lead. */
 const struct retention_wait *retention_waiting(const struct retention *self);

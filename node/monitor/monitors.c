@@ -40,6 +40,7 @@ struct monitors {
     bool proposing;
     char plan_id[NAME_BYTES_MAX + 1]; /* the command under way is about */
     uint64_t look_ms;
+    uint64_t idle_index; /* of the state at the last look, if no plan needed a monitor then; else 0 */
     char after[NAME_BYTES_MAX +
                1]; /* the plan that was looked at last; one that is refused holds up no other */
 
@@ -146,6 +147,7 @@ static void look(struct monitors *self, struct view *view, struct arena *arena)
 {
     struct monitor_task *tasks = arena_new(arena, MONITOR_TASKS_MAX * sizeof *tasks);
     const uint32_t count = view_monitor_tasks(view, self->after, arena, tasks);
+    self->idle_index = count == 0 && self->after[0] == '\0' ? view_index(view) : 0;
     for (uint32_t i = 0; i < count && !self->proposing; i++) {
         if (tasks[i].watch == 0)
             start(self, &tasks[i]);
@@ -167,7 +169,8 @@ static void lead(struct monitors *self, uint64_t now_ms)
         readings_each(self->readings, rebase, NULL);
         self->look_ms = 0;
     }
-    if (self->proposing || now_ms < self->look_ms)
+    const bool has_news = self->idle_index != 0 && self->idle_index < service->applied_index;
+    if (self->proposing || (!has_news && now_ms < self->look_ms))
         return;
     self->look_ms = now_ms + LOOK_AGAIN_MS;
     arena_init(&arena, TASK_ARENA);

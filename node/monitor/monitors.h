@@ -20,7 +20,7 @@ struct service;
 /** @return ERROR_INVALID for settings in the configuration that no monitor has */
 enum error_code monitors_open(struct service *service, struct monitors **out, struct error *error) MUST_USE;
 void monitors_close(struct monitors *self);
-/** Call it every PUBLISH_MS. */
+/** Call it in each background pass. */
 void monitors_turn(struct monitors *self);
 /** Takes what a host says about an artifact's process; `reading` needs neither plan_id, host nor artifact.
  * @return false: a newer one is there, or there is no room */

@@ -13,6 +13,6 @@ enum error_code skip_report_add(const char *data_dir, uint64_t index, const char
                                 const char *reason, struct error *error) MUST_USE;
 
 struct skip_report *skip_report_open(struct service *service);
-/** To be called every PUBLISH_MS. */
+/** To be called in each background pass. */
 void skip_report_turn(struct skip_report *self);
 void skip_report_close(struct skip_report *self);

@@ -49,6 +49,7 @@ struct change {
     size_t command_bytes;
     uint64_t date_ms; /* see struct service_call */
     bool forwarded;
+    bool own;               /* the node's own command, not a client's */
     bool maybe;             /* it may be in a log */
     bool maybe_before;      /* it, before the attempt under way */
     uint64_t asked;         /* the node it was forwarded to */
@@ -108,6 +109,10 @@ static void change_answer(struct change *change, const struct outcome *outcome)
         link_remove(&change->mirror_link);
     self->counts.changes[end_of(outcome)]++;
     status_mark_outdated(self);
+    if (change->own && outcome->error == ERROR_OK && result_succeeded(outcome->code))
+        agenda_note_news(&self->agenda); /* its part may have more to do */
+    else if (change->own)
+        agenda_back_off(&self->agenda);
     change->done(change->context, outcome);
     waiter_drop(&change->waiter);
 }
@@ -408,7 +413,7 @@ static void change_advance(struct waiter *waiter)
         change_forward(change);
 }
 
-void change_start(struct service *self, const struct service_call *call)
+static void change_begin(struct service *self, const struct service_call *call, bool own)
 {
     struct change *change = memory_zero(1, sizeof *change);
     change->service = self;
@@ -418,6 +423,7 @@ void change_start(struct service *self, const struct service_call *call)
     change->waiter.deadline_ms = call->deadline_ms;
     change->date_ms = call->date_ms;
     change->forwarded = call->forwarded;
+    change->own = own;
     change->done = call->done;
     change->context = call->context;
     link_init(&change->mirror_link);
@@ -433,6 +439,11 @@ void change_start(struct service *self, const struct service_call *call)
         change_fail(change, ERROR_NO_SPACE, "this node's disk is full; use another node");
     else
         change_advance(&change->waiter);
+}
+
+void change_start(struct service *self, const struct service_call *call)
+{
+    change_begin(self, call, false);
 }
 
 /** A change that was forwarded to a former leader would wait for a dead connection. */
@@ -473,11 +484,12 @@ void change_from(struct service *self, const char *name, const struct command_or
     bytes_init(&command, COMMAND_BYTES_MAX);
     enum error_code code = command_make(name, origin, body, &command, &error);
     if (code == ERROR_OK) {
-        change_start(self,
+        change_begin(self,
                      &(struct service_call){.command = bytes_span(&command),
                                             .deadline_ms = clock_now_ms(&self->clock) + SYSTEM_DEADLINE_MS,
                                             .done = done,
-                                            .context = context});
+                                            .context = context},
+                     true);
     } else {
         struct outcome outcome = {.error = code};
         snprintf(outcome.message, sizeof outcome.message, "%s", error.message);

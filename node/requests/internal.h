@@ -19,6 +19,7 @@
 #include "base/clock.h"
 #include "consensus/consensus.h"
 #include "node/config.h"
+#include "node/requests/agenda.h"
 #include "node/requests/service.h"
 #include "node/state/members.h"
 #include "node/state/state.h"
@@ -36,9 +37,8 @@ struct transfer;
 struct uv_loop_s;
 struct worker;
 
-#define SWEEP_MS           25u  /* between two looks at deadlines, and for a lost leader */
-#define PUBLISH_MS         100u /* between two turns of everything that isn't urgent */
-#define RETRY_MS           40u  /* between two attempts at the same leader */
+#define SWEEP_MS           25u /* between two looks at deadlines, and for a lost leader */
+#define RETRY_MS           40u /* between two attempts at the same leader */
 #define GATHER_MS          5u /* under load a change or a read waits at most so long for others to go with it */
 #define FOLLOWER_GATHER_MS 20u /* and a follower so long before it applies what nobody waits for */
 #define INTERNAL_BODY_MAX  (2u * 1024u * 1024u + 65536u)
@@ -89,6 +89,7 @@ struct service {
     struct reads *reads;
     struct operations *operations;
     struct status *status;
+    struct agenda agenda;
     struct service_counts counts; /* what isn't counted elsewhere: change ends and turns */
     struct json_t *configuration; /* made at start, never changed: any thread */
     service_news_fn *news;        /* who is told of audit records; NULL: nobody */

@@ -35,7 +35,7 @@ struct outbox_item {
 struct outbox *outbox_open(struct service *service);
 /** Takes an item over. */
 void outbox_put(struct outbox *self, struct outbox_item *item);
-/** Sends the first one, if it is time: call it after outbox_put(), and every PUBLISH_MS. */
+/** Sends the first one, if it is time: call it after outbox_put(), and in each background pass. */
 void outbox_turn(struct outbox *self);
 bool outbox_is_empty(const struct outbox *self);
 /** Does an item with an equal body wait? */

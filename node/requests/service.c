@@ -112,6 +112,26 @@ enum error_code service_hear(struct service *self, struct service_call *call, st
     return push(self, call, hear_run, KIND_OTHER, error);
 }
 
+struct wake_work {
+    struct work work;
+    struct service *service;
+};
+
+static void wake_run(struct work *work)
+{
+    agenda_add(&((struct wake_work *)work)->service->agenda, AGENDA_NOW);
+    free(work);
+}
+
+void service_wake(struct service *self)
+{
+    struct error error = {0};
+    struct wake_work *work = memory_new(sizeof *work);
+    *work = (struct wake_work){{wake_run}, self};
+    if (mailbox_push(self->mailbox, work, &error) != ERROR_OK)
+        free(work); /* the next watch finds the work */
+}
+
 struct operation_work {
     struct work work;
     struct operation *operation;
@@ -358,6 +378,7 @@ void service_on_change(struct service *self)
         role != self->now.role)
         log_leadership(self);
     status_publish(self);
+    agenda_note_news(&self->agenda);
     changes_advance(self);
     reads_advance(self);
     operations_advance(self);
@@ -372,6 +393,7 @@ void service_on_applied(void *context, uint64_t index, uint64_t audit_seq, const
     self->applied_term = state.term;
     self->level = state.level;
     status_mark_outdated(self);
+    agenda_note_news(&self->agenda);
     mirror_feed_take(self->mirror, audit_seq, records);
     mirror_feed_pump(self->mirror);
     if (self->touched)

@@ -256,6 +256,8 @@ bool service_status_is_outdated(struct service *self);
 /** Makes the next service_status() include all that this node has applied or answered. If something is missing, this blocks for a
  * turn of the loop; if the loop hangs, until the status says so. Call it in a lane, never on the loop thread. */
 void service_update_status(struct service *self);
+/** Starts background work that no log entry announces, such as spreading a kill switch that was activated without a quorum. */
+void service_wake(struct service *self);
 /** What this node can tell against others, of the same moment as the status. */
 void service_witness(struct service *self, struct detect_witness *out);
 /** Has this state all that was committed when the node started? Without a leader nobody can say, and after some seconds

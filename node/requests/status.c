@@ -197,7 +197,7 @@ void status_refresh(struct service *self)
 static void sample(struct status *self, const struct consensus_status *now, uint64_t now_ms)
 {
     const uint64_t last_ms = self->samples[(self->next + SAMPLES - 1) % SAMPLES].at_ms;
-    if (self->count > 0 && now_ms < last_ms + PUBLISH_MS / 2)
+    if (self->count > 0 && now_ms < last_ms + AGENDA_WATCH_MS / 2)
         return; /* frequent readers must not shorten the time that the samples cover */
     self->samples[self->next].at_ms = now_ms;
     self->samples[self->next].last_index = now->last_index;
@@ -207,7 +207,7 @@ static void sample(struct status *self, const struct consensus_status *now, uint
         self->count++;
 }
 
-/** How long ago, at least, there was something beyond `match`; samples are up to PUBLISH_MS apart. */
+/** How long ago, at least, there was something beyond `match`; samples are up to AGENDA_WATCH_MS apart. */
 static uint64_t lag_of(const struct status *self, uint64_t match, uint64_t now_ms, bool committed)
 {
     uint64_t lag = 0;
@@ -408,7 +408,7 @@ static bool votes_alone(const struct service *self)
  * sent before, and only then hears that another node leads. Where nobody else votes, nobody else can. */
 static void doubt_after_a_stop(struct service *self, uint64_t now)
 {
-    uint64_t timeout_ms = self->config->election_timeout_ms, long_ms = 3 * PUBLISH_MS;
+    uint64_t timeout_ms = self->config->election_timeout_ms, long_ms = 3 * AGENDA_WATCH_MS;
     if (self->status->published_ms != 0 &&
         now > self->status->published_ms + (timeout_ms > long_ms ? timeout_ms : long_ms) &&
         !votes_alone(self))

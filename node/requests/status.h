@@ -1,7 +1,7 @@
 /* What this node knows of itself and of its cluster, and what it publishes of that.
  *
  * status_refresh() brings `service->now`, the members and the epoch up to date. status_publish() also makes
- * the copy that any thread reads, under a small mutex: at least every PUBLISH_MS, and at once on a change.
+ * the copy that any thread reads, under a small mutex: in each pass (agenda.h), and at once on a change.
  * A reader that must see the latest changes asks for one more with status_await(), so changes themselves pay nothing for it.
  * Nothing in it waits for another node. The questions below answer from what was refreshed last.
  *

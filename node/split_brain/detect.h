@@ -14,7 +14,7 @@ struct operation;
 
 /** @param join  knows addresses before they are on record; open until detector_close() */
 struct detector *detector_open(struct service *service, const struct join *join);
-/** Looks now and then, though nobody asks; call it every PUBLISH_MS. */
+/** Looks now and then, though nobody asks; call it in each background pass. */
 void detector_turn(struct detector *self);
 /** No search may be under way. */
 void detector_close(struct detector *self);

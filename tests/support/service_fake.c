@@ -543,6 +543,11 @@ bool service_status_is_outdated(struct service *self)
     return true; /* so that these tests, and TSan, take the path through the lane */
 }
 
+void service_wake(struct service *self)
+{
+    (void)self;
+}
+
 void service_update_status(struct service *self)
 {
     (void)self; /* tests set the status directly */

@@ -16,6 +16,7 @@ import traceback
 
 from catalog import SCENARIOS
 from fault import MODES
+from network import can_isolate, isolate
 from session import Session
 
 Result = tuple[str, list[dict[str, object]], str]  # a scenario, its plays, and why it proves nothing
@@ -50,6 +51,7 @@ def arguments_of(words: list[str]) -> argparse.Namespace:
 
 def play_scenario(arguments: argparse.Namespace, name: str) -> Result:
     """In a process of its own, which ends what it has started."""
+    isolate()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     folder = arguments.keep / name if arguments.keep else pathlib.Path(tempfile.mkdtemp(prefix=f"failing-calls-{name}-"))
     plays, why = [], ""
@@ -76,7 +78,7 @@ def main() -> int:
         print("\n".join(f"{name:<18} {scenario.about}" for name, scenario in SCENARIOS.items()))
         return 0
     try:
-        with multiprocessing.Pool(arguments.jobs, maxtasksperchild=1) as pool:
+        with multiprocessing.Pool(arguments.jobs if can_isolate() else 1, maxtasksperchild=1) as pool:  # scenarios use the same ports
             results: list[Result] = list(pool.imap_unordered(functools.partial(play_scenario, arguments), arguments.scenario))
     except KeyboardInterrupt:
         return 130

@@ -1,7 +1,7 @@
 """Files on their way from one agent to another, while the disk of one of them fails."""
 import signal
 
-from edge import free_port
+from network import free_port
 from relay import Site, hub_settings, peer_settings
 from scenario import Scenario
 

@@ -5,7 +5,6 @@ import hashlib
 import http.client
 import http.server
 import io
-import itertools
 import json
 import os
 import pathlib
@@ -21,21 +20,9 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from harness import BIN, PATIENCE_S, claim_port, wait_for
+from harness import BIN, PATIENCE_S, wait_for
 
 Json = dict[str, Any]
-
-PORTS = range(31000, 32768)  # above those of clusters, and below those that the kernel hands out
-PORT_TURNS = itertools.count(os.getpid() * 211)
-
-
-def free_port() -> int:
-    for _ in PORTS:
-        port = PORTS[next(PORT_TURNS) % len(PORTS)]
-        with contextlib.suppress(OSError):
-            claim_port(port)
-            return port
-    raise AssertionError(f"no port is free in {PORTS}")
 
 
 def seen_index(report: Json) -> int:

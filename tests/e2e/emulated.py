@@ -94,4 +94,4 @@ def test_end_to_end() -> None:
 
 
 if __name__ == "__main__":
-    main(globals())
+    main(globals(), own_network=False)

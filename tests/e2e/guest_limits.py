@@ -137,4 +137,4 @@ def test_limits_hold_under_systemd() -> None:
 
 
 if __name__ == "__main__":
-    main(globals())
+    main(globals(), own_network=False)

@@ -1,7 +1,7 @@
 """Real nodes on loopback for the end-to-end tests: start, kill, ask, and a client that follows the leader.
 
 Standard library only. A test is a function whose name begins with test_; main() runs them all and prints one line each:
-`ok - name`, `not ok - name: why`, `skip - name: why`. Every wait has a bound; no assertion is about absolute speed.
+`ok - name (time)`, `not ok - name: why`, `skip - name: why`. Every wait has a bound; no assertion is about absolute speed.
 """
 import hashlib
 import http.client
@@ -13,7 +13,6 @@ import re
 import shlex
 import shutil
 import signal
-import socket
 import ssl
 import subprocess
 import sys
@@ -23,9 +22,12 @@ import time
 import traceback
 import uuid
 
+from network import free_base_port, isolate
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("AUTONOMY_BIN", ROOT / "build/dev/bin"))
 PATIENCE_S = 60  # for anything that must happen; only a hang takes that long
+DEADLINE_S = int(os.environ.get("AUTONOMY_DEADLINE_S", "0"))  # of the whole program; tools/test sets it
 # A test machine may stand still for a second anywhere: that alone must depose no leader and refuse no write.
 UNHURRIED = {"election_timeout_ms": 1500}
 LEAD = "lead@example.com"  # who approves
@@ -37,34 +39,6 @@ SECURE = os.environ.get("AUTONOMY_SECURITY") == "on"  # the same tests with encr
 
 class Skip(Exception):
     """The environment can't do this; the reason is printed."""
-
-
-PORT_CLAIMS: dict[int, socket.socket] = {}
-
-
-def claim_port(port: int) -> None:
-    """No other test gets it, even while nothing listens there: this process holds an abstract socket that is named after it.
-    Raises OSError when another one has it, or somebody listens."""
-    with socket.socket(socket.AF_UNIX) as claim, socket.socket() as probe:
-        probe.bind(("127.0.0.1", port))
-        if port not in PORT_CLAIMS:
-            claim.bind(f"\0autonomy-test-port-{port}")
-            PORT_CLAIMS[port] = claim.dup()
-
-
-def free_base_port(nodes, agents=0):
-    """A base P whose ports P+1..P+n and P+101..P+100+n are free now, below those that outgoing connections are given; for the
-    agents of tools/up also P+201.. and P+301... Any other port may be another test's: edge.free_port() gives single ones."""
-    start = (os.getpid() * 211) % 20000
-    for base in (10300 + (start + i * 223) % 20000 for i in range(200)):
-        try:
-            for row, count in enumerate((nodes, nodes, agents, agents)):
-                for i in range(1, count + 1):
-                    claim_port(base + 100 * row + i)
-            return base
-        except OSError:
-            continue
-    raise Skip("no free ports")
 
 
 def wait_for(what, condition, patience_s=PATIENCE_S):
@@ -260,7 +234,7 @@ class Node:
 class Cluster:
     def __init__(self, nodes=3, extra="", folder=None, secure=SECURE):
         self.folder = pathlib.Path(folder or tempfile.mkdtemp(prefix="autonomy-e2e-"))
-        self.base_port = free_base_port(nodes + 2)  # room to grow
+        self.base_port = free_base_port()
         self.security = Security(self.folder) if secure else None
         self.nodes = []
         for number in range(1, nodes + 1):
@@ -496,25 +470,42 @@ def in_parallel(count, work):
         raise errors[0]
 
 
-def main(namespace):
-    tests = [(n, f) for n, f in namespace.items() if n.startswith("test_") and callable(f)]
-    wanted = sys.argv[1:]
-    failed = 0
-    ran = 0
-    for name, function in tests:
-        if wanted and name not in wanted:
-            continue
-        ran += 1
+class Overdue(BaseException):
+    """The program's deadline has passed. It isn't an Exception, so that no test catches it."""
+
+
+def raise_overdue(_number, _frame):
+    raise Overdue(f"still running at the deadline of {DEADLINE_S} s")
+
+
+def main(namespace, own_network=True):
+    """Runs the tests that the arguments name, or all but those that are named as -NAME.
+    @param own_network  False: the tests fetch whole systems, and make their networks themselves"""
+    tests = {n: f for n, f in namespace.items() if n.startswith("test_") and callable(f)}
+    unknown = [name for name in sys.argv[1:] if name.lstrip("-") not in tests]
+    wanted = [name for name in tests if name in sys.argv] or [name for name in tests if f"-{name}" not in sys.argv]
+    if unknown or not wanted:
+        print(f"not ok - no test was run; unknown names: {unknown}")
+        sys.exit(1)
+    if own_network:
+        isolate()
+    signal.signal(signal.SIGALRM, raise_overdue)
+    signal.alarm(DEADLINE_S)
+    failed = False
+    for name in wanted:
+        began = time.monotonic()
         try:
-            function()
-            print(f"ok - {name}", flush=True)
+            tests[name]()
+            print(f"ok - {name} ({time.monotonic() - began:.1f} s)", flush=True)
         except Skip as skip:
             print(f"skip - {name}: {skip}", flush=True)
         except BaseException as error:  # pylint: disable=broad-except
             traceback.print_exc(file=sys.stdout)  # after the nodes' logs, before the closing line
-            failed += 1
-            print(f"not ok - {name}: {str(error).splitlines()[0] if str(error) else type(error).__name__}", flush=True)
-    if ran == 0:
-        print("not ok - no test was run")
-        failed = 1
+            failed = True
+            why = str(error).splitlines()[0] if str(error) else type(error).__name__
+            print(f"not ok - {name}: {why} ({time.monotonic() - began:.1f} s)", flush=True)
+            if isinstance(error, (Overdue, KeyboardInterrupt)):
+                break
+    used = os.times()
+    print(f"# processor time: {used.user + used.system + used.children_user + used.children_system:.0f} s")
     sys.exit(1 if failed else 0)

@@ -51,4 +51,4 @@ def test_running_host_follows_new_authorities() -> None:
 
 
 if __name__ == "__main__":
-    main(globals())
+    main(globals(), own_network=False)

@@ -3,9 +3,9 @@ import fcntl
 import os
 import pathlib
 import shutil
-import subprocess
 
 from harness import ROOT, Skip
+from network import run_package_client
 
 LISTS = ROOT / "tests/npm"
 FOLDER = ROOT / "build/npm"
@@ -23,8 +23,7 @@ def node_modules() -> pathlib.Path:
         if not installed.exists() or installed.read_text() != wanted:
             for name in ("package.json", "package-lock.json"):
                 shutil.copy(LISTS / name, FOLDER / name)
-            run = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=FOLDER, text=True,
-                                 capture_output=True, timeout=300, check=False)
+            run = run_package_client(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], FOLDER)
             assert run.returncode == 0, f"npm ci failed (is the npm registry reachable?):\n{run.stdout}{run.stderr}"
             installed.write_text(wanted)
     return FOLDER / "node_modules"

@@ -14,8 +14,9 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, edgectl, free_port
+from edge import Host, edgectl
 from harness import BIN, wait_for
+from network import free_port
 
 Json = dict[str, Any]
 TOKEN = "aut_" + "5" * 32

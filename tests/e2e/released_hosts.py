@@ -8,7 +8,8 @@ import pathlib
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, free_port, manifest
+from edge import Archive, manifest
+from network import free_port
 from relay import Site, hub_settings, peer_settings
 
 ARTIFACT, RUNS, BEFORE = "shop", "2", "1"

@@ -7,8 +7,8 @@ import shutil
 import subprocess
 import tempfile
 
-from edge import free_port
 from harness import BIN, Cluster, Node, Skip, cli, cli_env, main, wait_for
+from network import free_port
 
 
 def move(node: Node) -> None:

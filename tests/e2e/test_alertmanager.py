@@ -12,7 +12,8 @@ import subprocess
 import tempfile
 from typing import Any
 
-from harness import ROOT, Cluster, Skip, free_base_port, main, wait_for
+from harness import ROOT, Cluster, Skip, main, wait_for
+from network import free_port
 
 UNPACKED = ROOT / "build/prometheus-alertmanager"  # by tools/test
 STORM = 600  # alerts of 2 KiB each: together more than a request body may hold
@@ -45,7 +46,7 @@ class Alertmanager:
             configuration = configuration[:configuration.index("        http_config")]
         file = folder / "alertmanager.yml"
         file.write_text(configuration)
-        self.port = free_base_port(1) + 1
+        self.port = free_port()
         self.log = (folder / "alertmanager.log").open("w")
         self.process = subprocess.Popen([*program, f"--config.file={file}", f"--storage.path={folder}/data", "--cluster.listen-address=",
                                          f"--web.listen-address=127.0.0.1:{self.port}"], stdout=self.log, stderr=subprocess.STDOUT)

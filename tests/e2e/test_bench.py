@@ -13,8 +13,8 @@ import tempfile
 import threading
 import urllib.request
 
-from edge import free_port
 from harness import BIN, ROOT, Cluster, Skip, main, wait_for
+from network import free_port
 
 WORKLOADS = ("flag-set", "plan-create", "read", "stale-read", "mixed")
 PRESET = "release" if "/release/" in str(BIN) else "dev"

@@ -297,4 +297,4 @@ def test_each_debian_reads_what_the_other_writes() -> None:
             base.remove()
 
 
-main(globals())
+main(globals(), own_network=False)

@@ -11,7 +11,8 @@ import subprocess
 import threading
 import unittest.mock
 
-from harness import ROOT, Cluster, Skip, free_base_port, main, make_records, wait_for
+from harness import ROOT, Cluster, Skip, main, make_records, wait_for
+from network import free_port
 
 EXAMPLES = ROOT / "docs/examples"
 NEEDS = {"client.sh": ("bash", "curl", "jq"), "client.py": ("python3",), "client.mjs": ("node",)}
@@ -133,7 +134,7 @@ def check_refusal_after_lost_answer(client, node):
     try:
         with unittest.mock.patch.dict(os.environ, AUTONOMY_TOKEN="aut_" + "0" * 64):
             assert "Idempotency-Key" in run(client, [proxy.url, node.url], "flag", "PROMPT_MODE", "doubt", status=5)
-            run(client, [f"https://127.0.0.1:{free_base_port(1) + 1}", node.url], "flag", "PROMPT_MODE", "doubt", status=1)
+            run(client, [f"https://127.0.0.1:{free_port()}", node.url], "flag", "PROMPT_MODE", "doubt", status=1)
     finally:
         proxy.close()
 
@@ -191,7 +192,7 @@ def test_clients_ride_out_lost_answers_and_lost_leaders():
         if cluster.security:
             prove(cluster.security, cluster.security.issue(cluster.wait_leader(), "client@example.com"))
         urls = [n.url for n in cluster.nodes]
-        nobody = f"http://127.0.0.1:{free_base_port(1) + 1}"
+        nobody = f"http://127.0.0.1:{free_port()}"
         for client in names:
             version = basics(client, [nobody, *urls])
             check_lost_answer(client, cluster.nodes[0], urls, version)

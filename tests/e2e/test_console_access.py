@@ -3,9 +3,9 @@
 import subprocess
 
 from browser import Browser
-from edge import free_port
 from harness import Cluster, Skip, main, wait_for
 from hosts import Fleet
+from network import free_port
 from test_console import change, get, publish, records
 from test_proxy import NAME, Site, own_port, printed, proxy
 

@@ -214,4 +214,4 @@ def test_compose() -> None:
 
 if __name__ == "__main__":
     isolate()
-    main(globals())
+    main(globals(), own_network=False)

@@ -91,4 +91,4 @@ def test_example_worker_is_updated_killed_and_removed() -> None:
 
 
 if __name__ == "__main__":
-    main(globals())
+    main(globals(), own_network=False)

@@ -4,13 +4,14 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import ROOT, free_base_port, main
+from harness import ROOT, main
+from network import free_base_port
 
 
 def demo(*words: str) -> str:
     with tempfile.TemporaryDirectory(prefix="autonomy-demo-") as folder:
         done = subprocess.run([str(ROOT / "tools/demo"), "rollback", "--debug", "--agents", "6", "--dir", str(pathlib.Path(folder) / "run"),
-                               "--base-port", str(free_base_port(3, 9)), *words], capture_output=True, text=True, timeout=400, check=False)
+                               "--base-port", str(free_base_port()), *words], capture_output=True, text=True, timeout=400, check=False)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
 

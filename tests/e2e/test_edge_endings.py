@@ -3,8 +3,9 @@
 import datetime
 import shutil
 
-from edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, free_port, get, manifest, steady
+from edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, get, manifest, steady
 from harness import main, wait_for
+from network import free_port
 from test_clock import at
 from test_edge_faults import fill_whole, small_folder
 

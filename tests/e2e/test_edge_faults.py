@@ -9,8 +9,9 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, Probes, edgectl, fleet, free_port, get, manifest, steady
+from edge import Archive, Host, Probes, edgectl, fleet, get, manifest, steady
 from harness import BIN, PATIENCE_S, Skip, main, wait_for
+from network import free_port
 from small_disk import fill
 
 

@@ -8,8 +8,9 @@ import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, Json, add_file, edgectl, free_port, get, manifest
+from edge import Archive, Host, Json, add_file, edgectl, get, manifest
 from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
+from network import free_port
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
 

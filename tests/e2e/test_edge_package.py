@@ -123,4 +123,4 @@ def test_unattended_upgrade_from_each_release_keeps_the_settings() -> None:
 
 
 if __name__ == "__main__":
-    main(globals())
+    main(globals(), own_network=False)

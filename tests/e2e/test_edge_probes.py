@@ -12,8 +12,9 @@ import tempfile
 import urllib.request
 from typing import Any
 
-from edge import Archive, Host, Json, edgectl, free_port, manifest, steady, text_of
+from edge import Archive, Host, Json, edgectl, manifest, steady, text_of
 from harness import BIN, Skip, main, wait_for
+from network import free_port
 from test_edge_faults import restart
 
 

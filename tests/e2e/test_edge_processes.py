@@ -10,9 +10,10 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, edgectl, fleet, free_port, get, manifest
+from edge import Archive, Host, edgectl, fleet, get, manifest
 from harness import BIN, Skip, main, wait_for
 from machine import cgroup_home
+from network import free_port
 from released import last_released
 from test_edge_faults import restart
 

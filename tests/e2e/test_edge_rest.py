@@ -9,8 +9,9 @@ import pathlib
 import signal
 import time
 
-from edge import Archive, Host, edgectl, fleet, free_port, manifest
+from edge import Archive, Host, edgectl, fleet, manifest
 from harness import main, wait_for
+from network import free_port
 from relay import with_endpoint
 
 LIMITS = {"crash_seconds": 1, "verify_seconds": 3600}

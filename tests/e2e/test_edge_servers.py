@@ -17,8 +17,9 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, free_port, get, manifest
+from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, get, manifest
 from harness import BIN, SEED, Skip, main, wait_for
+from network import free_port
 from test_edge_processes import group_for
 from unpacked import unpacked
 

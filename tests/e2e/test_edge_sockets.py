@@ -7,8 +7,9 @@ import threading
 import time
 from collections import Counter
 
-from edge import Archive, Host, edgectl, free_port, get, manifest
+from edge import Archive, Host, edgectl, get, manifest
 from harness import PATIENCE_S, main, wait_for
+from network import free_port
 from test_edge_faults import restart
 from test_edge_processes import worker
 

@@ -11,8 +11,9 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, Json, edgectl, fleet, free_port, get, manifest, steady, text_of
+from edge import Archive, Host, Json, edgectl, fleet, get, manifest, steady, text_of
 from harness import BIN, main, wait_for
+from network import free_port
 from promtool import promtool
 from test_edge_faults import restart
 

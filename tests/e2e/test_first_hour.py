@@ -9,7 +9,8 @@ import subprocess
 import tempfile
 import threading
 
-from harness import BIN, ROOT, SECURE, UP_BUILD, Cluster, cli, cli_env, free_base_port, main, make_records, wait_for
+from harness import BIN, ROOT, SECURE, UP_BUILD, Cluster, cli, cli_env, main, make_records, wait_for
+from network import free_base_port, free_port
 from terminal import Terminal
 
 ROWS, COLUMNS = 24, 80
@@ -103,7 +104,7 @@ def test_own_service_own_plan_and_a_bad_release():
         def hosts():
             return [(a["version"], a["state"]) for h in json.loads(type_in("autonomy fleet list --output json")) for a in h["artifacts"]]
 
-        lines[0] += f" --nodes 1 --base-port {free_base_port(1, 2)}" + " --secure" * SECURE + f" {UP_BUILD}"
+        lines[0] += f" --nodes 1 --base-port {free_base_port()}" + " --secure" * SECURE + f" {UP_BUILD}"
         try:
             for line in lines[:7]:
                 type_in(line)
@@ -196,7 +197,7 @@ def leader_url(env):
 
 def test_development_node_takes_a_port():
     with Cluster(1) as cluster:  # for its folder
-        port = free_base_port(1) + 1
+        port = free_port()
         command = [str(BIN / "autonomyd"), "--dev", "--port", str(port), "--data-dir", str(cluster.folder / "dev")]
         env = {"AUTONOMY_ORCHESTRATOR_URL": f"http://127.0.0.1:{port}", "HOME": str(cluster.folder)}
         with subprocess.Popen(command, stderr=subprocess.DEVNULL) as node:

@@ -9,8 +9,9 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Host, edgectl, free_port, steady
+from edge import Host, edgectl, steady
 from harness import PEOPLE, Cluster, Node, cli, cli_env, main, wait_for
+from network import free_port
 from test_edge_fleet import enrol
 from test_flags import FILE, RESET, define, set_flag
 

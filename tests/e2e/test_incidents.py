@@ -5,8 +5,9 @@ import json
 import signal
 from typing import Any
 
-from edge import Archive, free_port, get, manifest
+from edge import Archive, get, manifest
 from harness import LEAD, Cluster, cli, cli_env, hinted_commands, main, wait_for
+from network import free_port
 from terminal import Terminal
 from test_alerts import Receiver
 from test_clock import at

@@ -6,8 +6,8 @@ import signal
 import subprocess
 import time
 
-from edge import free_port
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from network import free_port
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "members"}
 SMALL = "snapshot_entries: 64\ntrailing_entries: 16\n"

@@ -9,8 +9,9 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, edgectl, free_port, get, manifest
+from edge import Archive, edgectl, get, manifest
 from harness import Cluster, cli, cli_env, main, wait_for
+from network import free_port
 from test_edge_fleet import fleet, publish
 
 MONITOR = {"interval_ms": 900, "watch_ms": 5000, "switch": "none"}

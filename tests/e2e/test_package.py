@@ -441,4 +441,4 @@ def follow(hosts, page, at_once=False):
                 on_host(name, before, block, until)
 
 
-main(globals())
+main(globals(), own_network=False)

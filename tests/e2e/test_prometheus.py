@@ -17,9 +17,10 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, free_port, manifest
+from edge import Archive, Host, manifest
 from harness import LEAD, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from hosts import Host as Played
+from network import free_port
 from test_edge_fleet import fleet, publish
 
 METRICS = ROOT / "docs/metrics"

@@ -14,8 +14,8 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from edge import free_port
 from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
+from network import free_port
 from test_flags import Programs, define, set_flag
 from unpacked import library_folders, unpacked
 

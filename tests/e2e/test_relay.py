@@ -14,8 +14,9 @@ import subprocess
 import threading
 import time
 
-from edge import Host, edgectl, free_port, steady
+from edge import Host, edgectl, steady
 from harness import BIN, main, wait_for
+from network import free_port
 from relay import DIGEST, TOKEN, Endpoint, OddAgent, Site, pair, peer_settings, with_endpoint
 
 

@@ -11,8 +11,8 @@ import socket
 import statistics
 import time
 
-from edge import free_port
 from harness import main, wait_for
+from network import free_port
 from relay import Link, Site
 
 SITES = int(os.environ.get("RELAY_SITES", "3"))

@@ -15,8 +15,9 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import free_port, steady
+from edge import steady
 from harness import Skip, main, wait_for
+from network import free_port
 from relay import Link, Site, pair
 
 LARGE_MB = int(os.environ.get("RELAY_MB", "48"))

@@ -5,8 +5,8 @@ import re
 import urllib.error
 import urllib.request
 
-from edge import free_port
 from harness import ROOT, main
+from network import free_port
 from promtool import promtool
 from relay import pair
 

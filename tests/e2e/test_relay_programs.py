@@ -12,8 +12,8 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from edge import free_port
 from harness import Skip, main, wait_for
+from network import free_port
 from relay import pair
 
 RECORD_S = int(os.environ.get("RELAY_RECORD_S", "2"))

@@ -8,7 +8,8 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import BIN, ROOT, UP_BUILD, Skip, free_base_port, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, Skip, main, wait_for
+from network import free_base_port
 from relay import Endpoint, with_endpoint
 
 # The lines of the runbook. SEG-ID and PEER-ID are what its reader fills in; the first step gets something to look at.
@@ -83,7 +84,7 @@ def test_agents_of_tools_up_relay_to_each_other() -> None:
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-up-"))
     where = folder / "run"
     try:
-        subprocess.run([str(ROOT / "tools/up"), "--dir", str(where), "--nodes", "1", "--agents", "2", "--base-port", str(free_base_port(1, 2)),
+        subprocess.run([str(ROOT / "tools/up"), "--dir", str(where), "--nodes", "1", "--agents", "2", "--base-port", str(free_base_port()),
                         UP_BUILD],
                        check=True, capture_output=True, text=True, timeout=400)
         for here, there in (("a1", "a2"), ("a2", "a1")):

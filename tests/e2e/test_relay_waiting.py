@@ -7,8 +7,9 @@ import threading
 import time
 import urllib.request
 
-from edge import edgectl, free_port, steady
+from edge import edgectl, steady
 from harness import cli, cli_env, main, wait_for
+from network import free_port
 from relay import Endpoint, Json, Site, hub_settings, pair
 from test_edge_fleet import enrol
 from test_relay_fleet import fleet

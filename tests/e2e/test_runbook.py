@@ -12,7 +12,8 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import BIN, ROOT, UP_BUILD, cli_env, curl_with_token, free_base_port, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, cli_env, curl_with_token, main, wait_for
+from network import free_base_port
 from runbooks import in_a_checkout
 from small_disk import fill, small_disk
 
@@ -51,7 +52,7 @@ class Shell:
 
     def __enter__(self):
         try:
-            subprocess.run([str(ROOT / "tools/up"), "--dir", str(self.dir), "--base-port", str(free_base_port(3)), UP_BUILD],
+            subprocess.run([str(ROOT / "tools/up"), "--dir", str(self.dir), "--base-port", str(free_base_port()), UP_BUILD],
                            check=True, capture_output=True, text=True, timeout=400)
         except subprocess.CalledProcessError as error:
             print(error.stdout, error.stderr)

@@ -23,10 +23,11 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Json, free_port  # noqa: E402
+from edge import Json  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
-from harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, free_base_port, main,  # noqa: E402
+from harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, main,  # noqa: E402
                      wait_for)
+from network import free_base_port, free_port  # noqa: E402
 from released import pages  # noqa: E402
 from test_clock import clock_of, set_clock  # noqa: E402
 
@@ -589,7 +590,7 @@ def test_a_node_joins_by_its_invitation_only():
         (cluster.security.folder / "autonomyd.yaml").write_text(cluster.nodes[0].config.read_text())
         words = autonomyd("invite", "--dir", str(cluster.security.folder)).stdout.replace("\\", " ").split()
         code, pin, url = (words[words.index("--invitation") + 1], words[words.index("--pin") + 1], words[-1])
-        base = free_base_port(1)
+        base = free_base_port()
 
         def join(code, pin):
             return autonomyd("join", "--dir", str(folder), "--data-dir", str(folder / "data"), "--name", "n9", "--host", "127.0.0.1",
@@ -620,7 +621,7 @@ def test_a_node_joins_by_its_invitation_only():
 def test_tools_up_secure():
     """The local cluster with security on, and its own words for what to do next."""
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-secure-"))
-    up = [str(ROOT / "tools/up"), UP_BUILD, "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port(2))]
+    up = [str(ROOT / "tools/up"), UP_BUILD, "--secure", "--nodes", "2", "--dir", str(folder), "--base-port", str(free_base_port())]
     try:
         subprocess.run(up, check=True, capture_output=True, timeout=600)
         shell = (f". {folder}/env; export AUTONOMY_TIMEOUT=30s; "

@@ -15,8 +15,8 @@ import subprocess
 import threading
 import time
 
-from edge import free_port
 from harness import BIN, Client, Cluster, Node, cli, cli_env, main, wait_for
+from network import free_port
 
 KEYS = {"split_brain_detected", "detected_at", "complete", "risk", "recommended_action", "epoch_divergence", "holder_mismatch",
         "unclosed_epochs", "state_divergence", "cluster_id_mismatch", "membership_mismatch", "evidence", "unanswered", "committed"}

@@ -7,7 +7,8 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, UP_BUILD, free_base_port, in_parallel, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, in_parallel, main, wait_for
+from network import free_base_port
 
 
 
@@ -44,7 +45,7 @@ def runs(pid):
 
 def test_up_is_repeatable_and_down_stops_what_it_started():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
-    base = str(free_base_port(5))
+    base = str(free_base_port())
     try:
         tool("up", "--dir", str(folder), "--base-port", base, UP_BUILD)
         first = pids(folder)
@@ -76,7 +77,7 @@ def test_up_is_repeatable_and_down_stops_what_it_started():
 
 def test_two_at_once_make_one_cluster_and_agents_are_remembered():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-tools-")) / "run"
-    first = ["--dir", str(folder), "--base-port", str(free_base_port(1, 2)), "--nodes", "1", "--agents", "1", UP_BUILD]
+    first = ["--dir", str(folder), "--base-port", str(free_base_port()), "--nodes", "1", "--agents", "1", UP_BUILD]
 
     def agent_is_up():
         """Without waiting: tools/up has."""

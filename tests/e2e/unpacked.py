@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from harness import ROOT, Skip
+from network import run_package_client
 
 
 def unpacked(package: str) -> pathlib.Path:
@@ -19,7 +20,7 @@ def unpacked(package: str) -> pathlib.Path:
         raise Skip(f"NOT CHECKED: fetching {package} needs apt-get")
     folder.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder.parent) as place:
-        fetched = subprocess.run(["apt-get", "-q", "download", package], cwd=place, capture_output=True, text=True, timeout=600, check=False)
+        fetched = run_package_client(["apt-get", "-q", "download", package], place)
         if fetched.returncode:
             raise Skip(f"NOT CHECKED: {package} can't be fetched: {fetched.stderr.strip()[-200:]}")
         subprocess.run(["dpkg-deb", "-x", *pathlib.Path(place).glob("*.deb"), f"{place}/root"], check=True)

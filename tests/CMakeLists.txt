@@ -1,3 +1,5 @@
+# Builds and lists the tests. suite/ adds the end-to-end tests and the simulator, and chooses which tests run.
+#
 # Unit tests mirror the source folders: tests/unit/<folder>/test_<name>.c is one program and one ctest entry;
 # folders may have folders.
 # A file beside it named test_<name>.libs lists more libraries, one a line.
@@ -71,53 +73,6 @@ endforeach()
 
 # The stored corpora of the fuzz targets are replayed; with AUTONOMY_FUZZ the targets themselves are built.
 add_subdirectory(fuzz)
-
-# End to end: real processes of this build, on loopback.
-file(GLOB e2e CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/test_*.py)
-foreach(script ${e2e})
-  get_filename_component(stem ${script} NAME_WE)
-  set(only)
-  if(stem STREQUAL test_clean_machine)
-    set(only CONFIGURATIONS machines) # it compiles everything anew, twice: tools/test --machines
-  elseif(stem MATCHES "^test_containers")
-    set(only CONFIGURATIONS containers) # they fetch a Debian each: tools/test --containers
-  endif()
-  add_test(NAME e2e/${stem} ${only} COMMAND ${Python3_EXECUTABLE} ${script})
-  set_tests_properties(e2e/${stem} PROPERTIES TIMEOUT 900 COST 10
-    ENVIRONMENT "AUTONOMY_BIN=${CMAKE_BINARY_DIR}/bin;AUTONOMY_PRESET=dev")
-endforeach()
-
-# The same with encryption and proven identities: every run has what goes over the network most, and `tools/test --secure` all but these.
-set(secure_always test_failover test_request_id test_membership)
-set(secure_never
-  test_mounted_authority test_security test_proxy test_console_access test_sso test_openapi test_failing_calls # they make such clusters themselves
-  test_bench test_chaos test_drill test_install test_tools # their tools start nodes, or measure them, as they do by default
-  test_clean_machine test_package # install.md's cluster is a secure one anyway
-  test_containers test_containers_worker test_manifests # the manifests decide
-  test_chaos_page test_sim test_speed) # no node of theirs has a network
-foreach(script ${e2e})
-  get_filename_component(stem ${script} NAME_WE)
-  if(stem IN_LIST secure_never)
-    continue()
-  endif()
-  set(only CONFIGURATIONS secure) # ctest -C secure
-  if(stem IN_LIST secure_always)
-    set(only)
-  endif()
-  add_test(NAME e2e/secure_${stem} ${only} COMMAND ${Python3_EXECUTABLE} ${script})
-  set_tests_properties(e2e/secure_${stem} PROPERTIES TIMEOUT 900 COST 10
-    ENVIRONMENT "AUTONOMY_BIN=${CMAKE_BINARY_DIR}/bin;AUTONOMY_PRESET=dev;AUTONOMY_SECURITY=on")
-endforeach()
-
-# Tests run side by side, the long ones first; one that compares times of its own runs alone.
-set_tests_properties(e2e/test_package e2e/test_edge_package PROPERTIES TIMEOUT 1500 COST 100 RESOURCE_LOCK package) # they fetch and install a Debian
-set_tests_properties(e2e/test_clean_machine PROPERTIES TIMEOUT 5000)
-set_tests_properties(e2e/test_containers e2e/test_containers_worker PROPERTIES TIMEOUT 3000 RUN_SERIAL ON)
-set_tests_properties(e2e/test_chaos e2e/test_backup e2e/test_faults e2e/test_docs e2e/test_security tidy/lint PROPERTIES COST 80)
-set_tests_properties(e2e/test_members e2e/test_kills e2e/test_split_brain e2e/test_relay_links PROPERTIES COST 50)
-set_tests_properties(e2e/test_bench PROPERTIES RUN_SERIAL ON)
-set_tests_properties(e2e/test_speed PROPERTIES RUN_SERIAL ON TIMEOUT 1500) # it builds the last release
-set_tests_properties(e2e/test_upgrade e2e/secure_test_upgrade PROPERTIES TIMEOUT 1500 RESOURCE_LOCK last_release) # they do, too
 
 # What uses threads runs under TSan too (preset tsan): tools/test builds this target and runs the label.
 add_custom_target(tsan_tests)

@@ -149,6 +149,14 @@ unpack() {
     fi
 }
 
+need_test_tools() {
+    need_packages tests
+    unpack etcd etcd-server "the benchmark's gRPC client will not be tested"
+    unpack promtool prometheus "/metrics will be checked without it"
+    unpack prometheus prometheus "no real one will read the metrics"
+    unpack prometheus-alertmanager prometheus-alertmanager "no real one will halt a rollout" ./usr/share/prometheus
+}
+
 # build PRESET [TARGET...]: configures once, builds what changed.
 build() {
     local preset=$1

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """The usual linters pass on every file that is new since before.txt was written.
 
-  tests/tidy/lint.py [FILE...]     only these files, new or not
-  tests/tidy/lint.py --all         also what passed before: once for each release
+  tests/tidy/lint.py [FILE...]            only these files, new or not
+  tests/tidy/lint.py --changed PATH...    only new files that are among these paths, or include one of them
+  tests/tidy/lint.py --all                also what passed before: once for each release
 
-Without arguments clang's analyzer follows fewer paths through each function, in a third of the time.
+Without arguments, and with --changed, clang's analyzer follows fewer paths through each function, in a third of the time.
 
 A C file that passed isn't looked at again until it, a header of the tree that it includes, the linter or its settings change.
 What passed is noted in ~/.cache/autonomy/lint, so that a fresh clone knows it, too.
@@ -36,6 +37,8 @@ PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / 
 NO_SOURCE = {"build", "run"}  # folders at the top that git ignores; names with a dot are left out everywhere
 SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell"}
 SKETCH_LINES = 12
+CHANGED = {ROOT / path for path in sys.argv[2:]} if sys.argv[1:2] == ["--changed"] else None
+ARGUMENTS = sys.argv[1:] if CHANGED is None else []
 FEWER_PATHS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000")]  # of 225,000
 
 
@@ -49,7 +52,7 @@ class Linter(NamedTuple):
 
 
 LINTERS = [
-    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if sys.argv[1:] else FEWER_PATHS)],
+    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if ARGUMENTS else FEWER_PATHS)],
            '#include <string.h>\nint f(const char *a);\nint f(const char *a)\n{\n    return strcmp(a, "b") == -1;\n}\n',
            "bugprone-suspicious-string-compare"),
     # It reads no headers from outside the tree, and must be told which of their macros are loops.
@@ -215,9 +218,11 @@ def main() -> int:
         return 1
     print(f"ok - each of {len(LINTERS)} linters finds what is planted for it")
     texts = {path: (ROOT / path).read_text() for path in files}
-    again = "--all" in sys.argv
-    named = [argument for argument in sys.argv[1:] if argument != "--all"]
+    again = "--all" in ARGUMENTS
+    named = [argument for argument in ARGUMENTS if argument != "--all"]
     chosen = [str(pathlib.Path(path).resolve().relative_to(ROOT)) for path in named] or new_files(texts, before)
+    if CHANGED is not None and not CHANGED & {ROOT / ".clang-tidy", BEFORE, ROOT / "tests/tidy/lint.py"}:
+        chosen = [path for path in chosen if CHANGED.intersection(seen_with(ROOT / path))]
     PASSED.mkdir(parents=True, exist_ok=True)
     good = [check(linter, [path for path in chosen if files.get(path) == linter.kind
                            and (linter.tests or not path.startswith("tests/"))], again) for linter in LINTERS]

@@ -1,0 +1,117 @@
+"""Turns rows of the table into jobs, has ctest run them side by side, and counts their cases."""
+import functools
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+from typing import Any, NamedTuple
+
+from tiers import ROOT, Row, function_arguments
+
+DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
+CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
+SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
+
+
+class Job(NamedTuple):
+    name: str
+    command: list[str]
+    properties: dict[str, Any]  # ctest's
+
+
+class Counts(NamedTuple):
+    passed: int
+    failed: int
+    skipped: int
+
+
+def call_shell(*words: str) -> None:
+    """Calls a function of tools/lib.sh, and exits as it does if it fails."""
+    if code := subprocess.run(["bash", "-euo", "pipefail", "-c", '. tools/lib.sh; "$@"', "test", *words], cwd=ROOT, check=False).returncode:
+        sys.exit(code)
+
+
+def list_cmake_jobs(preset: str) -> dict[str, Job]:
+    """Unit tests, fuzz replays and checks of the tree. A program that isn't built has no command."""
+    listed = subprocess.run(["ctest", "--show-only=json-v1"], cwd=ROOT / "build" / preset, capture_output=True, check=True).stdout
+    return {test["name"]: Job(test["name"], test.get("command", []), {item["name"]: item["value"] for item in test["properties"]})
+            for test in json.loads(listed)["tests"]}
+
+
+def list_simulator_jobs(seed: int) -> dict[str, Job]:
+    first = 1000 + seed * 50
+    arguments = {"sim/few_seeds": "--seeds 1..8 --minutes 1 --each", "sim/fixed_seeds": "--seeds 1..130 --minutes 2 --each",
+                 "sim/fresh_seeds": f"--seeds {first}..{first + 49} --minutes 3 --each", "sim/mutants": "--mutants"}
+    return {name: Job(name, [str(ROOT / "build/release/bin/sim"), *words.split()], {}) for name, words in arguments.items()}
+
+
+def list_end_to_end_programs() -> list[str]:
+    return [f"e2e/{path.stem}" for path in sorted((ROOT / "tests/e2e").glob("test_*.py"))]
+
+
+@functools.cache
+def has_namespaces() -> bool:
+    works = subprocess.run([sys.executable, ROOT / "tests/e2e/network.py"], check=False).returncode == 0
+    if not works:
+        print("== this kernel allows no network namespaces, so end-to-end tests run one at a time")
+    return works
+
+
+def deadline_s(row: Row) -> int:
+    return max(DEADLINE_S_MIN, DEADLINE_FACTOR * row.seconds)
+
+
+def schedule_job(job: Job, row: Row) -> Job:
+    """Long jobs start first."""
+    timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks}
+    return job._replace(properties={**job.properties, **timing})
+
+
+def make_end_to_end_job(row: Row, rows: list[Row], preset: str, secure: bool, slow: bool) -> Job:
+    variables = [f"AUTONOMY_BIN={ROOT}/build/{'release' if 'optimised' in row.marks else preset}/bin", *row.variables,
+                 f"AUTONOMY_DEADLINE_S={deadline_s(row)}", f"AUTONOMY_SECURITY={'on' if secure else 'off'}"]
+    properties = {"ENVIRONMENT": variables + [f"LD_PRELOAD={SLOW_CALLS}"] * slow, "RESOURCE_LOCK": [] if has_namespaces() else ["ports"]}
+    name = row.name.replace("e2e/", "e2e/secure_") if secure else row.name
+    return Job(name, [sys.executable, f"{ROOT}/tests/{row.program}.py", *function_arguments(row, rows)], properties)
+
+
+def write_ctest_file(jobs: list[Job], folder: pathlib.Path) -> None:
+    def quote(value: Any) -> str:
+        return f"[=[{';'.join(value) if isinstance(value, list) else value}]=]"
+
+    lines = []
+    for job in jobs:
+        properties = " ".join(f"{key} {quote(value)}" for key, value in job.properties.items() if value)
+        lines.append(f"add_test({quote(job.name)} {' '.join(map(quote, job.command))})\n")
+        lines.append(f"set_tests_properties({quote(job.name)} PROPERTIES {properties})\n")
+    (folder / "CTestTestfile.cmake").write_text("".join(lines))
+
+
+def count_cases(log: str, has_failed: bool) -> Counts:
+    """Counts by cmocka's closing lines and the other programs' own. A program that died before them is a failure, and so is no test at all."""
+    passed, failed, skipped = (sum(map(int, re.findall(rf"\[ +{word} +\] (\d+) test", log))) + len(re.findall(f"^{prefix} - ", log, re.M))
+                               for word, prefix in (("PASSED", "ok"), ("FAILED", "not ok"), ("SKIPPED", "skip")))
+    return Counts(passed, failed or int(has_failed or passed == 0), skipped)
+
+
+def run_jobs(jobs: list[Job], name: str) -> Counts:
+    """Prints each job's result and time, then what was skipped and why anything failed. The log stays in build/suite/NAME."""
+    folder = ROOT / "build/suite" / name
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    write_ctest_file(jobs, folder)
+    at_once = 2 * len(os.sched_getaffinity(0))  # end-to-end tests wait for half of their time
+    with subprocess.Popen(["ctest", "-j", str(at_once), "--no-tests=error"], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
+        for line in ctest.stdout or ():
+            if re.match(r" *\d+/\d+ Test", line):
+                print(re.sub(r"\.{4,}", "...", line), end="")
+    path = folder / "Testing/Temporary/LastTest.log"
+    log = path.read_text(errors="replace")
+    print("".join(re.findall(r"^skip - .*\n", log, re.M)), end="")
+    counts = count_cases(log, ctest.returncode != 0)
+    if counts.failed:
+        call_shell("show_failures", str(path))
+    return counts

@@ -1,0 +1,200 @@
+"""Chooses the tests of a run, builds what they need and runs them. tools/test has the help."""
+import argparse
+import os
+import random
+import re
+import sys
+import time
+from typing import NamedTuple
+
+import jobs
+import passed
+from jobs import Counts, Job, call_shell
+from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pulled_in
+
+QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
+RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench"]
+
+
+class Run(NamedTuple):
+    tiers: tuple[str, ...]
+    secure: str = "none"  # which end-to-end tests have security on: none, quarter or all
+    slow: bool = False
+    tsan: bool = False
+    preset: str = "dev"
+    only: str = ""
+    lint_all: bool = False
+
+
+PARTS = {
+    "ordinary": Run(ORDINARY, tsan=True),
+    "secure": Run((*ORDINARY, "console", "long", "upgrades"), secure="all"),
+    "slow-calls": Run((*ORDINARY, "console", "long", "chaos"), slow=True),
+    **{tier: Run((tier,)) for tier in RELEASE_TIERS},
+    "lint": Run(ORDINARY, only="^tidy/lint$", lint_all=True),
+}
+
+
+def choose_rows(run: Run, rows: list[Row]) -> list[Row]:
+    chosen = [row for row in rows if row.tier in run.tiers and re.search(run.only, row.name)]
+    if run.secure == "all":
+        return [row for row in chosen if can_be_secure(row)]
+    if run.slow:
+        return [row for row in chosen if row.program.startswith("e2e/")]
+    return chosen
+
+
+def can_be_secure(row: Row) -> bool:
+    return row.program.startswith("e2e/") and "plain" not in row.marks
+
+
+def choose_secure_rows(run: Run, chosen: list[Row], seed: int) -> list[Row]:
+    able = [row for row in chosen if can_be_secure(row)]
+    return {"none": [], "quarter": random.Random(seed).sample(able, (len(able) + 3) // 4), "all": able}[run.secure]
+
+
+def build_for(run: Run, chosen: list[Row]) -> None:
+    if run.preset == "release":
+        call_shell("build", "release", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
+        return
+    if "containers" in run.tiers:
+        call_shell("need_packages", "containers")
+    if not run.only or any("optimised" in row.marks for row in chosen):
+        call_shell("build", "release", *RELEASE_PROGRAMS)
+    call_shell("build", "dev")
+    if run.tsan:
+        call_shell("build", "tsan", "tsan_tests")
+
+
+def narrow_lint(job: Job, run: Run) -> Job:
+    if run.lint_all:
+        return job._replace(command=[*job.command, "--all"])
+    changed = passed.changed_since_passed("ordinary")
+    return job if changed is None else job._replace(command=[*job.command, "--changed", *changed])
+
+
+def add_fixtures(made: list[Job], known: dict[str, Job]) -> None:
+    """Adds the jobs that prepare something for the chosen ones."""
+    for job in made:
+        needed, names = set(job.properties.get("FIXTURES_REQUIRED", [])), {other.name for other in made}
+        made += [other for other in known.values() if other.name not in names and needed & set(other.properties.get("FIXTURES_SETUP", []))]
+
+
+def prepare_jobs(run: Run, seed: int) -> list[Job]:
+    call_shell("build", run.preset, "build.ninja")  # only configures
+    simulations = jobs.list_simulator_jobs(seed)
+    try:
+        rows = assign_tiers(TABLE.read_text(), [*jobs.list_cmake_jobs(run.preset), *simulations, *jobs.list_end_to_end_programs()])
+    except ValueError as error:
+        sys.exit(f"test: {TABLE.relative_to(ROOT)}: {error}")
+    if not (chosen := choose_rows(run, rows)):
+        sys.exit(f"test: no test of this run matches {run.only}; {TABLE.relative_to(ROOT)} has the names")
+    build_for(run, chosen)
+    known, secure = {**jobs.list_cmake_jobs(run.preset), **simulations}, choose_secure_rows(run, chosen, seed)
+    known["tidy/lint"] = narrow_lint(known["tidy/lint"], run)
+    made = [jobs.schedule_job(known.get(row.program) or jobs.make_end_to_end_job(row, rows, run.preset, row in secure, run.slow), row)
+            for row in chosen]
+    add_fixtures(made, known)
+    if run.tsan:
+        threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
+        assert threaded, "no test has the label tsan"
+        made += [job._replace(name=f"tsan/{job.name}") for job in threaded]
+    return made
+
+
+def run_tests(name: str, run: Run, seed: int, record: bool = False) -> Counts:
+    print(f"== {name}: building")
+    began, commit = time.monotonic(), passed.committed_head()
+    made = prepare_jobs(run, seed)
+    print(f"== {name}: built in {(time.monotonic() - began) / 60:.1f} minutes; running {len(made)} programs with seed {seed}")
+    counts = jobs.run_jobs(made, name)
+    minutes = (time.monotonic() - began) / 60
+    print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {minutes:.1f} minutes")
+    if record and not counts.failed:
+        if commit and passed.changed_since(commit) == []:
+            passed.record_pass(name, commit, minutes, counts.skipped)
+        else:
+            print(f"== {name}: not recorded, because the tree has changes that aren't committed")
+    return counts
+
+
+def print_ages() -> None:
+    print("== the parts of tools/test --release:")
+    for part in PARTS:
+        print(f"   {part:14}{passed.describe_age(part)}")
+
+
+def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
+    if options.quick:
+        return "quick", Run(("quick",), preset="release", only=options.only)
+    if options.part:
+        return options.part, PARTS[options.part]._replace(only=options.only, slow=options.slow_calls)
+    if options.only:
+        tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier not in ("sizes", "machines", "containers")))
+        return "only", Run(tiers, only=options.only, slow=options.slow_calls)
+    if options.slow_calls:
+        return "slow-calls", Run(ORDINARY, secure="quarter", slow=True)
+    print_ages()
+    pulled = [tier for tier in RELEASE_TIERS if is_pulled_in(tier, passed.changed_since_passed(tier))]
+    if pulled:
+        print(f"== also running {', '.join(pulled)}: no pass is recorded for these files. To record one: tools/test --release PART")
+    return "ordinary", Run((*ORDINARY, *pulled), secure="quarter", tsan=not options.no_tsan)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="tools/test", usage="see tools/test --help", add_help=False, allow_abbrev=False)
+    kinds = parser.add_mutually_exclusive_group()
+    kinds.add_argument("--quick", action="store_true")
+    kinds.add_argument("--release", nargs="*", choices=list(PARTS), metavar="PART")
+    kinds.add_argument("--status", action="store_true")
+    for part in ("secure", "machines", "containers"):
+        kinds.add_argument(f"--{part}", dest="part", action="store_const", const=part)
+    parser.add_argument("--only", default="")
+    parser.add_argument("--slow-calls", action="store_true")
+    parser.add_argument("--no-tsan", action="store_true")
+    options = parser.parse_args()
+    if options.release is not None and (options.only or options.slow_calls or options.no_tsan):
+        parser.error("--release runs whole parts, and takes no other option")
+    if options.quick and options.slow_calls:
+        parser.error("--quick can't be combined with --slow-calls")
+    try:
+        re.compile(options.only)
+    except re.error as error:
+        parser.error(f"--only needs a regular expression: {error}")
+    if "secure_" in options.only and not options.part:  # the name under which such a test was printed
+        options.part = "secure"
+    options.only = options.only.replace("secure_", "")
+    return options
+
+
+def choose_seed() -> int:
+    """The seed follows from the committed tree, so each change meets new cases, and a run can be repeated."""
+    tree = passed.git_lines("rev-parse", "HEAD^{tree}")
+    seed = int(os.environ.get("AUTONOMY_SEED") or (int(tree[0][:7], 16) if tree else random.randrange(1 << 28)))
+    os.environ["AUTONOMY_SEED"] = str(seed)
+    return seed
+
+
+def main() -> int:
+    options = parse_options()
+    if options.status:
+        print_ages()
+        return 0
+    call_shell("need_packages" if options.quick else "need_test_tools")
+    seed = choose_seed()
+    if options.release is None:
+        results = [run_tests(*choose_run(options), seed)]
+    else:
+        parts = options.release or [part for part in PARTS if passed.changed_since_passed(part) != []]
+        results = [run_tests(part, PARTS[part], seed, record=True) for part in parts]
+        print_ages()
+    total = Counts(*map(sum, zip(Counts(0, 0, 0), *results)))
+    print(f"{total.passed} passed, {total.failed} failed, {total.skipped} skipped")
+    return 1 if total.failed else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -229,8 +229,7 @@ static void hear(struct operation *operation, const struct alert_news *news, str
     json_array_foreach(self->halts, i, halt)
     {
         if (self->dry_run)
-            operation->maybe = true; /* a later halt that fails must not say that nothing was changed */
-        json_array_append_new(self->halted, halt_shown(halt));
+            json_array_append_new(self->halted, halt_shown(halt));
     }
     if (self->dry_run)
         answer(operation);

@@ -104,8 +104,7 @@ struct history_register { /* a flag's state before the first operation; without:
 struct history_audit { /* one record of the trail, read after the last operation */
     uint64_t seq, index;
     const char *request, *event, *resource, *category; /* may be NULL */
-    bool
-        success; /* its command was applied, even if it reports a failure; false: it was refused (`denied`) */
+    bool success; /* its command took effect, even if it reports a failure; false: `denied` or `pending` */
 };
 struct history_follower { /* of an event stream */
     const char *name;

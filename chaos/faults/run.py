@@ -315,7 +315,7 @@ class Run:
                     self.write(state)
         for record in pages(self.cluster.nodes[0], "/v1/audit?order=asc"):
             line = {"type": "audit", "seq": record["seq"], "index": record["index"], "event": record["event_name"],
-                    "category": record["category"], "success": record["outcome"] != "denied"}
+                    "category": record["category"], "success": record["outcome"] in ("success", "failure")}
             for name in ("request", "resource"):
                 value = record["request_id" if name == "request" else name]
                 if value:

@@ -99,7 +99,8 @@ void judge_record_seen(struct history *history, const struct audit_record *recor
                                       .event = record->event_name,
                                       .resource = record->resource,
                                       .category = audit_category_name(record->category),
-                                      .success = record->outcome != AUDIT_DENIED};
+                                      .success = record->outcome == AUDIT_SUCCESS ||
+                                                 record->outcome == AUDIT_FAILURE};
 
     history_add_audit(history, &one);
 }

@@ -141,8 +141,9 @@ class Browser:
         webdriver.ActionChains(self.driver).send_keys("\n").perform()
 
     def faults(self) -> list[str]:
-        """What the browser has logged, but for requests that failed: the tests make them fail."""
-        return [entry["message"] for entry in self.driver.get_log("browser") if entry["source"] != "network"]
+        """What the browser has logged, but for its own pages, and requests that failed: the tests make them fail."""
+        return [entry["message"] for entry in self.driver.get_log("browser")
+                if entry["source"] != "network" and not entry["message"].startswith("chrome://")]
 
     def look(self, name: str) -> None:
         """The screen as it is: axe finds nothing in light and dark, and nothing scrolls sideways on the smallest phone."""

@@ -221,7 +221,7 @@ def test_a_day_with_a_bad_release() -> None:
         an_incident_is_opened_and_closed(browser, cluster)
         a_switch_is_turned_on_and_reset(browser, cluster)
         failures_and_the_record_are_shown(browser, cluster, fleet)
-        assert browser.faults() == []
+        assert not (faults := browser.faults()), faults
 
 
 def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
@@ -272,7 +272,7 @@ def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
         assert len(records(cluster, "rollout.recovered")) == 1
         browser.tap("Close")
         rows_that_arrive_take_no_click(browser, cluster)
-        assert browser.faults() == []
+        assert not (faults := browser.faults()), faults
 
 
 def test_an_automatic_rollback_offers_an_incident_and_a_silent_host_is_seen() -> None:
@@ -327,7 +327,7 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         assert here.ask("GET", "/v1/kill-switches/DISABLE_NEW/reach").json()["active"]
         browser.go("", "Kill switches that are on")
         browser.sees("Kill switch DISABLE_NEW is on")
-        assert browser.faults() == []
+        assert not (faults := browser.faults()), faults
 
 
 if __name__ == "__main__":

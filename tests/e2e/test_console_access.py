@@ -74,7 +74,7 @@ def test_a_link_from_an_alert_ends_a_release_behind_nginx() -> None:
             browser.sees("Not known:", "[data-id='Recent changes']")  # a viewer may not read the trail, and that is not "no changes"
             change(cluster, "DELETE", "/v1/credentials/lead@example.com", reason="a lost phone")
             browser.verdict("Log in to")
-        assert browser.faults() == []
+        assert not (faults := browser.faults()), faults
 
 
 def test_one_name_for_three_nodes_outlives_one() -> None:

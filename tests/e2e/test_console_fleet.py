@@ -65,7 +65,7 @@ def test_lists_stay_short_and_the_node_finds_the_rest() -> None:
         browser.type("find", f"APP-{PLANS - 1}")
         browser.sees(f"app-{PLANS - 1} 2.5.0")
         browser.go(f"machines?find={HOSTS - 1:05}", f"h{HOSTS - 1:05}")
-        assert browser.faults() == []
+        assert not (faults := browser.faults()), faults
 
 
 if __name__ == "__main__":

@@ -59,6 +59,7 @@ def serve_fetches(requests: multiprocessing.connection.Connection) -> None:
 def isolate() -> None:
     """Moves this process into a new network, if the kernel allows it. Call it before any thread starts."""
     global fetcher
+    assert threading.active_count() == 1, "a server that starts at import would stay in the machine's network; start it in a test"
     if not can_isolate():
         return
     fetcher, requests = multiprocessing.connection.Pipe()
@@ -70,7 +71,7 @@ def isolate() -> None:
             os._exit(0)  # the test has exited
     requests.close()
     if not unshare_network():
-        raise OSError("can't enter a network namespace: is a thread running already?")
+        raise OSError("can't enter a network namespace")
 
 
 def run_package_client(arguments: list[str], folder: str | pathlib.Path) -> "subprocess.CompletedProcess[str]":

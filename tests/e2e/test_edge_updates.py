@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Updates that wait for a hold or a window, and restarts of a fleet: real agents, and a real control plane."""
+import functools
 import json
 import os
 import pathlib
@@ -18,11 +19,11 @@ from test_edge_fleet import enrol, fleet, on_record, publish
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.
 WORKER = 'echo $$ >>"$EDGED_DATA/starts"; test -e "$EDGED_DATA/broken" && { echo no database; exit 1; }; exec sleep 1000'
 HOLD = 'echo >>"$EDGED_DATA/asks"; ! cat "$EDGED_DATA/busy" 2>/dev/null'
-PROBES = Probes()  # without one, each start takes two seconds
+probes = functools.cache(Probes)  # without one, each start takes two seconds
 
 
 def version(folder: pathlib.Path, number: str, hold: list[str] | None = None) -> Archive:
-    worker = {**PROBES.manifest("web")["worker"], "command": ["sh", "-c", WORKER]}
+    worker = {**probes().manifest("web")["worker"], "command": ["sh", "-c", WORKER]}
     return Archive(folder, {**manifest("web", number), "worker": worker, "hold": hold or ["sh", "-c", HOLD]}, mode="w")
 
 
@@ -163,7 +164,7 @@ def test_restart_that_does_not_come_up_is_not_well_and_gives_way_to_a_person() -
     with fleet(0, nodes=1) as (cluster, _), \
             Host([cluster.nodes[0].url], name="web-0", limits={"crash_seconds": 1}, **enrol(cluster, "web-0")) as host:
         slow = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", '! test -e "$EDGED_DATA/broken"']}, "start_within": "30m"}
-        for about in (PROBES.manifest("web"), {**manifest("web", "2"), "worker": slow}):
+        for about in (probes().manifest("web"), {**manifest("web", "2"), "worker": slow}):
             edgectl(host, "activate", str(Archive(host.folder, about, mode="w").path))
         wait_for("it on record", lambda: on_record(cluster).get("version") == "2")
         wait_for("the end of its trial", lambda: steady(lambda: status(host)["well"], 2))

@@ -5,10 +5,12 @@
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/attention/attention.h"
+#include "fsm/attention/settled.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan.h"
 #include "fsm/rollout/targets.h"
 
@@ -66,7 +68,7 @@ static const struct field node_fields[] = {
         .help = "the node hasn't answered the offer to go back, and the rollback no longer waits for it"),
 };
 const struct schema plan_node_shape = SHAPE("plan node", node_fields);
-static const struct field node_page_fields[] = SHAPE_PAGE(plan_node_shape);
+static const struct field node_page_fields[] = SHAPE_PENDING_PAGE(plan_node_shape);
 const struct schema plan_node_page_shape = SHAPE("plan node page", node_page_fields);
 
 static const struct field destination_fields[] = {
@@ -113,7 +115,7 @@ static const struct field plan_fields[] = {
     SHAPE_STRUCT("artifact", plan_artifact_schema),
     SHAPE_LIST("stages", stage_shape),
     SHAPE_LIST("nodes", plan_node_shape, .help = "first the failed ones and those that haven't answered"),
-    SHAPE_COUNT("nodes_total"),
+    SHAPE_COUNT("nodes_total", .help = "an estimate while `pending`"),
     SHAPE_YES_NO("nodes_cut", .help = "there are more nodes than `nodes` shows"),
     SHAPE_STRUCT("revert", revert_shape, OR_NULL),
     SHAPE_TIME("created_at", OR_NULL),
@@ -141,6 +143,10 @@ static const struct field plan_fields[] = {
     SHAPE_YES_NO("undo", .help = "users may be hurt, and a rollback would end that"),
     SHAPE_LIST("failures", plan_failure_shape,
                .help = "why hosts have failed, the most frequent reason first"),
+    SHAPE_YES_NO("pending", .help = PENDING_HELP),
+    SHAPE_WORD("outcome", release_outcome_names, .help = "null: the plan or its hosts haven't finished",
+               OR_NULL),
+    SHAPE_TEXT("awaited", .help = "the first hosts that haven't finished, in words", OR_NULL),
 };
 const struct schema plan_answer_shape = SHAPE("plan", plan_fields);
 

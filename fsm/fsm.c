@@ -51,6 +51,7 @@ static struct fsm *fsm_new(struct store *store)
     struct fsm *self = memory_zero(1, sizeof(*self));
     self->store = store;
     self->moments = moments_new(store_kv(store));
+    moments_note_tally(self->moments, store_meta(store), true);
     self->requests = request_filter_new(store);
     self->applying = &self->nowhere;
     arena_init(&self->arena, ENTRY_ARENA_BYTES);
@@ -537,6 +538,15 @@ static enum error_code group_check(const struct fsm *self, const struct entry *e
     return ERROR_OK;
 }
 
+static enum error_code commit_group(struct fsm *self, struct error *error)
+{
+    moments_note_tally(self->moments, store_meta(self->store), false);
+    const enum error_code code = store_commit(self->store, error);
+    if (code == ERROR_OK)
+        moments_note_tally(self->moments, store_meta(self->store), true);
+    return code;
+}
+
 enum error_code fsm_apply(struct fsm *self, const struct entry *entries, uint32_t count,
                           struct result *results, struct error *error)
 {
@@ -553,7 +563,7 @@ enum error_code fsm_apply(struct fsm *self, const struct entry *entries, uint32_
     if (code != ERROR_OK)
         store_abandon(self->store);
     else
-        code = store_commit(self->store, error);
+        code = commit_group(self, error);
     atomic_store_explicit(self->applying, 0, memory_order_relaxed);
     if (code != ERROR_OK) {
         records_clear(self);

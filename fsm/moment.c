@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/kv/kv_recent.h"
@@ -13,6 +14,9 @@ struct moments {
     pthread_mutex_t lock;  /* also while the next one is made: else an older one might follow it */
     struct moment *newest; /* held; NULL: none yet */
     uint64_t writes;       /* that had ended before it was made */
+    uint64_t tally[TALLY_COUNT];
+    uint64_t next_index,
+        next_tally[TALLY_COUNT]; /* of the group being written, which a snapshot may already have */
     /* Apart from `lock`, and nothing is taken under it: rows are also read during a scan, which holds the store's lock. */
     pthread_mutex_t rows_lock;
     const struct moment *rows_of; /* the newest */
@@ -38,6 +42,16 @@ void moments_free(struct moments *self)
     free(self);
 }
 
+void moments_note_tally(struct moments *self, const struct store_meta *meta, bool is_written)
+{
+    pthread_mutex_lock(&self->lock);
+    self->next_index = meta->index;
+    memcpy(self->next_tally, meta->tally, sizeof self->next_tally);
+    if (is_written)
+        memcpy(self->tally, meta->tally, sizeof self->tally);
+    pthread_mutex_unlock(&self->lock);
+}
+
 static struct moment *moment_new(struct moments *all)
 {
     struct kv *kv = all->kv;
@@ -47,6 +61,8 @@ static struct moment *moment_new(struct moments *all)
     moment->snapshot = kv_snapshot_take(kv);
     atomic_init(&moment->holds, 1);
     moment->error.code = store_meta_read(kv, moment->snapshot, &moment->meta, &moment->error);
+    memcpy(moment->meta.tally, moment->meta.index == all->next_index ? all->next_tally : all->tally,
+           sizeof all->tally);
     return moment;
 }
 

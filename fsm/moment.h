@@ -19,6 +19,8 @@ struct moment {
 struct moments *moments_new(struct kv *kv);
 /** Before the store is closed. */
 void moments_free(struct moments *self);
+/** The tally isn't stored, so the writer hands it over: before it writes a group, and again once it has. */
+void moments_note_tally(struct moments *self, const struct store_meta *meta, bool is_written);
 /** Has every write that has ended, and all that an earlier moment had. */
 struct moment *moment_hold(struct moments *self);
 /** As kv_get(). While nothing is written, what was read lately comes from memory. */

@@ -144,7 +144,7 @@ enum error_code store_open(const char *folder, bool create, struct store **out, 
 /** For reading only: no file of it changes. */
 enum error_code store_open_read(const char *folder, struct store **out, struct error *error) MUST_USE;
 /** For trying a command: a store over a snapshot, in an open group that is never committed. It shares nothing with the
- * store that applies, so any thread may have one. Its tally counts nothing. */
+ * store that applies, so any thread may have one. */
 struct store *store_open_trial(struct kv *kv, const struct kv_snapshot *snapshot,
                                const struct store_meta *meta);
 /** Ends such a store, and forgets what was written. @return the error that it has latched */

@@ -14,5 +14,6 @@ enum tally {
     TALLY_PLANS_WATCHED,                     /* whose open stage a health monitor watches */
     TALLY_MONITORS,                          /* by enum monitor_phase */
     TALLY_HOSTS = TALLY_MONITORS + 8,        /* by enum host_health */
-    TALLY_COUNT = TALLY_HOSTS + 4
+    TALLY_HOSTS_CHANGING = TALLY_HOSTS + 4,  /* see host_is_changing() */
+    TALLY_COUNT
 };

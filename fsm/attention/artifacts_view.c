@@ -11,6 +11,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan_internal.h"
 
 #define VERSIONS_MAX 32u /* of one artifact that are told apart */
@@ -117,10 +118,11 @@ static json_t *newest_json(struct view *view, const char *artifact, struct atten
     if (plan_id != NULL && plan_read(view_reader(view), plan_id, &arena, &plan)) {
         const struct finding finding = release_find(view, &plan, time, &arena);
         const enum attention_rank rank = condition_rule(finding.condition)->rank;
-        json = json_pack("{s:s, s:s, s:s, s:s?, s:s, s:o}", "plan_id", plan_id, "version",
+        json = json_pack("{s:s, s:s, s:s, s:s?, s:s, s:o, s:b}", "plan_id", plan_id, "version",
                          plan.artifact.version, "phase", plan_phase_names[plan.phase], "rank",
                          rank == RANK_NONE ? NULL : attention_rank_names[rank], "text",
-                         finding_row(&finding, &arena).text, "at", json_of_time(plan.updated_ms));
+                         finding_row(&finding, &arena).text, "at", json_of_time(plan.updated_ms), "pending",
+                         pending_in_plan(view_reader(view), &plan));
     }
     arena_done(&arena);
     return json;
@@ -197,6 +199,7 @@ static const struct field newest_fields[] = {
     SHAPE_WORD("rank", attention_rank_names, .help = "null: it needs nobody", OR_NULL),
     SHAPE_TEXT("text", .help = "follows the artifact's name and this version, as one sentence"),
     SHAPE_TIME("at", .help = "when the plan last changed", OR_NULL),
+    SHAPE_YES_NO("pending", .help = PENDING_HELP),
 };
 static const struct schema newest_shape = SHAPE("artifact release", newest_fields);
 static const struct field artifact_fields[] = {

@@ -7,6 +7,7 @@
 #include "base/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/settled.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/trail/audit.h"
 
@@ -29,6 +30,7 @@ struct attention_survey {
     struct group groups[RANK_COUNT];
     struct fleet_counts hosts;
     uint64_t under_way;
+    bool is_pending;
 };
 
 /* --- rows --- */
@@ -100,6 +102,7 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
 {
     struct attention_survey *self = memory_zero(1, sizeof *self);
     self->under_way = releases_find(view, time, keep_finding, self);
+    self->is_pending = settled_hosts_are_busy(view);
     self->hosts = fleet_find(view, time, keep_finding, self);
     cluster_find_recorded(view, time, keep_finding, self);
     const enum error_code code = view_result(view, error);
@@ -185,8 +188,11 @@ static const char *say_who_answers(const struct attention_survey *self,
                         words_time(knows->known_ms, now_ms, arena));
 }
 
-static const char *say_under_way(uint64_t count, struct arena *arena)
+static const char *say_under_way(const struct attention_survey *self, struct arena *arena)
 {
+    const uint64_t count = self->under_way;
+    if (count == 0 && self->is_pending)
+        return "A change is still on its way to the hosts.";
     return count == 0 ? "No release is under way."
                       : arena_printf(arena, "%s %s under way.", words_count(count, "release", arena),
                                      count == 1 ? "is" : "are");
@@ -206,7 +212,7 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
                           : knows.is_sure ? "No problems"
                                           : "No known problems";
     const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, now_ms, &arena),
-                                     say_under_way(self->under_way, &arena));
+                                     say_under_way(self, &arena));
     json_t *items = items_json(self);
     const uint64_t more = harm + waits + held - json_array_size(items);
     json_t *json = json_pack(
@@ -216,6 +222,7 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
         "nodes", "total", (json_int_t)cluster->node_count, "reachable", (json_int_t)knows.reachable, "hosts",
         "total", (json_int_t)self->hosts.total, "silent", (json_int_t)self->hosts.silent, "known",
         knows.is_sure, "silent_known_at", json_of_time(knows.known_ms));
+    json_object_set_new(json, "pending", json_boolean(self->is_pending));
     arena_done(&arena);
     attention_survey_free(self);
     return json;
@@ -292,6 +299,8 @@ static const struct field attention_fields[] = {
     SHAPE_LIST("items", row_shape, .help = "the worst first; at most 200"),
     SHAPE_COUNT("more", .help = "rows that are left out"),
     SHAPE_COUNT("under_way", .help = "plans that are active and not halted"),
+    SHAPE_YES_NO("pending",
+                 .help = "hosts are changing or restarting, or the cluster is working out which will"),
     SHAPE_STRUCT("nodes", nodes_shape),
     SHAPE_STRUCT("hosts", hosts_shape),
 };

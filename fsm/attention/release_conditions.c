@@ -182,6 +182,8 @@ static const char *say_what_holds(const struct release *self)
 {
     static const char nothing[] = "waits for";
     char waits[WAITS_BYTES];
+    if (self->plan->unsettled && !plan_hosts_known(self->plan))
+        return "Its hosts are being selected.";
     plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits);
     const size_t length = strlen(waits);
     const bool is_empty = length >= strlen(nothing) && strcmp(waits + length - strlen(nothing), nothing) == 0;
@@ -219,7 +221,7 @@ static void find_live(struct release *self)
 static void find_completed(struct release *self)
 {
     const struct plan *plan = self->plan;
-    self->found.condition = RELEASE_COMPLETED;
+    self->found.condition = plan_sum(plan, NODE_OFFERED) > 0 ? RELEASE_UNDER_WAY : RELEASE_COMPLETED;
     self->found.since_ms = plan->ended_ms;
     if (!plan_halted(plan) && plan_sum(plan, NODE_FAILED) == 0)
         return;

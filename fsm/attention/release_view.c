@@ -6,6 +6,7 @@
 #include "base/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/settled.h"
 #include "fsm/rollout/plan_internal.h"
 
 #define REASONS_MAX 20u
@@ -104,6 +105,11 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
                                  row.text, "detail", row.detail, "since", json_of_time(row.since_ms), "undo",
                                  rule->undo, "failures", failures_json(view, &plan, &arena)),
                        "plan", plan.plan_id));
+        const struct release_end end = settled_judge_plan(view, &plan, row.condition, &arena);
+        json_object_set_new(
+            shown, "outcome",
+            json_of_text(end.outcome == RELEASE_OUTCOME_NONE ? NULL : release_outcome_names[end.outcome]));
+        json_object_set_new(shown, "awaited", json_of_text(end.awaited));
     }
     arena_done(&arena);
 }

@@ -156,6 +156,31 @@ enum host_health host_health_of(const struct host *host)
     return host->silent_ms == 0 ? HEALTH_WELL : HEALTH_SILENT;
 }
 
+bool host_row_is_by_hand(const struct host_artifact *row)
+{
+    return row->by_hand_ms != 0 && (row->version == NULL || row->offered_ms <= row->by_hand_ms);
+}
+
+bool host_row_is_interrupted(const struct host_artifact *row)
+{
+    /* A host without an earlier version looks the same after it has dropped the offer. */
+    const bool had_version = row->on != NULL && strcmp(row->on, "unknown") != 0;
+    return row->version == NULL && row->offer_id != NULL && had_version && !text_given(row->told.version) &&
+           !host_row_is_by_hand(row);
+}
+
+bool host_is_changing(const struct host *host)
+{
+    bool is_changing = host->relay_order_count > 0;
+    for (size_t i = 0; i < host->artifact_count && !is_changing; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED &&
+                               !host_text_same(row->on, row->version) && !host_row_is_by_hand(row);
+        is_changing = (has_offer && host_waits(row) == NULL) || host_row_is_interrupted(row);
+    }
+    return is_changing && host->silent_ms == 0;
+}
+
 static bool count_host(void *context, struct span key, struct span value)
 {
     uint64_t *tally = context;
@@ -165,8 +190,10 @@ static bool count_host(void *context, struct span key, struct span value)
     (void)key;
     arena_init(&one, HOST_ARENA_BYTES);
     if (schema_unpack(&host_schema, value, &one, &host, &error) ==
-        ERROR_OK) /* who needs a damaged one says so */
+        ERROR_OK) { /* who needs a damaged one says so */
         tally[TALLY_HOSTS + host_health_of(&host)]++;
+        tally[TALLY_HOSTS_CHANGING] += host_is_changing(&host);
+    }
     arena_done(&one);
     return true;
 }
@@ -180,6 +207,7 @@ void host_count(struct reader reader, uint64_t tally[TALLY_COUNT])
 void host_uncount(struct apply *apply, const struct host *host)
 {
     store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health] -= host->there;
+    store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] -= host->stored_changing;
 }
 
 /* --- its record --- */
@@ -191,6 +219,7 @@ bool host_read(struct reader reader, const char *host_id, struct arena *arena, s
         return false;
     out->there = true;
     out->stored_health = host_health_of(out);
+    out->stored_changing = host_is_changing(out);
     return true;
 }
 
@@ -202,6 +231,8 @@ void host_write(struct apply *apply, struct host *host)
     host->there = true;
     host->stored_health = host_health_of(host);
     store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health]++;
+    host->stored_changing = host_is_changing(host);
+    store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] += host->stored_changing;
 }
 
 static bool stop_at_first(void *context, struct span key, struct span value)

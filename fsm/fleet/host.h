@@ -156,6 +156,7 @@ struct host {
     const char *followed; /* as in its report */
     bool there;           /* its record is stored, with this health. No part of it, filled by loading */
     enum host_health stored_health;
+    bool stored_changing;
 };
 extern const struct schema host_relay_schema; /* as a host says it */
 extern const struct schema host_relay_preview_shape, host_relay_ordered_shape;
@@ -184,6 +185,10 @@ enum host_end {
 /** The version that it runs, well or not. NULL: none */
 const char *host_version_on(const struct host_artifact *artifact);
 enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told);
+/** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */
+bool host_row_is_interrupted(const struct host_artifact *row);
+/** Is the host expected to be at work on an offer or a relay order? Not if it is silent, or waits for a window or a hold. */
+bool host_is_changing(const struct host *host);
 /** Is it the key of a host's record? */
 bool host_key_is(struct span key);
 /** Is there any host at all? */

@@ -39,6 +39,8 @@ void host_relay_take(struct apply *apply, struct host *host, const struct host_r
                      struct host_relay_troubles *troubles);
 /** No order that it still had will be done. */
 void host_relay_drop(struct apply *apply, const struct host *host);
+/** Was it changed on the host since the newest offer? */
+bool host_row_is_by_hand(const struct host_artifact *row);
 /** It neither has a version of this artifact nor should have one. */
 bool host_row_is_empty(const struct host_artifact *row);
 /** What the host should do that it hasn't done. @return a new reference; NULL: nothing */

@@ -9,6 +9,7 @@
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
@@ -194,10 +195,10 @@ bool view_host_adopted(struct view *self, const char *cluster_id)
 static const char *state_name(const struct host_artifact *row)
 {
     const enum host_end end = host_end_of(row, &row->told);
-    if (row->by_hand_ms != 0 && (row->version == NULL || row->offered_ms <= row->by_hand_ms))
+    if (host_row_is_by_hand(row))
         return "by_hand";
     if (row->version == NULL)
-        return "own";
+        return host_row_is_interrupted(row) ? "changing" : "own";
     return end == HOST_DONE      ? "current"
            : end == HOST_GAVE_UP ? "failed"
            : end == HOST_UNWELL  ? "unwell"
@@ -256,7 +257,22 @@ static void add_reasons(struct reader reader, const struct host *host, json_t *j
     }
 }
 
-static json_t *host_json(struct reader reader, const struct host *host, struct arena *arena)
+static void show_pending_offer(void *artifacts, const struct pending_offer *offer)
+{
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(artifacts, i)) != NULL; i++)
+        if (host_text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
+            break;
+    if (row == NULL) {
+        row = json_pack("{s:s, s:n, s:n, s:n}", "name", offer->artifact, "version", "detail", "since");
+        json_array_append_new(artifacts, row);
+    }
+    json_object_update_new(row, json_pack("{s:s?, s:s, s:s?}", "wanted_version", offer->version, "state",
+                                          "pending", "plan_id", offer->plan_id));
+}
+
+static json_t *host_json(struct reader reader, const struct host *host, struct pending *pending,
+                         struct arena *arena)
 {
     json_t *labels = json_object(), *artifacts = json_array();
     for (size_t i = 0; i < host->label_count; i++)
@@ -264,6 +280,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct a
     for (size_t i = 0; i < host->artifact_count; i++)
         if (!host_row_is_empty(&host->artifacts[i]))
             json_array_append_new(artifacts, artifact_json(reader, &host->artifacts[i], arena));
+    pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json =
         json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id, "agent_version",
                   host->agent_version, "enrolled_at",
@@ -284,22 +301,33 @@ static bool is_troubled(const struct host *host)
     return host_health_of(host) != HEALTH_WELL;
 }
 
+struct host_list {
+    bool troubled_only;
+    struct pending *pending;
+};
+
 static json_t *host_item(void *context, struct view *view, struct span key, struct span value,
                          struct arena *arena)
 {
-    const bool *troubled_only = context;
+    const struct host_list *list = context;
     struct host host;
     (void)key;
-    if (!view_unpack(view, &host_schema, value, arena, &host) || (*troubled_only && !is_troubled(&host)))
+    if (!view_unpack(view, &host_schema, value, arena, &host) || (list->troubled_only && !is_troubled(&host)))
         return NULL;
-    return host_json(view_reader(view), &host, arena);
+    return host_json(view_reader(view), &host, list->pending, arena);
 }
 
 enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
                            struct json_t **out, struct error *error)
 {
     const struct store_key all = host_key("");
-    return view_page(self, &all, page, host_item, &troubled_only, out, error);
+    struct host_list list = {troubled_only, pending_new(self)};
+    const bool is_pending = pending_in_any_plan(self);
+    const enum error_code code = view_page(self, &all, page, host_item, &list, out, error);
+    pending_free(list.pending);
+    if (code == ERROR_OK)
+        json_object_set_new(*out, "pending", json_boolean(is_pending));
+    return code;
 }
 
 enum error_code view_host(struct view *self, const char *host_id, struct json_t **out, struct error *error)
@@ -310,7 +338,9 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
     const bool found = name_valid(host_id) && host_read(view_reader(self), host_id, &arena, &host);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found) {
-        *out = host_json(view_reader(self), &host, &arena);
+        struct pending *pending = pending_new(self);
+        *out = host_json(view_reader(self), &host, pending, &arena);
+        pending_free(pending);
         if (reader_meta(view_reader(self))->level >= LEVEL_WANTED)
             add_reasons(view_reader(self), &host, *out);
     } else if (code == ERROR_OK) {
@@ -322,14 +352,15 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
 
 /* --- what these answers are made of --- */
 
-static const char *const states[] = {"own", "current", "failed", "changing", "unwell", "by_hand"};
+static const char *const states[] = {"own", "current", "failed", "changing", "unwell", "by_hand", "pending"};
 static const struct field artifact_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("version", .help = "what runs", OR_NULL),
     SHAPE_TEXT("wanted_version", OR_NULL),
     SHAPE_WORD("state", states,
                .help = "own: no plan has offered anything; failed: the host gave the offer up; by_hand: "
-                       "somebody has changed it on the host since"),
+                       "somebody has changed it on the host since; pending: a plan has changed, and the "
+                       "host's turn hasn't come yet"),
     SHAPE_TEXT("plan_id", .help = "whose offer is the newest", OR_NULL),
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
@@ -372,7 +403,7 @@ static const struct field host_fields[] = {
                OR_LEFT_OUT),
 };
 const struct schema host_shape = SHAPE("host", host_fields);
-static const struct field page_fields[] = SHAPE_PAGE(host_shape);
+static const struct field page_fields[] = SHAPE_PENDING_PAGE(host_shape);
 const struct schema host_page_shape = SHAPE("host page", page_fields);
 static const struct field removed_fields[] = {SHAPE_TEXT("host_id")};
 const struct schema host_removed_shape = SHAPE("host removed", removed_fields);

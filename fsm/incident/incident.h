@@ -140,7 +140,7 @@ enum incident_filter { INCIDENTS_OPEN, INCIDENTS_CLOSED, INCIDENTS_ALL };
 enum error_code view_incidents(struct view *self, enum incident_filter filter, const struct page *page,
                                struct json_t **out, struct error *error) MUST_USE;
 /** With its checks as of the view's time. @param cut_off  the node has no majority, and may miss what happens
- * @param tally  the node's, since a view has none */
+ * @param tally  the node's */
 enum error_code view_incident(struct view *self, const char *id, bool cut_off,
                               const uint64_t tally[TALLY_COUNT], struct json_t **out,
                               struct error *error) MUST_USE;

@@ -5,6 +5,7 @@
 
 #include "base/json_text.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_view.h"
 #include "fsm/rollout/wanted.h"
@@ -232,7 +233,11 @@ static enum error_code list_nodes(struct view *self, const struct plan *plan, ui
         prefix = plan_state_prefix(plan->plan_id, state);
         listed.head = prefix.length + 2; /* behind the stage */
     }
-    return view_page(self, &prefix, page, listed_item, &listed, out, error);
+    const bool is_pending = pending_in_plan(view_reader(self), plan);
+    const enum error_code code = view_page(self, &prefix, page, listed_item, &listed, out, error);
+    if (code == ERROR_OK)
+        json_object_set_new(*out, "pending", json_boolean(is_pending));
+    return code;
 }
 
 /* @param out  NODE_STATE_COUNT: any */

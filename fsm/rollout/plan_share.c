@@ -156,6 +156,14 @@ static bool take_first(void *context, struct span key, struct span value)
     return false;
 }
 
+bool plan_shares_wait(struct reader reader)
+{
+    const struct store_key all = waiting_key("");
+    struct share_count first = {.stage = 0};
+    reader_scan(reader, &all, false, take_first, &first);
+    return first.plan_id[0] != '\0';
+}
+
 bool view_share_count(struct view *self, struct share_count *count, uint32_t host_max, struct arena *arena,
                       struct plan_share *out)
 {

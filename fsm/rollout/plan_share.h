@@ -48,6 +48,8 @@ void share_count_end(struct share_count *self);
 void plan_share_file(struct apply *apply, const struct plan *plan);
 /** Does the plan wait for a count? */
 bool plan_share_waits(const struct plan *plan);
+/** Does any? */
+bool plan_shares_wait(struct reader reader);
 /** Has the shares of a plan that weren't counted yet as if they were counted now, one after the other.
  * @param host_max  that are looked at */
 void plan_share_foresee(struct reader reader, struct plan *plan, uint32_t host_max);

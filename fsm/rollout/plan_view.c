@@ -11,6 +11,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/destinations.h"
 #include "fsm/rollout/monitor.h"
+#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/plan_view.h"
 
@@ -65,7 +66,8 @@ static json_t *gates_json(struct view *view, const struct plan *plan, const stru
 /* The open stage waits for a host. */
 static bool has_nobody(const struct plan *plan)
 {
-    return plan->phase == PLAN_ACTIVE && !plan_hosts_known(plan) && !plan->stages[plan->current].met;
+    return plan->phase == PLAN_ACTIVE && !plan->unsettled && !plan_hosts_known(plan) &&
+           !plan->stages[plan->current].met;
 }
 
 static json_t *stage_json(struct view *view, const struct plan *plan, const struct plan_stage *stage,
@@ -145,6 +147,7 @@ static const char *find_rollback_to(struct reader reader, const struct plan *pla
 static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t now_ms, bool with_nodes,
                          struct arena *arena)
 {
+    const uint64_t coming = pending_count_hosts(view_reader(view), plan);
     bool more = false;
     json_t *nodes = plan_nodes_json(view, plan, with_nodes ? VIEW_NODES_MAX : 0, &more);
     json_t *stages = json_array();
@@ -156,7 +159,7 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
         "plan_id", plan->plan_id, "phase", plan_phase_names[plan->phase], "halted", plan_halted(plan),
         "current_stage_id", json_of_text(plan_current_stage_id(plan)), "artifact",
         schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "nodes", nodes,
-        "nodes_total", json_count(plan->node_count), "nodes_cut", more, "revert",
+        "nodes_total", json_count(plan->node_count + coming), "nodes_cut", more || coming > 0, "revert",
         revert_json(view_reader(view), plan, arena), "created_at", json_of_time(plan->created_ms),
         "created_by", json_of_text(plan->created_by), "updated_at", json_of_time(plan->updated_ms),
         "published_at", json_of_time(plan->published_ms), "start_at", json_of_time(plan->start_ms),
@@ -165,6 +168,7 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
         json_count(plan->revision));
     if (view_shown(view, object, "plan", plan->plan_id) == NULL)
         return NULL;
+    json_object_set_new(object, "pending", json_boolean(pending_in_plan(view_reader(view), plan)));
     json_object_set_new(object, "rollback_to",
                         json_of_text(find_rollback_to(view_reader(view), plan, arena)));
     json_object_set_new(object, "monitor", monitor_summary(view, plan, arena));

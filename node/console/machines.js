@@ -30,9 +30,10 @@ const troubles = ({ state, detail, files_changed_at: changed }) =>
 function hostRow({ host_id: name, silent_since: silent, artifacts }) {
   const troubled = artifacts.filter(troubles);
   const runs = artifacts.filter(one => one.version).map(one => `${one.name} ${one.version}`).join(", ") || "nothing";
+  const changes = artifacts.filter(one => ["pending", "changing"].includes(one.state)).map(one => ` A change of ${one.name} is pending.`).join("");
   return row({
     id: name, rank: silent ? "harm" : troubled.length > 0 && "waits", text: silent ? `${name} is silent` : name, at: silent,
-    detail: `It ${silent ? "last ran" : "runs"} ${runs}.`,
+    detail: `It ${silent ? "last ran" : "runs"} ${runs}.${changes}`,
     more: [troubled.map(one => soft(`${one.name}: ${troubles(one)}`)), (silent || troubled.length > 0) && command(`autonomy fleet describe ${name}`)],
   });
 }

@@ -4,7 +4,7 @@ import { openIncident } from "./incident.js";
 import { actions, button, facts, row, rows, section, soft, title } from "./parts.js";
 import { sheet } from "./sheet.js";
 import { h } from "./view.js";
-import { count, number, some, when, who } from "./words.js";
+import { PENDING, count, number, some, when, who } from "./words.js";
 
 const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
 const recover = (id, strategy) => ({ path: path`/v1/rollouts/${id}/recover`, body: { strategy } });
@@ -75,7 +75,7 @@ const failureRow = ({ detail, output, hosts, names }, place) =>
 export async function release(_, id) {
   const plan = await readPlan(id), begun = plan.published_at ?? plan.created_at;
   return [
-    title(`${plan.subject} ${plan.text}`, plan.rank), h("p", null, plan.detail), actions(deeds(plan)),
+    title(`${plan.subject} ${plan.text}`, plan.rank), h("p", null, plan.detail), plan.pending && soft(PENDING), actions(deeds(plan)),
     section("Stages", rows(plan.stages.map(stage => stageRow(stage, plan.monitor)))),
     plan.failures.length > 0 && section("Why hosts failed", rows(plan.failures.map(failureRow))),
     section("About it", facts([["Why", plan.reason || "No reason was given"], ["Who", who(plan.created_by)], ["When", when(begun)],

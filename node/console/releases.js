@@ -1,7 +1,7 @@
 // Releases: a row for each artifact.
 import { read } from "./api.js";
 import { ROWS_MAX, command, linkTo, next, row, rows, search, soft, title } from "./parts.js";
-import { count, number } from "./words.js";
+import { PENDING, count, number } from "./words.js";
 
 function spread({ versions, hosts, silent }) {
   const each = versions.map(one => `${one.version} on ${count(one.hosts, "host")}`).join(", ") || "No host runs it";
@@ -12,7 +12,7 @@ function artifactRow(item) {
   const { artifact, newest } = item;
   return row({
     id: artifact, rank: newest?.rank, href: newest && linkTo(`rollout/${newest.plan_id}`), at: newest?.at, detail: spread(item),
-    text: newest ? `${artifact} ${newest.version} ${newest.text}` : `${artifact} came without a release`,
+    text: newest ? `${artifact} ${newest.version} ${newest.text}` : `${artifact} came without a release`, more: newest?.pending && soft(PENDING),
   });
 }
 

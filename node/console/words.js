@@ -4,6 +4,7 @@ import { now } from "./api.js";
 export const number = many => many.toLocaleString("en-US");
 export const count = (many, one, others = `${one}s`) => `${number(many)} ${many === 1 ? one : others}`;
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
+export const PENDING = "The cluster is still working out which hosts a change affects.";
 
 /** "a, b and 3 more" */
 export const some = (names, total = names.length) => names.join(", ") + (total > names.length ? ` and ${number(total - names.length)} more` : "");

@@ -115,6 +115,10 @@ static void add_artifact(void *context, const struct unit_report *report)
     put(json, "failed", json_boolean(report->failed));
     put(json, "detail", text_or_null(report->detail));
     put(json, "commanded", json_boolean(report->commanded));
+    put(json, "pending",
+        json_boolean(report->doing != UNIT_RESTING || report->offered || report->commanded ||
+                     report->repairing ||
+                     (report->restart.order.id[0] && report->restart.step == RESTART_BEGUN)));
     put(json, "answer", text_or_null(report->answer));
     put(json, "versions", versions);
     put(json, "data", data_json(list->folder, report->name));
@@ -139,12 +143,14 @@ json_t *control_status(struct agent *agent)
     struct list list = {json_array(), folder, settings};
     path_join(folder, settings->state_dir, "artifacts");
     agent_contact(agent, &contact);
-    (void)agent_each(agent, add_artifact, &list);
+    const bool has_looked = agent_each(agent, add_artifact, &list);
     put(json, "name", json_string(settings->name));
     put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    put(json, "starting", json_boolean(!has_looked));
     put(json, "control_plane",
-        json_pack("{s:o, s:b, s:o, s:o}", "url", text_or_null(contact.url), "answered", contact.answered,
-                  "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note)));
+        json_pack("{s:o, s:b, s:o, s:o, s:b}", "url", text_or_null(contact.url), "answered", contact.answered,
+                  "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note),
+                  "pending", settings->url_count > 0 && (!contact.answered || contact.note[0])));
     put(json, "renewal_failure", renewal_json(agent));
     put(json, "artifacts", list.artifacts);
     put(json, "flags", edge_flags_status(agent_flags(agent)));

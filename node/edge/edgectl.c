@@ -26,6 +26,10 @@ static const char usage[] =
     "      back to the version before, or to another one that is still on the host\n"
     "  edgectl restart NAME\n"
     "      end its worker as an update does, start it again, and wait until it is well\n"
+    "  edgectl wait settled [--timeout 10m]\n"
+    "      until the agent is up, has reached the cluster, and has finished what it was told to do\n"
+    "  edgectl wait artifact NAME [VERSION] [--timeout 10m]\n"
+    "      until the artifact is installed and healthy\n"
     "  edgectl unlock NAME --reason REASON [--for 15m]\n"
     "      let its files be changed by hand for a while; then they are put back\n"
     "  edgectl uninstall NAME | --all\n"
@@ -66,21 +70,24 @@ static const char usage[] =
     "\n"
     "Flags:\n"
     "  --output text|json   how to print (text)\n"
+    "  --wait [DURATION]    how long activate, revert, restart and uninstall wait (10m; else unlimited)\n"
     "  --socket PATH        of the agent; or set EDGED_SOCKET (/run/edged/ctl.sock)\n"
     "\n"
     "Examples:\n"
     "  edgectl revert checkout\n"
+    "  edgectl wait artifact checkout 2.4.1 --timeout 5m\n"
     "  edgectl verify checkout\n"
     "  edgectl run checkout -- bin/checkout --self-test\n"
     "  edgectl doctor --manifest | sha256sum -c --quiet\n"
     "  edgectl doctor --repair\n"
     "\n"
     "Exit codes: 0 done; 1 refused, failed, or not as it should be; 2 wrong usage; 3 the agent doesn't "
-    "answer.\n"
-    "That of `run` is the program's, once it has started.\n";
+    "answer;\n"
+    "11 still under way when the time was up. That of `run` is the program's, once it has started.\n";
 
 #define SOCKET_STANDARD "/run/edged/ctl.sock"
 #define UNLOCK_SECONDS  900u
+#define WAIT_STANDARD   "10m"
 
 /* --- commands --- */
 
@@ -140,8 +147,7 @@ static enum exit run_status(const struct edgectl *self)
     return EXIT_DONE;
 }
 
-/** @return borrowed; NULL: the host has none */
-static json_t *find_artifact(const json_t *status, const char *name)
+json_t *edgectl_find_artifact(const json_t *status, const char *name)
 {
     const json_t *all = json_object_get(status, "artifacts");
     for (size_t i = 0; i < json_array_size(all); i++)
@@ -177,16 +183,22 @@ static enum exit wait_for_end(const struct edgectl *self, const json_t *asked)
         enum exit exit = edgectl_ask(self, "/v1/status", NULL, &status);
         if (exit != EXIT_DONE)
             return exit;
-        const json_t *found = find_artifact(status, edgectl_text(asked, "name"));
+        const json_t *found = edgectl_find_artifact(status, edgectl_text(asked, "name"));
         const bool done = !json_is_true(json_object_get(found, "commanded"));
         if (found && done)
             exit = tell_end(self, found);
         else if (done) /* other artifacts needed its place since */
             exit = EXIT_FAILED;
+        char state[EDGECTL_PATH_BYTES];
+        snprintf(state, sizeof state, "the agent is still working on %s (%s)", edgectl_text(asked, "name"),
+                 edgectl_text(found, "doing"));
+        if (!done && !edgectl_pause(self, state)) {
+            (void)edgectl_printed_as_json(self, found);
+            exit = EXIT_UNDER_WAY;
+        }
         json_decref(status);
-        if (done)
+        if (done || exit == EXIT_UNDER_WAY)
             return exit;
-        clock_sleep(EDGECTL_POLL_MS);
     }
 }
 
@@ -311,7 +323,7 @@ static const struct {
     {"status", 0, 0, run_status},     {"activate", 1, 1, run_activate},   {"revert", 1, 2, run_revert},
     {"unlock", 1, 1, run_unlock},     {"uninstall", 0, 1, run_uninstall}, {"doctor", 0, 0, edgectl_doctor},
     {"verify", 0, 1, edgectl_verify}, {"run", 1, 1, edgectl_run},         {"relay", 1, 4, edgectl_relay},
-    {"restart", 1, 1, run_restart},
+    {"restart", 1, 1, run_restart},   {"wait", 1, 3, edgectl_wait},
 };
 
 /* --- arguments --- */
@@ -353,6 +365,16 @@ static const char *take_word(struct edgectl *self, const char *word)
 }
 
 /** Likewise. */
+static const char *take_limit(struct edgectl *self, const char *value)
+{
+    uint64_t limit_ms;
+    if (!parse_duration_ms(value ? value : WAIT_STANDARD, &limit_ms))
+        return "--wait and --timeout take a time, such as 5m";
+    self->deadline_ms = clock_monotonic_ms() + limit_ms;
+    return NULL;
+}
+
+/** Likewise. */
 static const char *take_flag(struct edgectl *self, int option, const char *value)
 {
     uint64_t for_ms;
@@ -371,6 +393,9 @@ static const char *take_flag(struct edgectl *self, int option, const char *value
             return "--for takes a time, such as 15m";
         self->seconds = for_ms / 1000;
         return NULL;
+    case 'w':
+    case 't':
+        return take_limit(self, value);
     case 'a':
         self->all = true;
         return NULL;
@@ -420,6 +445,8 @@ int main(int argc, char **argv)
                                             {"output", required_argument, NULL, 'o'},
                                             {"reason", required_argument, NULL, 'r'},
                                             {"for", required_argument, NULL, 'f'},
+                                            {"wait", optional_argument, NULL, 'w'},
+                                            {"timeout", required_argument, NULL, 't'},
                                             {"all", no_argument, NULL, 'a'},
                                             {"repair", no_argument, NULL, 'p'},
                                             {"manifest", no_argument, NULL, 'm'},
@@ -446,6 +473,10 @@ int main(int argc, char **argv)
             fputs(option == 'h' ? usage : "edgectl " AUTONOMY_VERSION "\n", stdout);
             return EXIT_DONE;
         }
+        uint64_t limit_ms; /* needs a unit here: in `revert web --wait 2`, the number is a version */
+        if (option == 'w' && !strchr(argv[optind - 1], '=') && optind < argc &&
+            strpbrk(argv[optind], "smhd") && parse_duration_ms(argv[optind], &limit_ms))
+            optarg = argv[optind++];
         const char *fault = option == 1 ? take_word(&self, optarg) : take_flag(&self, option, optarg);
         if (fault)
             return edgectl_wrong_usage(fault);
@@ -459,6 +490,8 @@ int main(int argc, char **argv)
     }
     if (self.word_count == 0)
         return edgectl_wrong_usage("say what to do");
+    if (self.deadline_ms == 0 && strcmp(self.words[0], "wait") == 0)
+        (void)take_limit(&self, NULL);
     self.file = strcmp(self.words[0], "activate") == 0 ? self.words[1] : NULL;
     return run(&self);
 }

@@ -3,6 +3,7 @@
  *   edgectl.c        arguments; what runs, and changes of it
  *   edgectl_files.c  are the files what they were? verify, run, doctor
  *   edgectl_relay.c  files that leave the host
+ *   edgectl_wait.c   waiting until the agent has finished
  *   edgectl_ask.c    one request over the agent's socket */
 #pragma once
 
@@ -15,7 +16,7 @@
 
 struct json_t;
 
-enum exit { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_WRONG = 2, EXIT_SILENT = 3 };
+enum exit { EXIT_DONE = 0, EXIT_FAILED = 1, EXIT_WRONG = 2, EXIT_SILENT = 3, EXIT_UNDER_WAY = 11 };
 
 struct edgectl {
     const char *socket;
@@ -23,6 +24,7 @@ struct edgectl {
     const char *file;   /* of activate: refusals name it, since the agent doesn't know its name */
     const char *reason; /* of unlock */
     uint64_t seconds;
+    uint64_t deadline_ms;                        /* of a wait, by the monotonic clock; 0: none */
     bool all;                                    /* of uninstall, and of dead letters */
     bool repair, manifest;                       /* of doctor */
     const char *segment, *peer, *stream, *state; /* of relay ... */
@@ -38,6 +40,7 @@ struct edgectl_question {
     struct json_t *body;   /* taken over; NULL: GET, or ... */
     FILE *file;            /* ... PUT of this */
     const char *signature; /* of the file; "": it has none */
+    bool is_poll; /* it will be repeated: a missing answer isn't printed, and isn't awaited for long */
 };
 
 /** What goes wrong is printed. @param out  a new reference, on EXIT_DONE only */
@@ -55,6 +58,12 @@ bool edgectl_printed_as_json(const struct edgectl *self, const struct json_t *js
 /** Prints this, and how edgectl is used. */
 enum exit edgectl_wrong_usage(const char *what);
 
+/** @return borrowed; NULL: the host has none */
+struct json_t *edgectl_find_artifact(const struct json_t *status, const char *name);
+/** Sleeps between two looks, and shows `state` on a terminal. @return false, after a message: the time is up */
+bool edgectl_pause(const struct edgectl *self, const char *state);
+
+enum exit edgectl_wait(const struct edgectl *self);
 enum exit edgectl_relay(const struct edgectl *self);
 enum exit edgectl_verify(const struct edgectl *self);
 /** Returns only if the program can't be started, or mustn't. */

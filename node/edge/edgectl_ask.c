@@ -8,7 +8,8 @@
 #include "base/schema/schema.h"
 #include "node/edge/edgectl.h"
 
-#define REQUEST_MS 60000u
+#define REQUEST_MS      60000u
+#define POLL_REQUEST_MS 5000u
 
 static struct curl_slist *set_file(CURL *curl, const struct edgectl_question *question)
 {
@@ -36,16 +37,16 @@ static long perform(const struct edgectl *self, const struct edgectl_question *q
     char *sent = question->body ? json_dumps(question->body, JSON_COMPACT) : NULL;
     json_decref(question->body);
     snprintf(url, sizeof url, "http://edged%s", question->path);
-    CURL *curl =
-        http_call_prepare(NULL, &(struct http_call){.url = url,
-                                                    .socket = self->socket,
-                                                    .body = sent ? span_text(sent) : (struct span){0},
-                                                    .timeout_ms = REQUEST_MS,
-                                                    .answer = text});
+    CURL *curl = http_call_prepare(
+        NULL, &(struct http_call){.url = url,
+                                  .socket = self->socket,
+                                  .body = sent ? span_text(sent) : (struct span){0},
+                                  .timeout_ms = question->is_poll ? POLL_REQUEST_MS : REQUEST_MS,
+                                  .answer = text});
     struct curl_slist *headers = set_file(curl, question);
     const CURLcode result = curl_easy_perform(curl);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
-    if (result != CURLE_OK)
+    if (result != CURLE_OK && !question->is_poll)
         fprintf(
             stderr,
             "edgectl: the agent doesn't answer at %s: %s; is edged running, and may you open this socket?\n",

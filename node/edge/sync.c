@@ -430,7 +430,6 @@ static void turn(struct sync *self)
         back_off(self, &error);
     if (outcome != OUTCOME_ANSWERED)
         return;
-    note_answer(self);
     if (self->said[0])
         log_info("sync", "answered again", "url=%s", self->contact.url);
     self->said[0] = '\0';
@@ -441,6 +440,7 @@ static void turn(struct sync *self)
     take_flags(self);
     if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
         take_orders(self);
+    note_answer(self); /* after the orders, so that the agent never looks idle before it has taken them */
     if (!self->answer.hold)
         keep_seen(self, &self->answer.seen);
     else /* another node may know more */

@@ -22,6 +22,7 @@
 #include "node/http/routes_cluster.h"
 #include "node/http/routes_incidents.h"
 #include "node/http/routes_preview.h"
+#include "node/http/routes_settled.h"
 #include "node/http/stream.h"
 #include "node/requests/outcome.h"
 
@@ -250,6 +251,13 @@ static const struct route routes[] = {
      .id = "get_attention",
      .about = "What needs someone, the worst first, with a verdict and what it rests on.",
      ANSWERS(&attention_shape)},
+    {.method = "GET",
+     .path = "/v1/settled",
+     .kind = ROUTE_SCAN,
+     .view = settled_get,
+     .id = "get_settled",
+     .about = "Whether the cluster has finished all work that needs neither a person nor a timer.",
+     ANSWERS(&settled_shape)},
     {.method = "GET",
      .path = "/v1/artifacts",
      .kind = ROUTE_SCAN,

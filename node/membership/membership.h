@@ -9,7 +9,7 @@
 #pragma once
 
 #include "fsm/fsm.h"
-#include "node/membership/voters.h"
+#include "node/requests/voters.h"
 
 struct service;
 struct membership;

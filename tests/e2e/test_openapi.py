@@ -180,6 +180,7 @@ def use_rollouts(judge):
     ask("GET", "/v1/artifacts/web/undo?version=2", status=200)
     ask("GET", "/v1/artifacts?find=web", status=200)
     ask("GET", "/v1/attention", status=200)
+    ask("GET", "/v1/settled", status=200)
     ask("POST", "/v1/hosts/edge-8/sync?wait=1s", {"agent_version": "0.3.0", "artifacts": [{"name": "shop", "version": "1"}]}, 200)
     ask("GET", "/v1/restarts/shop", status=404)
     ask("POST", "/v1/restarts/shop?dry_run=true", {"reason": "r"}, 200)

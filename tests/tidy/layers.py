@@ -26,7 +26,7 @@ ROOMS = ["node", "node/offline", "node/backup", "node/split_brain", "node/member
          "node/requests", "node/audit", "node/state", "node/client", "node/security", "node/edge", "node/relay", "node/serve"]
 for place, room in enumerate(ROOMS):
     MAY_INCLUDE[room] = ["base/", "fsm/", *CONSENSUS, "node/config.h", *(f"{below}/" for below in ROOMS[place + 1:] if below not in ("node/edge", "node/relay", "node/serve"))]
-MAY_INCLUDE["node/http"] = ["base/", "fsm/", *CONSENSUS, "node/flags/", "node/evaluation/", "node/requests/service.h", "node/requests/outcome.h"]
+MAY_INCLUDE["node/http"] = ["base/", "fsm/", *CONSENSUS, "node/flags/", "node/evaluation/", "node/requests/service.h", "node/requests/outcome.h", "node/requests/voters.h"]
 MAY_INCLUDE["node/flags"] = ["base/", "fsm/", "node/evaluation/"]
 MAY_INCLUDE["node/evaluation"] = ["base/"]
 MAY_INCLUDE["node/client"] = ["base/"]

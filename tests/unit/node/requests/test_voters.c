@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "node/membership/voters.h"
+#include "node/requests/voters.h"
 
 /** One letter a member, n1 first: V a voter in contact, v one that isn't, S and s standbys likewise. */
 static struct voters members(const char *text)

@@ -1,4 +1,4 @@
-#include "node/membership/voters.h"
+#include "node/requests/voters.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,0 +1,214 @@
+/* Counters decide whether work is finished. A bounded number of hosts is read, mostly to name them. */
+#include <jansson.h>
+
+#include "fsm/attention/settled.h"
+#include "fsm/fleet/restart.h"
+#include "fsm/rollout/pending.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/plan_view.h"
+#include "fsm/rollout/wanted.h"
+
+#define LOOKS_MAX 1024u /* at hosts, for one answer */
+
+const char *const release_outcome_names[RELEASE_OUTCOME_COUNT] = {"completed", "rolled_back", "kept",
+                                                                  "failed", "superseded"};
+
+struct search {
+    struct view *view;
+    struct arena *arena;
+    const struct plan *plan;
+    const char *names[NAMES_SHOWN];
+    uint32_t count, looks;
+};
+
+/* @param name  NULL: this one doesn't match  @return whether the search continues */
+static bool note_match(struct search *self, const char *name)
+{
+    if (name != NULL && self->count < NAMES_SHOWN)
+        self->names[self->count++] = arena_printf(self->arena, "%s", name);
+    return self->count < NAMES_SHOWN && ++self->looks < LOOKS_MAX;
+}
+
+static uint64_t count_changing(struct view *view)
+{
+    return reader_meta(view_reader(view))->tally[TALLY_HOSTS_CHANGING];
+}
+
+/* --- one plan --- */
+
+static bool find_host(void *context, const struct plan_node *node)
+{
+    return note_match(context, node->node_id);
+}
+
+/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
+static bool find_interrupted_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
+    const bool matches = row != NULL && host_row_is_interrupted(row);
+    arena_done(&one);
+    return note_match(self, matches ? node->node_id : NULL);
+}
+
+static enum release_outcome judge_rollback(struct search *self, enum condition condition)
+{
+    const struct plan *plan = self->plan;
+    const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
+    if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent ||
+                          (plan->revert.state == REVERT_RUNNING && plan_exposed(plan) > 0)))
+        return RELEASE_OUTCOME_NONE;
+    if (is_unfinished || condition == RELEASE_NO_WAY_BACK)
+        return RELEASE_OUTCOME_FAILED;
+    if (condition == RELEASE_KEPT)
+        return RELEASE_OUTCOME_KEPT;
+    release_hosts(self->view, plan, NODE_SUPERSEDED, find_interrupted_host, self);
+    return self->count > 0 ? RELEASE_OUTCOME_NONE : RELEASE_OUTCOME_ROLLED_BACK;
+}
+
+/* A completed plan still makes offers: after a retry, and to hosts that were away. */
+static uint64_t count_unanswered(const struct plan *plan)
+{
+    uint64_t count = plan_sum(plan, NODE_OFFERED);
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (!plan->stages[i].forced && plan->stages[i].phase != STAGE_HALTED)
+            count += plan->stages[i].counts.state[NODE_PENDING];
+    return count;
+}
+
+static bool is_superseded(const struct search *self)
+{
+    const struct plan *plan = self->plan;
+    return plan->current + 1 == plan->stage_count && plan_exposed(plan) == 0 &&
+           plan_sum(plan, NODE_SUPERSEDED) > 0 &&
+           !version_same(plan_newest(view_reader(self->view), plan->artifact.name, self->arena),
+                         plan->plan_id);
+}
+
+static enum release_outcome judge_rollout(struct search *self)
+{
+    const struct plan *plan = self->plan;
+    if (count_unanswered(plan) > 0) {
+        release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+        if (plan->phase == PLAN_COMPLETED)
+            release_hosts(self->view, plan, NODE_PENDING, find_host, self);
+        return RELEASE_OUTCOME_NONE;
+    }
+    if (is_superseded(self))
+        return RELEASE_OUTCOME_SUPERSEDED;
+    if (plan->phase != PLAN_COMPLETED || plan_halted(plan))
+        return RELEASE_OUTCOME_NONE;
+    if (plan_sum(plan, NODE_FAILED) > 0)
+        return RELEASE_OUTCOME_FAILED;
+    return plan_exposed(plan) > 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
+}
+
+struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,
+                                      struct arena *arena)
+{
+    struct search search = {.view = view, .arena = arena, .plan = plan};
+    struct release_end end = {.outcome = RELEASE_OUTCOME_NONE};
+    uint32_t looks = LOOKS_MAX;
+    if (pending_in_plan(view_reader(view), plan))
+        return end;
+    const bool is_taken_back = plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED;
+    end.outcome = is_taken_back ? judge_rollback(&search, condition) : judge_rollout(&search);
+    end.awaited = plan_awaited_names(view, plan, &looks, arena);
+    if (end.awaited == NULL && search.count > 0)
+        end.awaited = words_names(search.names, search.count, arena);
+    return end;
+}
+
+/* --- the whole state --- */
+
+static bool find_changing_host(void *context, struct span key, struct span value)
+{
+    struct search *self = context;
+    struct host host;
+    struct arena one;
+    (void)key;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool matches = view_unpack(self->view, &host_schema, value, &one, &host) && host_is_changing(&host);
+    const bool continues = note_match(self, matches ? host.host_id : NULL);
+    arena_done(&one);
+    return continues;
+}
+
+static void list_changing_hosts(struct view *view, struct arena *arena, json_t *sentences)
+{
+    const struct store_key hosts = store_key1('h', span_of(NULL, 0));
+    const uint64_t count = count_changing(view);
+    struct search search = {.view = view, .arena = arena};
+    if (count == 0)
+        return;
+    view_scan(view, &hosts, false, find_changing_host, &search);
+    const char *joint = search.count == count ? ": " : search.count > 0 ? ", including " : "";
+    json_array_append_new(
+        sentences,
+        json_sprintf("%s %s changing%s%s", words_count(count, "host", arena), count == 1 ? "is" : "are",
+                     joint, search.count > 0 ? words_names(search.names, search.count, arena) : ""));
+}
+
+static bool is_restarting(struct view *view, const struct restart *restart)
+{
+    bool found = false;
+    for (size_t i = 0; restart->phase == RESTART_RUNNING && i < restart->turn_count && !found; i++) {
+        struct arena one;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        const struct host_artifact *row =
+            host_read_artifact(view_reader(view), restart->turns[i], restart->request.artifact, &one);
+        found = row != NULL && host_waits(row) == NULL;
+        arena_done(&one);
+    }
+    return found;
+}
+
+static bool find_restart(void *context, struct span key, struct span value)
+{
+    struct search *self = context;
+    struct restart restart;
+    (void)key;
+    arena_clear(self->arena);
+    if (view_unpack(self->view, &restart_schema, value, self->arena, &restart) &&
+        is_restarting(self->view, &restart))
+        (void)note_match(self, restart.request.artifact);
+    return self->count == 0;
+}
+
+/* Clears the arena. @return NULL: no host is restarting anything */
+static const char *find_restarting_artifact(struct view *view, struct arena *arena)
+{
+    const struct store_key restarts = restart_key("");
+    struct search search = {.view = view, .arena = arena};
+    view_scan(view, &restarts, false, find_restart, &search);
+    return search.names[0];
+}
+
+bool settled_hosts_are_busy(struct view *view)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const bool are_busy = count_changing(view) > 0 || pending_in_any_plan(view) || restart_wants_tick(view) ||
+                          find_restarting_artifact(view, &arena) != NULL;
+    arena_done(&arena);
+    return are_busy;
+}
+
+void settled_list_work(struct view *view, json_t *sentences)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    if (pending_in_any_plan(view) || restart_wants_tick(view))
+        json_array_append_new(sentences,
+                              json_string("the cluster is working out which hosts a change affects"));
+    else if (view_next_deadline_ms(view, 0) == FSM_DEADLINE_SWEEP)
+        json_array_append_new(sentences, json_string("the cluster is pruning or migrating its records"));
+    list_changing_hosts(view, &arena, sentences);
+    const char *artifact = find_restarting_artifact(view, &arena);
+    if (artifact != NULL)
+        json_array_append_new(sentences, json_sprintf("hosts are restarting %s", artifact));
+    arena_done(&arena);
+}

@@ -11,6 +11,7 @@
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/screen.h"
 #include "tools/autonomy/user_identity.h"
+#include "tools/autonomy/wait.h"
 #include "tools/autonomy/watch.h"
 
 static void prepare_output(struct cli *cli)
@@ -73,7 +74,9 @@ static enum cli_exit run(struct cli *cli)
     prepare_output(cli);
     user_identity_warn(user_identity_file(), cli->err);
     progress_init(&cli->progress, cli->err);
-    exit = cli_typed(cli, "watch") ? watch_run(cli) : cli->command->run(cli);
+    exit = cli_typed(cli, "watch") ? watch_run(cli)
+           : wait_is_asked(cli)    ? wait_after_change(cli)
+                                   : cli->command->run(cli);
     progress_wipe(&cli->progress);
     credential_warn(cli);
     return exit;

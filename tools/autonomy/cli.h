@@ -26,6 +26,10 @@ enum cli_exit {
     CLI_UNKNOWN = 5,      /* outcome unknown; repeating under the same request id is safe */
     CLI_POSSIBLE = 6,     /* of ha split-brain detect: signs of one, or somebody didn't answer */
     CLI_DETECTED = 7,     /* a split brain */
+    CLI_ROLLED_BACK = 8,  /* this and the next three end a wait */
+    CLI_HOSTS_FAILED = 9, /* some hosts didn't do it */
+    CLI_SUPERSEDED = 10,
+    CLI_UNDER_WAY = 11,   /* the time is up */
     CLI_INTERRUPTED = 130 /* by Ctrl-C or SIGTERM, before anything was changed */
 };
 
@@ -130,7 +134,9 @@ struct cli {
     bool json;        /* --output json */
     bool colour;      /* on a terminal without NO_COLOR */
     bool hinted;      /* the next step has been said */
+    bool pending;     /* a page of a list said that it may be out of date */
     struct progress progress;
+    struct wait *wait;             /* the command waits for an outcome; else NULL */
     struct watch *watch;           /* --watch is on; else NULL */
     const char *url;               /* whom to ask, whatever is set elsewhere; NULL: as usual */
     struct cluster_client *client; /* made by the first call */

@@ -40,6 +40,15 @@ const struct flag with_server_read[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("2s")
 const struct flag with_server_read_long[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("30s"), CONSISTENCY_ROW, {0}};
 const struct flag with_server_look[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("2s"), {0}};
 const struct flag with_server_look_long[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("30s"), {0}};
+/* AUTONOMY_TIMEOUT is meant for one request, so it doesn't limit a wait. */
+const struct flag with_server_wait[] = {URL_ROW,
+                                        OPERATOR_ROW,
+                                        {.name = "timeout",
+                                         .type = FLAG_DURATION,
+                                         .value = "DURATION",
+                                         .fallback = "10m",
+                                         .help = "how long to wait: 30s, 5m, 2h"},
+                                        {0}};
 const struct flag with_mcp[] = {URL_ROW,
                                 OPERATOR_ROW,
                                 {.name = "timeout",

@@ -9,7 +9,7 @@ extern const struct flag with_output_json[];
 extern const struct flag with_server_read[];
 extern const struct flag with_server_read_long[];
 extern const struct flag with_server_look[];
-extern const struct flag with_server_look_long[];
+extern const struct flag with_server_look_long[], with_server_wait[];
 extern const struct flag with_server_whole[];
 extern const struct flag with_server_write[], with_server_once[];
 extern const struct flag with_server_write_long[];

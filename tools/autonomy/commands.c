@@ -11,19 +11,20 @@
 #include "tools/autonomy/incident.h"
 #include "tools/autonomy/restarts.h"
 #include "tools/autonomy/switches.h"
+#include "tools/autonomy/wait.h"
 
 const struct command command_table[] = {
     {.path = "rollout plan create",
      .summary = "Create a plan, as a draft or published at once",
      .run = run_plan_create,
-     .sets = {with_plan_create, with_server_write, with_output_text},
+     .sets = {with_plan_create, with_wait, with_server_write, with_output_text},
      .detail = "Flags extend and override the plan in the file. Without a file and without --stage, the plan "
                "has one stage: all:100%:manual.",
      .example = "autonomy rollout plan create -f checkout-2.4.1.yaml --publish"},
     {.path = "rollout plan publish",
      .summary = "Start a draft: open its first stage",
      .run = run_plan_verb,
-     .sets = {with_plan_reason, with_server_write, with_output_text},
+     .sets = {with_plan_reason, with_wait, with_server_write, with_output_text},
      .example = "autonomy rollout plan publish --plan-id checkout-2.4.1"},
     {.path = "rollout plan list",
      .summary = "All plans and their phases",
@@ -64,7 +65,7 @@ const struct command command_table[] = {
     {.path = "rollout undo",
      .summary = "Take a bad version of an artifact back",
      .run = run_undo,
-     .sets = {with_undo, with_server_write, with_confirmed, with_output_text},
+     .sets = {with_undo, with_wait, with_server_write, with_confirmed, with_output_text},
      .positional = "ARTIFACT",
      .positional_min = 1,
      .positional_max = 1,
@@ -94,7 +95,7 @@ const struct command command_table[] = {
     {.path = "rollout recover",
      .summary = "Retry, roll back or skip a failed stage",
      .run = run_recover,
-     .sets = {with_recover, with_server_write, with_confirmed, with_output_json},
+     .sets = {with_recover, with_wait, with_server_write, with_confirmed, with_output_json},
      .needs_operator = true,
      .detail = "retry reaches hosts that left the version or gave up on it, even in a completed plan. "
                "rollback ends the plan as rolled_back; if repeated, it also removes what was put back by "
@@ -593,6 +594,7 @@ const struct command command_table[] = {
          "If a node stops, the stream continues from the next configured node, without gaps or duplicates. "
          "The command ends if no node answers for --timeout. With --output json, each record is one line.",
      .example = "autonomy events --category rollout,rollback"},
+    WAIT_COMMANDS,
     {.path = "attention",
      .summary = "What needs someone, the worst first",
      .run = run_attention,
@@ -672,6 +674,7 @@ const struct command_group command_groups[] = {
     {"alerts", "Who is told what, and what Alertmanager may halt"},
     {"rbac", "Who may do what, and how they prove who they are"},
     {"audit", "The trail of every change: query, export, verify"},
+    {"wait", "Wait until a plan or the cluster has finished"},
     {"artifact", "What hosts run: archives, and keys to sign them"},
     {"config", "Your own settings for this program"},
     {NULL, NULL},

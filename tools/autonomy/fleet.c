@@ -70,6 +70,7 @@ enum cli_exit run_fleet_list(struct cli *cli)
                 table_cell(&table, column == 0 ? member_text(cli, host, "host_id") : NULL);
     }
     table_print(&table, NOBODY);
+    pending_print(cli);
     json_decref(hosts);
     return exit;
 }
@@ -157,19 +158,21 @@ enum cli_exit run_fleet_status(struct cli *cli)
                                     : json_string_value(json_object_get(artifact, "state"));
             json_t *row = row_of(rows, artifact);
             count(row, "hosts");
+            state = strcmp(state, "pending") == 0 ? "changing" : state;
             if (strcmp(state, "changing") == 0 || strcmp(state, "failed") == 0 ||
                 strcmp(state, "silent") == 0)
                 count(row, state);
         }
     }
     if (cli->json) {
-        json_t *whole = json_pack("{s:i, s:O, s:O}", "hosts", (int)json_array_size(hosts), "artifacts", rows,
-                                  "to_adopt", unadopted);
+        json_t *whole = json_pack("{s:i, s:O, s:O, s:b}", "hosts", (int)json_array_size(hosts), "artifacts",
+                                  rows, "to_adopt", unadopted, "pending", cli->pending);
         json_print(cli, whole);
         json_decref(whole);
     } else {
         rows_print(cli, rows, names, members, explain_empty(cli, json_array_size(hosts)));
         print_unadopted(cli, unadopted);
+        pending_print(cli);
     }
     json_decref(unadopted);
     json_decref(rows);

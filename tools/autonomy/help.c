@@ -11,7 +11,8 @@
 #define EXIT_CODES                                                                                           \
     "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no server reachable, 4 not authorised, "      \
     "5 outcome unknown (with the request id; repeating under it is safe), 130 interrupted; of ha "           \
-    "split-brain detect also 6 possible or somebody silent, 7 detected."
+    "split-brain detect also 6 possible or somebody silent, 7 detected; of a wait also 8 rolled back, "      \
+    "9 failed on some hosts, 10 superseded, 11 still under way."
 #define LINE_COLUMNS     80u  /* where the terminal doesn't say */
 #define LINE_COLUMNS_MAX 100u /* a longer line is hard to read */
 
@@ -169,8 +170,8 @@ static bool is_needed_once(const char *word)
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strcmp(words[i], word) == 0)
             return true;
-    /* `fleet describe` and `top` show these, too */
-    return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0;
+    /* `fleet describe` and `top` show the first two, too; people meet the third as --wait */
+    return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0 || strcmp(word, "wait") == 0;
 }
 
 static const char *const first_aid[] = {"attention", "top", "rollout undo", "kill-switch activate"};

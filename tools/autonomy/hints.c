@@ -395,6 +395,10 @@ void hint_default(struct cli *cli, enum cli_exit exit)
                  docs_folder(&cli->arena));
         break;
     case CLI_DONE:
+    case CLI_ROLLED_BACK: /* a wait names its own next step */
+    case CLI_HOSTS_FAILED:
+    case CLI_SUPERSEDED:
+    case CLI_UNDER_WAY:
     case CLI_UNKNOWN: /* says the command to repeat */
         break;
     }

@@ -196,6 +196,12 @@ void json_print(struct cli *cli, const struct json_t *json)
     json_write(cli->out, json, cli->watch && cli->watch->lines ? JSON_COMPACT : JSON_INDENT(2));
 }
 
+void pending_print(struct cli *cli)
+{
+    if (cli->pending && !cli->json)
+        fputs("\n" PENDING_TEXT "\n", cli->out);
+}
+
 enum cli_exit answer_print(struct cli *cli, enum cli_exit exit, struct json_t *answer)
 {
     if (exit == CLI_DONE && cli->json)

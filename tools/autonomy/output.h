@@ -6,6 +6,8 @@
 
 #include "tools/autonomy/cli.h"
 
+#define PENDING_TEXT "The cluster is still working out which hosts a change affects."
+
 /** A JSON member as text: "" when it is missing or null; true, false, numbers; objects and arrays as compact
  * JSON. */
 const char *member_text(struct cli *cli, const struct json_t *object, const char *name);
@@ -32,6 +34,8 @@ const char *json_value_text(struct cli *cli, const struct json_t *json);
 /** What most commands end with: prints an answer (CLI_DONE) as asked for, lets go of it (may be NULL),
  * returns `exit`. */
 enum cli_exit answer_print(struct cli *cli, enum cli_exit exit, struct json_t *answer);
+/** Ends a text with a note if `cli->pending`. */
+void pending_print(struct cli *cli);
 /** --wave-timeout, when it was given, as the member of a rollback's body. */
 void put_wave_seconds(struct cli *cli, struct json_t *body);
 /** "1 of 3 voters is in contact, 2 are needed: bring back n1 or n3"; NULL while there is a majority.

@@ -13,6 +13,7 @@
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/plan_text.h"
 #include "tools/autonomy/table.h"
+#include "tools/autonomy/wait.h"
 
 static enum cli_exit bad_stage(struct cli *cli, const char *spec, const char *part, const char *why)
 {
@@ -451,8 +452,12 @@ enum cli_exit run_plan_create(struct cli *cli)
         exit = check_plan(cli, plan);
     if (exit == CLI_DONE)
         exit = judge_file(cli, &file);
+    if (exit == CLI_DONE && cli->wait && !cli_on(cli, "publish") &&
+        !json_is_true(json_object_get(plan, "publish")))
+        exit = cli_fail(cli, CLI_USAGE, "--wait needs --publish, because a draft reaches no host");
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", create_path(cli), plan, &answer);
+    wait_add(cli, WAIT_ROLLOUT, member_text(cli, answer, "plan_id"));
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
     else if (exit == CLI_DONE && cli_on(cli, "dry-run"))

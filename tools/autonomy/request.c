@@ -299,6 +299,7 @@ enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const c
         cli, "GET", cli_query(cli, cli_query(cli, path, "limit", limit), "cursor", *cursor), NULL, &page);
     if (exit != CLI_DONE)
         return exit;
+    cli->pending |= json_is_true(json_object_get(page, "pending"));
     json_t *items = json_is_array(page) ? page : json_object_get(page, "items");
     const char *next = json_string_value(json_object_get(page, "next_cursor"));
     *cursor =

@@ -5,6 +5,7 @@
 
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/table.h"
+#include "tools/autonomy/wait.h"
 
 #define LABEL_COLUMNS 14u
 
@@ -122,10 +123,13 @@ static enum cli_exit start_restart(struct cli *cli, const json_t *body, const js
     enum cli_exit exit = confirm(cli, effect_of(cli, trial), cli_value(cli, "artifact"));
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", restart_path(cli, ""), body, &answer);
+    wait_add(cli, WAIT_RESTART, member_text(cli, answer, "restart_id"));
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
-    fprintf(cli->out, "The cluster %s.\nFollow it: autonomy fleet restarts describe --artifact %s --watch\n",
-            effect_of(cli, trial), member_text(cli, answer, "artifact"));
+    fprintf(cli->out, "The cluster %s.\n", effect_of(cli, trial));
+    if (!cli->wait)
+        fprintf(cli->out, "Follow it: autonomy fleet restarts describe --artifact %s --watch\n",
+                member_text(cli, answer, "artifact"));
     json_decref(answer);
     return exit;
 }

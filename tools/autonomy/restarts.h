@@ -8,11 +8,11 @@
     {.path = "fleet restart", \
      .summary = "Restart an artifact's worker, a few hosts at a time", \
      .run = run_fleet_restart, \
-     .sets = {with_restart, with_server_write, with_confirmed, with_output_text}, \
+     .sets = {with_restart, with_wait, with_server_write, with_confirmed, with_output_text}, \
      .needs_operator = true, \
      .detail = "One host goes first, then --max-parallel at a time, in the order of their names. Each keeps its version, and waits " \
-               "for its window and its hold. The restart stops when a new worker doesn't run well. The command returns at once, " \
-               "and the cluster carries it out.", \
+               "for its window and its hold. The restart stops when a new worker doesn't run well. The cluster carries it out, " \
+               "and without --wait the command returns at once.", \
      .example = "autonomy fleet restart --artifact checkout --max-parallel 5 --reason \"new database password\""}, \
     {.path = "fleet restarts list", \
      .summary = "The newest restart of each artifact", \

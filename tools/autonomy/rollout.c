@@ -5,6 +5,7 @@
 #include "tools/autonomy/output.h"
 #include "tools/autonomy/plan_text.h"
 #include "tools/autonomy/table.h"
+#include "tools/autonomy/wait.h"
 #include "tools/autonomy/watch.h"
 
 /* A body of the flags that were given; members are named like the flags, with '_' for '-'. */
@@ -52,6 +53,7 @@ enum cli_exit run_plan_verb(struct cli *cli)
         if (exit != CLI_DONE)
             return exit;
     }
+    wait_add(cli, WAIT_ROLLOUT, plan_id);
     return post(cli, plan_path(cli, arena_printf(&cli->arena, "/%s", verb)), flags);
 }
 
@@ -178,6 +180,8 @@ static void print_plan(struct cli *cli, const json_t *plan)
         labels_print(cli, wave, "  ", 14, revert, sizeof revert / sizeof revert[0]);
     }
     print_nodes(cli, plan);
+    cli->pending = json_is_true(json_object_get(plan, "pending"));
+    pending_print(cli);
 }
 
 /* Nobody will touch it any more: a watch of it ends. */
@@ -186,7 +190,8 @@ static bool is_over(struct cli *cli, const json_t *plan)
     const char *phase = member_text(cli, plan, "phase");
     return (strcmp(phase, "completed") == 0 || strcmp(phase, "cancelled") == 0 ||
             strcmp(phase, "rolled_back") == 0) &&
-           strcmp(member_text(cli, json_object_get(plan, "revert"), "state"), "running") != 0;
+           strcmp(member_text(cli, json_object_get(plan, "revert"), "state"), "running") != 0 &&
+           !json_is_true(json_object_get(plan, "pending"));
 }
 
 enum cli_exit run_plan_describe(struct cli *cli)
@@ -215,7 +220,8 @@ enum cli_exit run_plan_nodes(struct cli *cli)
     if (exit == CLI_DONE && cli->json)
         json_print(cli, nodes);
     else if (exit == CLI_DONE)
-        rows_print(cli, nodes, names, members, "no hosts");
+        rows_print(cli, nodes, names, members, cli->pending ? "no hosts yet" : "no hosts");
+    pending_print(cli);
     json_decref(nodes);
     return exit;
 }
@@ -299,5 +305,6 @@ enum cli_exit run_recover(struct cli *cli)
     }
     json_t *body = body_of(cli, flags);
     put_wave_seconds(cli, body);
+    wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
     return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }

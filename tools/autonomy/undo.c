@@ -7,6 +7,7 @@
 #include "tools/autonomy/cluster_client.h"
 #include "tools/autonomy/hints.h"
 #include "tools/autonomy/output.h"
+#include "tools/autonomy/wait.h"
 
 /* Rolled back before: how far that is. Nothing is left to do but to wait, or to look at who doesn't answer. */
 static void print_progress(struct cli *cli, const json_t *plan)
@@ -19,7 +20,7 @@ static void print_progress(struct cli *cli, const json_t *plan)
     fprintf(cli->out, "Plan %s has been rolled back since %s: %s\n", member_text(cli, plan, "plan_id"),
             member_text(cli, revert, "started_at"), member_text(cli, revert, "message"));
     const bool failed = json_integer_value(json_object_get(revert, "failed")) > 0;
-    if (failed || !json_is_true(json_object_get(revert, "converged")))
+    if (!cli->wait && (failed || !json_is_true(json_object_get(revert, "converged"))))
         hint_say(cli, "see the hosts that %s: autonomy rollout plan nodes --plan-id %s --state %s",
                  failed ? "couldn't go back" : "haven't answered", member_text(cli, plan, "plan_id"),
                  failed ? "revert_failed" : "revert_offered");
@@ -42,6 +43,7 @@ static enum cli_exit roll_back(struct cli *cli, const char *plan_id, json_t **ou
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
                              "pace", cli_value(cli, "pace"));
     put_wave_seconds(cli, body);
+    wait_add(cli, WAIT_ROLLBACK, plan_id);
     const enum cli_exit exit =
         cli_call(cli, "POST", arena_printf(&cli->arena, "/v1/rollouts/%s/recover", plan_id), body, out);
     json_decref(body);
@@ -73,7 +75,7 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     json_decref(older);
     if (first != NULL)
         (void)answer_print(cli, CLI_DONE, first);
-    for (size_t i = 0; exit == CLI_DONE && !cli->json && i < json_array_size(plans); i++)
+    for (size_t i = 0; exit == CLI_DONE && !cli->json && !cli->wait && i < json_array_size(plans); i++)
         hint_say(cli, "watch the hosts go back: autonomy rollout plan describe --plan-id %s --watch",
                  json_string_value(json_array_get(plans, i)));
     return exit;
@@ -136,6 +138,7 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
     if (strcmp(member_text(cli, plan, "phase"), "rolled_back") != 0)
         return undo_plan(cli, artifact, plan);
     print_progress(cli, plan);
+    wait_add(cli, WAIT_ROLLBACK, member_text(cli, plan, "plan_id"));
     return CLI_DONE;
 }
 
@@ -198,6 +201,8 @@ static enum cli_exit print_taken_back(struct cli *cli, const json_t *undo)
             print_progress(cli, plan);
         json_decref(plan);
     }
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        wait_add(cli, WAIT_ROLLBACK, member_text(cli, json_array_get(rows, i), "plan_id"));
     if (refused[0] != '\0' && !cli->json)
         fprintf(cli->out, "Nothing else can be taken back: %s\n", refused);
     return exit;

@@ -77,17 +77,16 @@ const char *watch_path(struct cli *cli, const char *path)
 {
     struct watch *self = cli->watch;
     struct cluster_client *client = cli->client;
-    uint64_t timeout_ms = cli_duration_ms(cli, "timeout");
     bool first = !self->asked;
     self->asked = true;
     client->watches = true;
     if (first)
         self->waits = can_wait(path);
-    client->timeout_ms = timeout_ms;
+    client->timeout_ms = self->timeout_ms;
     if (!first || !self->waits || self->index == 0)
         return path;
     /* Each node's share of the time holds the whole wait. */
-    client->timeout_ms = timeout_ms + self->interval_ms * client->url_count;
+    client->timeout_ms = self->timeout_ms + self->interval_ms * client->url_count;
     return arena_printf(&cli->arena, "%s%cindex=%llu&wait=%llums", path, strchr(path, '?') ? '&' : '?',
                         (unsigned long long)self->index, (unsigned long long)self->interval_ms);
 }
@@ -113,30 +112,37 @@ static FILE *open_memory(char **text, size_t *length)
     return memory;
 }
 
-/* Runs the command once. What it needs for that doesn't stay for hours. */
+enum cli_exit watch_look(struct cli *cli, enum cli_exit (*look)(struct cli *cli))
+{
+    const struct arena outer = cli->arena;
+    arena_init(&cli->arena, CLI_MEMORY_MAX);
+    cli->watch->asked = false;
+    const enum cli_exit exit = look(cli);
+    arena_done(&cli->arena);
+    cli->arena = outer;
+    return exit;
+}
+
+/* Runs the command once, and keeps what it prints. */
 static void take_look(struct cli *cli, struct look *look)
 {
     FILE *out = cli->out, *err = cli->err;
     size_t out_bytes, err_bytes;
-    struct arena outer = cli->arena;
-    arena_init(&cli->arena, CLI_MEMORY_MAX);
     *look = (struct look){0};
     cli->columns = screen_columns(out);
     cli->out = open_memory(&look->out, &out_bytes);
     cli->err = open_memory(&look->err, &err_bytes);
     cli->hinted = false;
-    cli->watch->asked = false;
+    cli->pending = false;
     cli->watch->answers = 0;
     cli->watch->over = false;
     memset(cli->watch->digest, 0, sizeof cli->watch->digest);
-    look->exit = cli->command->run(cli);
+    look->exit = watch_look(cli, cli->command->run);
     CHECK(fclose(cli->out) == 0 && fclose(cli->err) == 0, "out of memory");
     cli->out = out;
     cli->err = err;
     if (cli->watch->answers == 0) /* a folder was read: what it says is what is printed */
         hash_once(look->out, strlen(look->out), cli->watch->digest);
-    arena_done(&cli->arena);
-    cli->arena = outer;
 }
 
 /* A server that waits says itself when to look again. */
@@ -297,7 +303,9 @@ static enum cli_exit watch_screen(struct cli *cli)
 enum cli_exit watch_run(struct cli *cli)
 {
     bool on_screen = screen_able(cli->out);
-    struct watch watch = {.interval_ms = cli_duration_ms(cli, "watch"), .lines = cli->json && !on_screen};
+    struct watch watch = {.interval_ms = cli_duration_ms(cli, "watch"),
+                          .timeout_ms = cli_duration_ms(cli, "timeout"),
+                          .lines = cli->json && !on_screen};
     if (watch.interval_ms < INTERVAL_MIN_MS || watch.interval_ms > INTERVAL_MAX_MS)
         return cli_fail(cli, CLI_USAGE, "--watch takes 200ms to 60s, not %s", cli_value(cli, "watch"));
     /* The client outlives the looks. A folder needs none. */

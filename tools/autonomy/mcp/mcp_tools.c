@@ -90,7 +90,8 @@ bool mcp_flag_is_open(const struct command *command, const struct flag *flag)
     static const char *const always[] = {
         "orchestrator-url", "operator", "timeout", "request-id", "output", "watch", "yes",
         "preview-token",    NULL};
-    static const char *const of_changes[] = {"reason", "dry-run", NULL}; /* what the pair is for */
+    static const char *const of_changes[] = {"reason", "dry-run", /* what the pair is for */
+                                             "wait", NULL};
     const struct mcp_rule *rule = mcp_rule_of(command);
     const bool changes = rule && rule->kind == MCP_CHANGES;
     return flag->type != FLAG_PATH && !is_one_of(flag->name, always) &&

@@ -1,0 +1,210 @@
+#!/usr/bin/env python3
+"""`autonomy wait`, --wait and `edgectl wait`, with real agents. After exit code 0 the effect is read once, without polling.
+
+A wait that has to run out gets a goal that can't be reached, and a wait in progress is recognised by its line on a terminal.
+"""
+import contextlib
+import http.server
+import json
+import re
+import signal
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+from edge import Archive, Host, edgectl, get, manifest
+from harness import BIN, PATIENCE_S, PEOPLE, Cluster, cli, cli_env, main, wait_for
+from network import free_port
+from terminal import Terminal
+
+LONG, SHORT = f"{int(PATIENCE_S)}s", "1ms"
+
+
+def run(cluster: Cluster, line: str, code: int = 0) -> Any:
+    done = cli(cli_env(cluster, AUTONOMY_TIMEOUT=LONG), *line.split(), check=False, timeout_s=2 * PATIENCE_S)
+    assert done.returncode == code, done
+    return done
+
+
+@contextlib.contextmanager
+def fleet(nodes: int = 1, extra: str = "") -> Iterator[tuple[Cluster, Host]]:
+    with Cluster(nodes, extra) as cluster:
+        settings: dict[str, Any] = {}
+        if cluster.security:
+            for person in PEOPLE:
+                assert cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status < 300
+            (cluster.folder / "token").write_text(re.findall(r"echo '(\S+ sha256:\S+)'", run(cluster, "fleet add web-1").stdout)[0])
+            settings["token_file"] = str(cluster.folder / "token")
+        with Host([node.url for node in cluster.nodes], **settings) as host:
+            run(cluster, "wait settled --hosts web-1")
+            yield cluster, host
+
+
+def create(host: Host, version: str, stage: str = "all:100%", **more: Any) -> str:
+    archive = Archive(host.folder, manifest("web", version, **more), mode="w")
+    return (f"rollout plan create --plan-id p{version} --artifact web --artifact-version {version} --stage {stage} "
+            f"--artifact-url file://{archive.path} --artifact-sha256 {archive.sha256}")
+
+
+def blocked_check(host: Host) -> list[str]:
+    """A check that passes once the test has created the file `go`."""
+    return ["/bin/sh", "-c", f"until test -e {host.folder}/go; do sleep 0.05; done"]
+
+
+def test_changes_return_when_the_host_has_done_them() -> None:
+    with fleet() as (cluster, host):
+        port = free_port()
+        assert "web 1 is on 1 host" in run(cluster, create(host, "1", port=port) + " --publish --wait").stdout
+        assert get(port)
+        run(cluster, create(host, "2", port=port))
+        answer = json.loads(run(cluster, f"rollout plan publish p2 --wait {LONG} --output json").stdout)
+        assert (answer["plan_id"], answer["wait"]["outcome"], host.about("web")["version"]) == ("p2", "done", "2")
+        assert "superseded" in run(cluster, "wait plan p1", 10).stderr
+
+        run(cluster, "rollout undo web --reason errors --wait")
+        assert host.about("web")["version"] == "1"
+        run(cluster, "rollout undo web --version 2 --reason repeated --wait")
+        assert json.loads(run(cluster, "wait plan p2 --output json", 8).stdout)["outcome"] == "rolled_back"
+        run(cluster, "rollout plan describe p2 --watch")
+
+        pid = host.about("web")["worker"]["pid"]
+        assert "1 restarted" in run(cluster, "fleet restart web --healthy-for 1s --reason password --wait").stdout
+        assert host.about("web")["worker"]["pid"] != pid
+        run(cluster, "fleet restart web --healthy-for 1s --reason password")
+        run(cluster, "wait settled")
+        assert json.loads(run(cluster, "fleet restarts describe web --output json").stdout)["phase"] == "completed"
+
+        with Terminal("fleet restart web --healthy-for 1h --reason password --wait".split(), cli_env(cluster, AUTONOMY_TIMEOUT=LONG)) as waiting:
+            waiting.wait_for("web-1 hasn't finished")
+            run(cluster, "fleet restarts stop web --reason enough")
+            assert waiting.end() == 9
+
+
+def test_failures_are_not_success() -> None:
+    with fleet() as (cluster, host):
+        run(cluster, create(host, "0", check=["/bin/false"]) + " --publish --wait", 9)
+        run(cluster, "rollout recover p0 rollback --reason broken --wait")
+        run(cluster, "wait settled")
+        assert "web-1" in run(cluster, create(host, "1", check=["/bin/test", "-e", f"{host.folder}/go"]) + " --publish --wait", 9).stderr
+        run(cluster, "rollout recover p1 retry --reason unchanged --wait", 9)
+        (host.folder / "go").touch()
+        run(cluster, "rollout recover p1 retry --reason fixed --wait")
+        assert host.about("web")["version"] == "1"
+        assert "still runs it" in run(cluster, "rollout recover p1 rollback --reason errors --wait", 9).stderr
+
+        run(cluster, create(host, "2", "all:100%:manual") + " --publish")
+        run(cluster, "wait settled")
+        assert "waits for approval" in run(cluster, f"wait plan p2 --timeout {SHORT}", 11).stderr
+        run(cluster, "rollout recover p2 skip_failed --reason fine --wait")
+        run(cluster, "rollout recover p2 rollback --policy keep --reason stop --wait")
+        run(cluster, "wait plan p2", 9)
+
+        run(cluster, "wait plan unknown", 1)
+        run(cluster, create(host, "3") + " --wait", 2)
+        run(cluster, create(host, "3") + " --publish --dry-run --wait", 2)
+        assert "hasn't enrolled" in run(cluster, f"wait settled --hosts web-9 --timeout {SHORT}", 11).stderr
+
+
+def test_silent_host_never_completes_a_plan() -> None:
+    with fleet(extra="fleet:\n  stale_after: 1s\n") as (cluster, host):
+        host.stop()
+        run(cluster, create(host, "1") + f" --publish --wait {SHORT}", 11)
+        assert "1 host is silent" in run(cluster, "wait settled").stdout
+        assert "web-1" in run(cluster, f"wait plan p1 --timeout {SHORT}", 11).stderr
+        run(cluster, f"wait settled --hosts web-1 --timeout {SHORT}", 11)
+        host.start()
+        run(cluster, "wait plan p1")
+
+
+def test_wait_survives_the_loss_of_the_only_node_that_it_was_given() -> None:
+    with fleet(3) as (cluster, host):
+        run(cluster, create(host, "1", check=blocked_check(host)) + " --publish")
+        leader = cluster.wait_leader()
+        env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=leader.url, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS="", HOME=str(host.folder))
+        with Terminal(["wait", "plan", "p1"], env) as plan, Terminal(["wait", "settled"], env) as settled:
+            plan.wait_for("web-1")
+            settled.wait_for("1 host is changing: web-1")
+            settled.signal(signal.SIGINT)
+            assert settled.end() == 130
+            wait_for("the members to be remembered", (host.folder / ".cache/autonomy/members").exists)
+            leader.kill()
+            (host.folder / "go").touch()
+            assert plan.end() == 0
+        assert host.about("web")["version"] == "1"
+        run(cluster, "wait settled")
+        assert "isn't ready" in run(cluster, f"wait settled --nodes {leader.name} --timeout {SHORT}", 11).stderr
+        leader.start()
+        run(cluster, "wait settled --nodes n1,n2,n3")
+
+
+def test_wait_outlasts_a_start_and_a_promotion() -> None:
+    with Cluster(1) as cluster:
+        first, second = cluster.nodes[0], cluster.grow()
+        first.stop()
+        second.kill()
+        run(cluster, f"wait settled --timeout {SHORT}", 3)
+        with Terminal(["wait", "settled", "--nodes", "n2"], cli_env(cluster)) as waiting:
+            waiting.wait_for("127.0.0.1")
+            first.start()
+            second.start()
+            assert waiting.end() == 0
+        assert [member["role"] for member in first.record()["members"]] == ["voter", "voter"]
+
+
+def test_standby_that_cannot_be_promoted_is_settled() -> None:
+    with Cluster(3) as cluster:
+        cluster.nodes[2].kill()
+        cluster.grow()
+        run(cluster, "wait settled --nodes n4")
+        run(cluster, "ha members replace n3 --with n4 --reason gone")
+
+
+def test_wait_without_a_token_is_refused() -> None:
+    with Cluster(1, secure=True) as cluster:
+        assert cli(cli_env(cluster, AUTONOMY_TOKEN=""), "wait", "settled", check=False).returncode == 4
+
+
+class OldNode(http.server.BaseHTTPRequestHandler):
+    """Answers as 0.3.0 does: there is no /v1/settled, and a plan has no outcome."""
+
+    def do_GET(self) -> None:  # pylint: disable=invalid-name
+        known = self.path.startswith("/v1/rollouts/")
+        self.send_response_only(200 if known else 404)
+        self.end_headers()
+        self.wfile.write(json.dumps({"phase": "completed"} if known else {"code": "route_not_found", "detail": "no route"}).encode())
+
+
+def test_older_node_is_never_settled() -> None:
+    with Cluster(1, secure=False) as cluster, http.server.ThreadingHTTPServer(("127.0.0.1", 0), OldNode) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        old = f"--orchestrator-url http://127.0.0.1:{server.server_address[1]}"
+        assert "can't tell" in run(cluster, f"wait settled {old}", 1).stderr
+        assert "can't tell" in run(cluster, f"wait plan p {old}", 1).stderr
+        run(cluster, f"wait settled {old},{cluster.nodes[0].url}")
+        server.shutdown()
+
+
+def test_edgectl_waits_for_the_agent() -> None:
+    with Host([]) as host:
+        archive = Archive(host.folder, manifest("web", "1", free_port(), check=blocked_check(host)))
+        assert "still working on web" in edgectl(host, "activate", "--wait", SHORT, str(archive.path), code=11)
+        edgectl(host, "wait", "settled", "--timeout", SHORT, code=11)
+        (host.folder / "go").touch()
+        edgectl(host, "wait", "settled", "--timeout", LONG)
+        assert host.about("web")["version"] == "1"
+        assert "is on version 1" in edgectl(host, "wait", "artifact", "web", "2", "--timeout", SHORT, code=11)
+        edgectl(host, "restart", "--wait", "web")
+        edgectl(host, "wait", "artifact", code=2)
+
+        host.stop()
+        edgectl(host, "wait", "settled", "--timeout", SHORT, code=3)
+        with Terminal([], {"EDGED_SOCKET": str(host.state / "ctl.sock")}, program=[BIN / "edgectl", "wait", "artifact", "web", "1"]) as waiting:
+            waiting.wait_for("the agent doesn't answer")
+            host.start()
+            assert waiting.end() == 0
+        assert json.loads(edgectl(host, "wait", "settled", "--output", "json"))["outcome"] == "done"
+    with Host([f"http://127.0.0.1:{free_port()}"]) as host:
+        assert "waiting for the cluster" in edgectl(host, "wait", "settled", "--timeout", SHORT, code=11)
+
+
+main(globals())

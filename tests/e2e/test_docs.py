@@ -26,6 +26,14 @@ COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/exam
 # With encryption a node is invited instead (test_security.py), and a host needs a token of its own (test_hosts.py).
 PLAIN = {"docs/edge.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
 
+# For pages whose reader already has a running agent.
+GIVEN_AGENT = """given_agent() {
+    (edged --config "$1" >/dev/null 2>&1 &)
+    edgectl --socket "$(sed -n 's/^state_dir: //p' "$1")/ctl.sock" wait settled
+    if grep -q ^urls: "$1"; then autonomy wait settled --hosts "$(sed -n 's/^name: //p' "$1")"; fi
+}
+"""
+
 
 def documents():
     files = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
@@ -69,7 +77,7 @@ def run_document(path):
     with Cluster(3) as cluster:
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", AUTONOMY_TIMEOUT="30s",
                    **cli_env(cluster))
-        text = curl_with_token(cluster, cli_env(cluster)) + "\n".join(script)
+        text = curl_with_token(cluster, cli_env(cluster)) + GIVEN_AGENT + "\n".join(script)
         if path.parent.name == "runbooks":
             text = in_a_checkout(text, cluster.nodes[0].data)
         (cluster.folder / "docs").symlink_to(ROOT / "docs")  # for the examples

@@ -312,21 +312,21 @@ def upgrade(where, newer):
 # --- three hosts: docs/install.md, with docs/security.md and docs/runbooks/upgrade.md before a node is taken out
 
 def blocks(page):
-    """(hosts, commands before, the block, conditions after) of each sh block that says on which hosts it runs."""
-    hosts, before, until, lines = None, [], [], None
+    """(hosts, commands before, the block) of each sh block that says on which hosts it runs."""
+    hosts, before, lines = None, [], None
     for number, line in enumerate((ROOT / "docs" / page).read_text().splitlines(), 1):
-        comment = re.match(r"<!-- (on|before|until): (.*) -->$", line)
+        comment = re.match(r"<!-- (on|before): (.*) -->$", line)
         if comment and comment[1] == "on":
             hosts = comment[2].split()
         elif comment:
-            (before if comment[1] == "before" else until).append(comment[2])
+            before.append(comment[2])
         elif line == "```sh":
             assert hosts or page != "install.md", f"{page}:{number}: on which hosts?"
             lines = []
         elif line.startswith("```") and lines is not None:
             if hosts:
-                yield hosts, before, "\n".join(lines), until
-            hosts, before, until, lines = None, [], [], None
+                yield hosts, before, "\n".join(lines)
+            hosts, before, lines = None, [], None
         elif lines is not None:
             lines.append(line)
         else:
@@ -367,22 +367,22 @@ class Writer(threading.Thread):
 def install_cluster(hosts):
     """Follows install.md up to the removal of a node. @return the rest of the page"""
     page = list(blocks("install.md"))
-    join_at = next(i for i, (_, _, block, _) in enumerate(page) if "autonomyd join" in block)
-    removal_at = next(i for i, (_, _, block, _) in enumerate(page) if "members remove" in block)
+    join_at = next(i for i, (_, _, block) in enumerate(page) if "autonomyd join" in block)
+    removal_at = next(i for i, (_, _, block) in enumerate(page) if "members remove" in block)
     assert len(page) >= 8, page
     download(hosts, page, packages()[0])
     follow(hosts, page[:join_at], at_once=True)
     invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite", "--nodes", "2").stdout.replace("\\\n", " "))[0]
-    on, before, block, until = page[join_at]
+    on, before, block = page[join_at]
     block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
     assert count == 1, block
-    follow(hosts, [(on, before, block, until)] + page[join_at + 1:removal_at], at_once=True)
+    follow(hosts, [(on, before, block)] + page[join_at + 1:removal_at], at_once=True)
     return page[removal_at:]
 
 
 def download(hosts, page, package):
     """Puts the package into the operator's home, under the name that the page uses."""
-    (name,) = set(re.findall(r"autonomy_\S+_amd64\.deb", "".join(block for _, _, block, _ in page)))
+    (name,) = set(re.findall(r"autonomy_\S+_amd64\.deb", "".join(block for _, _, block in page)))
     for host in hosts.values():
         shutil.copy(package, host.path(f"{HOME}/{name}"))
 
@@ -427,18 +427,16 @@ def three_hosts():
 def follow(hosts, page, at_once=False):
     shells = {name: Shell(host) for name, host in hosts.items()}
 
-    def on_host(name, before, block, until):
+    def on_host(name, before, block):
         for text in (*before, block):
             shells[name].run(text)
-        for condition in until:
-            shells[name].wait(condition)
 
-    for on, before, block, until in page:
+    for on, before, block in page:
         if at_once:
-            in_parallel(len(on), lambda i: on_host(on[i], before, block, until))
+            in_parallel(len(on), lambda i: on_host(on[i], before, block))
         else:
             for name in on:
-                on_host(name, before, block, until)
+                on_host(name, before, block)
 
 
 main(globals(), own_network=False)

@@ -103,6 +103,22 @@ def missing_folders():
             if f"`{folder}`" not in page and not folder.startswith(".")]
 
 
+# --- hidden waits ---
+
+def is_wait(comment):
+    """Quoted text is data, such as the script of a worker."""
+    return bool(re.search(r"(?<![\w-])(until|while|sleep|wait|--wait|--watch|--retry)\b", re.sub(r"'[^']*'|\"[^\"]*\"", "", comment)))
+
+
+def hidden_waits(paths):
+    """A reader doesn't see comments, so a page that needs a wait has to show it."""
+    assert is_wait("until: true") and is_wait("test: a; sleep 1") and not is_wait("test: echo 'sleep 1'")
+    comments = [(path, comment) for path in paths if path.suffix == ".md"
+                for comment in re.findall(r"^\s*<!-- *(\w+:.*?)-->", path.read_text(), re.M | re.S)]
+    return [f"{path.relative_to(ROOT)}: a hidden wait; show `autonomy wait` or `edgectl wait` instead: {comment[:80]}"
+            for path, comment in comments if is_wait(comment)] if comments else ["no comment was found in the documents"]
+
+
 # --- reference pages ---
 
 def settings():
@@ -143,7 +159,7 @@ def wrong_reference():
 def main():
     named, errors = wrong_names(list(tree()))
     counted, wrong = wrong_reference()
-    errors += wrong + missing_folders()
+    errors += wrong + missing_folders() + hidden_waits(tree())
     if named < 500:
         errors.append(f"only {named} names were found in documents and comments")
     for error in errors:

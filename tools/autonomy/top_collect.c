@@ -205,6 +205,8 @@ static void add_rates(struct look *self, uint32_t at, json_t *row)
     uint64_t reads =
         metric_sum(arena, answer->text, "autonomy_http_requests_total", "method=\"GET\"", route_counts);
     uint64_t changes = metric_sum(arena, answer->text, "autonomy_changes_total", "", NULL);
+    if (reads >= node->reads && reads - node->reads < node->own) /* the node has yet to count one of ours */
+        node->own = reads - node->reads;
     json_object_set_new(row, "reads_per_s", per_second(node->reads + node->own, reads, elapsed_us));
     json_object_set_new(row, "changes_per_s", per_second(node->changes, changes, elapsed_us));
     node->reads = reads;

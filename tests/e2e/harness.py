@@ -336,6 +336,10 @@ class Cluster:
             return len(seen) == 1 and len(statuses) == len(living()) and min(seen)[0] >= newest
         wait_for("equal digests on all nodes", equal)
 
+    def wait_settled(self):
+        """The barrier that users have: whatever the cluster does without a person or a timer, it has done."""
+        cli(cli_env(self), "wait", "settled", "--timeout", f"{PATIENCE_S}s", timeout_s=2 * PATIENCE_S)
+
     def client(self):
         return Client(self)
 

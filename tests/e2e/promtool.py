@@ -12,7 +12,7 @@ def promtool(*arguments, stdin=None, cwd=None):
     program = shutil.which("promtool") or (str(UNPACKED) if UNPACKED.exists() else None)
     if program is None:
         raise Skip("NOT CHECKED: no promtool; tools/test unpacks Debian's, or install the package prometheus")
-    ended = subprocess.run([program, *arguments], input=stdin, cwd=cwd, capture_output=True, text=True, timeout=60, check=False)
+    ended = subprocess.run([program, *arguments], input=stdin, cwd=cwd, capture_output=True, text=True, check=False)
     said = ended.stdout + ended.stderr
     assert ended.returncode == 0, f"promtool {' '.join(map(str, arguments))} ({ended.returncode}):\n{said}"
     return said

@@ -39,7 +39,7 @@ def test_a_demoted_member_stays_standby_until_it_is_promoted():
         run = cli(env, "ha", "members", "demote", name, "--reason", "a new disk")
         assert "Member demoted" in run.stdout, run.stdout
         assert roles(cluster)[name] == "standby"
-        time.sleep(1.5)  # promotions by themselves come within half a second
+        cluster.wait_settled()
         assert roles(cluster)[name] == "standby"
         again = leader.ask("PATCH", f"/v1/ha/members/{name}", {"role": "standby", "reason": "again"})
         assert again.status == 200 and again.json()["voters"] == 2, again
@@ -128,7 +128,7 @@ def test_a_dead_voter_is_replaced():
         size = len(dead.log())
         dead.start()  # with its old folder and its old id
         wait_for("the old id to be refused", lambda: "removed" in dead.log()[size:])
-        time.sleep(1)
+        cluster.wait_settled()
         now = roles(cluster)
         assert dead.name not in now, now
         assert not dead.status()["write_ready"], dead.status()

@@ -71,7 +71,7 @@ def schedule_job(job: Job, row: Row) -> Job:
 
 
 def make_end_to_end_job(row: Row, rows: list[Row], preset: str, secure: bool, slow: bool) -> Job:
-    variables = [f"AUTONOMY_BIN={ROOT}/build/{'release' if 'optimised' in row.marks else preset}/bin", *row.variables,
+    variables = [f"AUTONOMY_BIN={ROOT}/build/{preset}/bin", *row.variables,
                  f"AUTONOMY_DEADLINE_S={deadline_s(row)}", f"AUTONOMY_SECURITY={'on' if secure else 'off'}"]
     properties = {"ENVIRONMENT": variables + [f"LD_PRELOAD={SLOW_CALLS}"] * slow, "RESOURCE_LOCK": [] if has_namespaces() else ["ports"]}
     name = row.name.replace("e2e/", "e2e/secure_") if secure else row.name
@@ -103,7 +103,7 @@ def run_jobs(jobs: list[Job], name: str) -> Counts:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
-    at_once = 2 * len(os.sched_getaffinity(0))  # end-to-end tests wait for half of their time
+    at_once = 3 * len(os.sched_getaffinity(0))  # end-to-end tests wait for most of their time
     with subprocess.Popen(["ctest", "-j", str(at_once), "--no-tests=error"], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
         for line in ctest.stdout or ():
             if re.match(r" *\d+/\d+ Test", line):

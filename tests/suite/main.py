@@ -5,6 +5,7 @@ import random
 import re
 import sys
 import time
+import zlib
 from typing import NamedTuple
 
 import jobs
@@ -12,8 +13,9 @@ import passed
 from jobs import Counts, Job, call_shell
 from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pulled_in
 
+SEED_FOLDERS = ["base", "consensus", "fsm", "node", "tools/autonomy"]
 QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
-RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench"]
+RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench", "state_edit"]
 
 
 class Run(NamedTuple):
@@ -27,7 +29,8 @@ class Run(NamedTuple):
 
 
 PARTS = {
-    "ordinary": Run(ORDINARY, tsan=True),
+    "ordinary": Run(ORDINARY, secure="quarter", tsan=True),
+    "checked": Run(ORDINARY, only="^e2e/"),
     "secure": Run((*ORDINARY, "console", "long", "upgrades"), secure="all"),
     "slow-calls": Run((*ORDINARY, "console", "long", "chaos"), slow=True),
     **{tier: Run((tier,)) for tier in RELEASE_TIERS},
@@ -49,8 +52,14 @@ def can_be_secure(row: Row) -> bool:
 
 
 def choose_secure_rows(run: Run, chosen: list[Row], seed: int) -> list[Row]:
-    able = [row for row in chosen if can_be_secure(row)]
-    return {"none": [], "quarter": random.Random(seed).sample(able, (len(able) + 3) // 4), "all": able}[run.secure]
+    able = sorted(filter(can_be_secure, chosen), key=lambda row: random.Random(f"{seed} {row.name}").random())
+    return {"none": [], "quarter": able[:(len(able) + 3) // 4], "all": able}[run.secure]
+
+
+def choose_preset(run: Run, row: Row, secure: bool) -> str:
+    """Sanitizers multiply a test's processor time, so the ordinary run keeps them for the quick tests and the secure quarter."""
+    saves_time = run.secure == "quarter" and row.tier == "ordinary" and not secure
+    return "release" if saves_time or "optimised" in row.marks else run.preset
 
 
 def build_for(run: Run, chosen: list[Row]) -> None:
@@ -92,8 +101,10 @@ def prepare_jobs(run: Run, seed: int) -> list[Job]:
     build_for(run, chosen)
     known, secure = {**jobs.list_cmake_jobs(run.preset), **simulations}, choose_secure_rows(run, chosen, seed)
     known["tidy/lint"] = narrow_lint(known["tidy/lint"], run)
-    made = [jobs.schedule_job(known.get(row.program) or jobs.make_end_to_end_job(row, rows, run.preset, row in secure, run.slow), row)
-            for row in chosen]
+    made = []
+    for row in chosen:
+        preset = choose_preset(run, row, row in secure)
+        made.append(jobs.schedule_job(known.get(row.program) or jobs.make_end_to_end_job(row, rows, preset, row in secure, run.slow), row))
     add_fixtures(made, known)
     if run.tsan:
         threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
@@ -168,9 +179,9 @@ def parse_options() -> argparse.Namespace:
 
 
 def choose_seed() -> int:
-    """The seed follows from the committed tree, so each change meets new cases, and a run can be repeated."""
-    tree = passed.git_lines("rev-parse", "HEAD^{tree}")
-    seed = int(os.environ.get("AUTONOMY_SEED") or (int(tree[0][:7], 16) if tree else random.randrange(1 << 28)))
+    """The seed follows from the product's committed source, so each change to it meets new cases, and a corrected test meets the same."""
+    trees = passed.git_lines("rev-parse", *(f"HEAD:{folder}" for folder in SEED_FOLDERS))
+    seed = int(os.environ.get("AUTONOMY_SEED") or (zlib.crc32("".join(trees).encode()) >> 4 if trees else random.randrange(1 << 28)))
     os.environ["AUTONOMY_SEED"] = str(seed)
     return seed
 

@@ -105,7 +105,7 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
                                  row.text, "detail", row.detail, "since", json_of_time(row.since_ms), "undo",
                                  rule->undo, "failures", failures_json(view, &plan, &arena)),
                        "plan", plan.plan_id));
-        const struct release_end end = settled_judge_plan(view, &plan, row.condition, &arena);
+        const struct release_end end = settled_judge_plan(view, &plan, row.condition, now_ms, &arena);
         json_object_set_new(
             shown, "outcome",
             json_of_text(end.outcome == RELEASE_OUTCOME_NONE ? NULL : release_outcome_names[end.outcome]));

@@ -20,7 +20,7 @@ struct release_end {
 };
 /** @param condition  from release_find() */
 struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,
-                                      struct arena *arena);
+                                      uint64_t now_ms, struct arena *arena);
 
 /** Are hosts changing or restarting, or about to be told to? */
 bool settled_hosts_are_busy(struct view *view);

@@ -1,4 +1,5 @@
 /* Counters decide whether work is finished. A bounded number of hosts is read, mostly to name them. */
+#include <inttypes.h>
 #include <jansson.h>
 
 #include "fsm/attention/settled.h"
@@ -17,6 +18,7 @@ struct search {
     struct view *view;
     struct arena *arena;
     const struct plan *plan;
+    uint64_t now_ms;
     const char *names[NAMES_SHOWN];
     uint32_t count, looks;
 };
@@ -41,17 +43,37 @@ static bool find_host(void *context, const struct plan_node *node)
     return note_match(context, node->node_id);
 }
 
-/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
-static bool find_interrupted_host(void *context, const struct plan_node *node)
+static bool test_host_row(const struct search *self, const struct plan_node *node,
+                          bool (*test)(const struct host_artifact *row))
 {
-    struct search *self = context;
     struct arena one;
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
-    const bool matches = row != NULL && host_row_is_interrupted(row);
+    const bool matches = row != NULL && test(row);
     arena_done(&one);
-    return note_match(self, matches ? node->node_id : NULL);
+    return matches;
+}
+
+/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
+static bool find_interrupted_host(void *context, const struct plan_node *node)
+{
+    return note_match(context, test_host_row(context, node, host_row_is_interrupted) ? node->node_id : NULL);
+}
+
+/* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry. */
+static bool find_unproven_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    const uint64_t seconds =
+        node->stage == PLAN_STAGE_NONE ? 0 : self->plan->stages[node->stage].spec.healthy_seconds;
+    const char *name = NULL;
+    if (test_host_row(self, node, host_row_is_unhealthy))
+        name = arena_printf(self->arena, "%s (unhealthy)", node->node_id);
+    else if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
+             self->now_ms < node->activated_ms + seconds * 1000)
+        name = arena_printf(self->arena, "%s (not yet healthy for %" PRIu64 " s)", node->node_id, seconds);
+    return note_match(self, name);
 }
 
 static enum release_outcome judge_rollback(struct search *self, enum condition condition)
@@ -103,13 +125,14 @@ static enum release_outcome judge_rollout(struct search *self)
         return RELEASE_OUTCOME_NONE;
     if (plan_sum(plan, NODE_FAILED) > 0)
         return RELEASE_OUTCOME_FAILED;
-    return plan_exposed(plan) > 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
+    release_hosts(self->view, plan, NODE_ACTIVATED, find_unproven_host, self);
+    return plan_exposed(plan) > 0 && self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
 }
 
 struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,
-                                      struct arena *arena)
+                                      uint64_t now_ms, struct arena *arena)
 {
-    struct search search = {.view = view, .arena = arena, .plan = plan};
+    struct search search = {.view = view, .arena = arena, .plan = plan, .now_ms = now_ms};
     struct release_end end = {.outcome = RELEASE_OUTCOME_NONE};
     uint32_t looks = LOOKS_MAX;
     if (pending_in_plan(view_reader(view), plan))

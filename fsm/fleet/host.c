@@ -145,12 +145,16 @@ bool host_key_is(struct span key)
 
 /* --- how it is --- */
 
+bool host_row_is_unhealthy(const struct host_artifact *row)
+{
+    return host_end_of(row, &row->told) == HOST_UNWELL || row->told.on != NULL || row->told.restarts > 0;
+}
+
 enum host_health host_health_of(const struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count && host->silent_ms == 0; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        const enum host_end end = host_end_of(row, &row->told);
-        if (end == HOST_GAVE_UP || end == HOST_UNWELL || row->told.on != NULL || row->told.restarts > 0)
+        if (host_end_of(row, &row->told) == HOST_GAVE_UP || host_row_is_unhealthy(row))
             return HEALTH_UNWELL;
     }
     return host->silent_ms == 0 ? HEALTH_WELL : HEALTH_SILENT;

@@ -185,6 +185,8 @@ enum host_end {
 /** The version that it runs, well or not. NULL: none */
 const char *host_version_on(const struct host_artifact *artifact);
 enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told);
+/** Is its worker down, failing its probe, or exiting repeatedly? */
+bool host_row_is_unhealthy(const struct host_artifact *row);
 /** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */
 bool host_row_is_interrupted(const struct host_artifact *row);
 /** Is the host expected to be at work on an offer or a relay order? Not if it is silent, or waits for a window or a hold. */

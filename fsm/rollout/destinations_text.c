@@ -68,6 +68,8 @@ const char *destinations_message(struct reader reader, const struct plan *plan,
                                  const struct destinations *where, struct arena *arena)
 {
     const struct revert_progress progress = destinations_progress(reader, plan, where);
+    if (progress.state == REVERT_NO_TARGET && plan_exposed(plan) == 0 && where->staying == 0)
+        return arena_printf(arena, "no host has reported version %s so far", plan->artifact.version);
     if (progress.state == REVERT_NO_TARGET)
         return plan_revert_say_no_target(plan, where->has_agents ? progress.staying : plan_exposed(plan),
                                          arena);

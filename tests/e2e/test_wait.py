@@ -73,9 +73,11 @@ def test_changes_return_when_the_host_has_done_them() -> None:
         run(cluster, "fleet restart web --healthy-for 1s --reason password")
         run(cluster, "wait settled")
         assert json.loads(run(cluster, "fleet restarts describe web --output json").stdout)["phase"] == "completed"
+        assert "1 restarted" in run(cluster, "wait restart web").stdout
 
         with Terminal("fleet restart web --healthy-for 1h --reason password --wait".split(), cli_env(cluster, AUTONOMY_TIMEOUT=LONG)) as waiting:
             waiting.wait_for("web-1 hasn't finished")
+            run(cluster, f"wait restart web --timeout {SHORT}", 11)
             run(cluster, "fleet restarts stop web --reason enough")
             assert waiting.end() == 9
 

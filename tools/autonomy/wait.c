@@ -24,8 +24,8 @@ const struct flag with_wait[] = {
      .optional = true,
      .value = "[DURATION]",
      .fallback = "10m",
-     .help = "wait until the hosts have done it, and exit with 8 if it is rolled back, 9 if it fails, 10 if "
-             "it is superseded, or 11 after DURATION"},
+     .help = "wait until the hosts have done it, and exit with 8 if a rollout is rolled back instead, 9 if "
+             "it fails, 10 if it is superseded, or 11 after DURATION"},
     {0}};
 const struct flag with_wait_settled[] = {
     {.name = "nodes",
@@ -206,7 +206,8 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
 {
     static const char *const lists[][2] = {
         {"failed_hosts", "failed"}, {"skipped_hosts", "was skipped"}, {"current_hosts", "hasn't finished"}};
-    if (!member_is(cli, restart, "restart_id", cli->wait->current->name))
+    const char *restart_id = cli->wait->current->name; /* "": the latest */
+    if (restart_id[0] != '\0' && !member_is(cli, restart, "restart_id", restart_id))
         return note_state(cli, CLI_SUPERSEDED, "The restart was superseded by a newer one.");
     const char *text =
         arena_printf(&cli->arena, "The restart of %s is %s: %s restarted, %s failed, %s skipped.",
@@ -341,8 +342,8 @@ static json_t *report_outcome(struct cli *cli, enum cli_exit exit)
         fprintf(cli->out, "%s\n", printable(cli, text));
     if (exit != CLI_DONE)
         (void)cli_fail(cli, exit, "%s%s",
-                       exit == CLI_UNDER_WAY     ? "timed out, and the work continues: "
-                       : exit == CLI_INTERRUPTED ? "interrupted, and the work continues: "
+                       exit == CLI_UNDER_WAY     ? "timed out; nothing was cancelled: "
+                       : exit == CLI_INTERRUPTED ? "interrupted; nothing was cancelled: "
                        : exit == CLI_UNREACHABLE ? "no server answered: "
                                                  : "",
                        text);
@@ -464,4 +465,9 @@ enum cli_exit run_wait_settled(struct cli *cli)
 enum cli_exit run_wait_plan(struct cli *cli)
 {
     return run_wait(cli, WAIT_ROLLOUT, cli_value(cli, "plan-id"));
+}
+
+enum cli_exit run_wait_restart(struct cli *cli)
+{
+    return run_wait(cli, WAIT_RESTART, "");
 }

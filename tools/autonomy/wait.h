@@ -24,6 +24,7 @@ void wait_add(struct cli *cli, enum wait_goal goal, const char *name);
 
 enum cli_exit run_wait_settled(struct cli *cli);
 enum cli_exit run_wait_plan(struct cli *cli);
+enum cli_exit run_wait_restart(struct cli *cli);
 
 extern const struct flag with_wait[], with_wait_settled[];
 
@@ -43,5 +44,11 @@ extern const struct flag with_wait[], with_wait_settled[];
      .sets = {with_plan_only, with_server_wait, with_output_text}, \
      .detail = "Keeps waiting through approvals, pauses and failovers. Exit codes: 0 completed, 8 rolled back or cancelled, " \
                "9 failed on some hosts, 10 superseded, 11 still under way. Interrupting the command doesn't stop the plan.", \
-     .example = "autonomy wait plan checkout-2.4.1 --timeout 30m"}
+     .example = "autonomy wait plan checkout-2.4.1 --timeout 30m"}, \
+    {.path = "wait restart", \
+     .summary = "Wait until an artifact's latest restart has ended", \
+     .run = run_wait_restart, \
+     .sets = {with_restart_only, with_server_wait, with_output_text}, \
+     .detail = "Exit codes: 0 every host has restarted, 9 it stopped or skipped hosts, 11 still under way.", \
+     .example = "autonomy wait restart checkout --timeout 30m"}
 /* clang-format on */

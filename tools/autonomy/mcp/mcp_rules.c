@@ -135,6 +135,7 @@ const struct mcp_rule mcp_rules[] = {
     LEFT_OUT("events", "it doesn't end"),
     LEFT_OUT("wait settled", "it may take minutes; `attention` says whether work is pending"),
     LEFT_OUT("wait plan", "it may take hours; `rollout plan describe` has the outcome"),
+    LEFT_OUT("wait restart", "it may take hours; `fleet restarts describe` has the progress"),
     READS("attention"),
     LEFT_OUT("top", "it is a screen for people"),
     LEFT_OUT("mcp", "it is this server"),

@@ -21,7 +21,7 @@ static json_t *read_views(void)
     struct view *view = view_open(fleet.fixture->fsm);
     settled_list_work(view, work);
     assert_int_equal(view_plan(view, "p", &plan, &error), ERROR_OK);
-    attention_describe_plan(view, 0, plan);
+    attention_describe_plan(view, reader_meta(view_reader(view))->time_ms, plan);
     assert_int_equal(view_plan_nodes(view, "p", NULL, &page, &nodes, &error), ERROR_OK);
     assert_int_equal(view_host(view, "h1", &host, &error), ERROR_OK);
     assert_int_equal(view_hosts(view, &page, false, &hosts, &error), ERROR_OK);
@@ -142,6 +142,40 @@ static void retry_of_a_completed_plan_is_pending(void **state)
     assert_shown("plan.outcome", "superseded");
 }
 
+static void retry_of_a_completed_plan_takes_the_healthy_time(void **state)
+{
+    fleet.broken = "3";
+    publish(*state, "p", "3", NULL, "[{\"stage_id\": \"all\", \"healthy_seconds\": 15}]");
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "failed");
+    fleet.broken = NULL;
+    pass_time(*state, 1000);
+    act(*state, "p", "rollout.recover", RETRY);
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "3"), fleet.count);
+    assert_shown("plan.outcome", "null");
+    fleet_prove(&fleet);
+    assert_shown("plan.outcome", "completed");
+}
+
+static void unhealthy_host_keeps_a_completed_plan_open(void **state)
+{
+    publish(*state, "p", "3", NULL, ALL);
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "completed");
+    fleet.hosts[1].unwell = true;
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "null");
+    assert_shown("plan.awaited", "h1 (unhealthy)");
+    fleet.hosts[1].unwell = false;
+    fleet.hosts[1].restarts = 2;
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "null");
+    fleet.hosts[1].restarts = 0;
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "completed");
+}
+
 static void share_is_pending_until_it_is_counted(void **state)
 {
     publish(*state, "p", "3", NULL, "[{\"stage_id\": \"a\", \"target\": {\"percent\": 25}}]");
@@ -191,6 +225,7 @@ static void rollback_waits_for_a_host_that_was_switching(void **state)
     act(*state, "p", "rollout.recover", ROLLBACK);
     run_ticks();
     assert_shown("h1.artifacts.0.state", "changing");
+    assert_null(strstr(shown("plan.revert"), "stays on"));
     assert_shown("plan.outcome", "null");
     assert_shown("plan.awaited", "h1");
     fleet.hosts[1].unwell = false;
@@ -258,6 +293,8 @@ int main(void)
         AT_BOTH(approval_and_staged_rollback_are_pending),
         AT_BOTH(resume_is_pending),
         AT_BOTH(retry_of_a_completed_plan_is_pending),
+        AT_BOTH(retry_of_a_completed_plan_takes_the_healthy_time),
+        AT_BOTH(unhealthy_host_keeps_a_completed_plan_open),
         AT_BOTH(share_is_pending_until_it_is_counted),
         AT_BOTH(first_release_adds_a_row_to_the_host),
         AT_BOTH(new_label_is_work),

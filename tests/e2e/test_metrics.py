@@ -161,7 +161,8 @@ def test_plans_hosts_and_switches_are_counted():
         try:
             client = cluster.client()
             for plan_id, artifact in (("p", "sick"), ("q", "other")):
-                plan = {"plan_id": plan_id, "artifact": {"name": artifact, "version": "2"}, "publish": True, "stages": [stage]}
+                plan = {"plan_id": plan_id, "artifact": {"name": artifact, "version": "2"}, "publish": True,
+                        "stages": [{**stage, "target": {"nodes": [artifact]}}]}  # each host knows only the artifact of its name
                 assert client.change("POST", "/v1/rollouts", plan).status == 201
             assert client.change("POST", "/v1/rollouts/q/recover", {"strategy": "rollback", "reason": "r"}).status == 200
             assert client.change("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "r"}).status == 200

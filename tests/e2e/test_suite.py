@@ -72,9 +72,13 @@ def test_change_pulls_a_part_in_until_it_has_passed():
                 assert passed.git_lines(*words.split()) is not None, words
 
         def is_pulled_in():
-            return tiers.is_pulled_in("console", passed.changed_since_passed("console"))
+            return tiers.is_pulled_in("console", passed.changed_since_baseline("console"))
 
         write(passed.RECORD)
+        assert is_pulled_in(), "without a history, anything may have changed"
+        commit()
+        assert not is_pulled_in()
+        write("node/console/page.js")
         commit()
         assert is_pulled_in() and passed.describe_age("console") == "has never passed"
         passed.record_pass("console", passed.committed_head(), 1, 0)

@@ -31,8 +31,8 @@ class Run(NamedTuple):
 PARTS = {
     "ordinary": Run(ORDINARY, secure="quarter", tsan=True),
     "checked": Run(ORDINARY, only="^e2e/"),
-    "secure": Run((*ORDINARY, "console", "long", "upgrades"), secure="all"),
-    "slow-calls": Run((*ORDINARY, "console", "long", "chaos"), slow=True),
+    "secure": Run((*ORDINARY, "console", "interop", "long", "upgrades"), secure="all"),
+    "slow-calls": Run((*ORDINARY, "console", "interop", "long", "chaos"), slow=True),
     **{tier: Run((tier,)) for tier in RELEASE_TIERS},
     "lint": Run(ORDINARY, only="^tidy/lint$", lint_all=True),
 }
@@ -146,7 +146,7 @@ def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
     if options.slow_calls:
         return "slow-calls", Run(ORDINARY, secure="quarter", slow=True)
     print_ages()
-    pulled = [tier for tier in RELEASE_TIERS if is_pulled_in(tier, passed.changed_since_passed(tier))]
+    pulled = [tier for tier in RELEASE_TIERS if is_pulled_in(tier, passed.changed_since_baseline(tier))]
     if pulled:
         print(f"== also running {', '.join(pulled)}: no pass is recorded for these files. To record one: tools/test --release PART")
     return "ordinary", Run((*ORDINARY, *pulled), secure="quarter", tsan=not options.no_tsan)

@@ -32,6 +32,12 @@ def changed_since_passed(part: str) -> list[str] | None:
     return changed_since(row[0]) if row else None
 
 
+def changed_since_baseline(part: str) -> list[str] | None:
+    """Since its last pass or, if it has none, since the record was created."""
+    commits = read_record().get(part) or git_lines("log", "--format=%H", "--diff-filter=A", "--", RECORD)
+    return changed_since(commits[0]) if commits else None
+
+
 def committed_head() -> str | None:
     """The commit that the working tree equals, if there is one."""
     head = git_lines("rev-parse", "--short=12", "HEAD")

@@ -146,6 +146,7 @@ NAMED_ROUTES = {
     "hosts-2-list": ("GET /v1/hosts?limit=2", "", ""), "hosts-3-get": ("GET /v1/hosts/e1", "", ""),
     "hosts-3-undo": ("GET /v1/artifacts/app/undo?version=2", "", ""),
     "hosts-3-attention": ("GET /v1/attention", "", ""), "hosts-3-artifacts": ("GET /v1/artifacts?find=A&limit=1&cursor=after.a", "", ""),
+    "hosts-3-settled": ("GET /v1/settled", "", ""),
     "hosts-3-restart-1": ("POST /v1/restarts/app?dry_run=true", OPERATOR, '{"reason":"r"}'),
     "hosts-3-restart-2": ("POST /v1/restarts/app", OPERATOR, '{"reason":"r","labels":{"site":"lab"},"max_parallel":2,"healthy_seconds":5}'),
     "hosts-3-restart-3": ("POST /v1/restarts/app/stop", OPERATOR, '{"reason":"r"}'),

@@ -13,6 +13,7 @@ from tiers import ROOT, Row, function_arguments
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
+BUSY_SLOTS = 2  # of the three for each processor
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 
 
@@ -65,8 +66,9 @@ def deadline_s(row: Row) -> int:
 
 
 def schedule_job(job: Job, row: Row) -> Job:
-    """Long jobs start first."""
-    timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks}
+    """Long jobs start first. The short unit tests come last, when no waiting test is left to share a processor with."""
+    timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks,
+              "PROCESSORS": BUSY_SLOTS if row.program.startswith("unit/") and row.seconds < 10 else 1}
     return job._replace(properties={**job.properties, **timing})
 
 

@@ -109,7 +109,7 @@ def prepare_jobs(run: Run, seed: int) -> list[Job]:
     if run.tsan:
         threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
         assert threaded, "no test has the label tsan"
-        made += [job._replace(name=f"tsan/{job.name}") for job in threaded]
+        made += [job._replace(name=f"tsan/{job.name}", properties={**job.properties, "PROCESSORS": jobs.BUSY_SLOTS}) for job in threaded]
     return made
 
 

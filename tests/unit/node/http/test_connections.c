@@ -175,7 +175,7 @@ static int ask_for_flags(struct http_fixture *self)
 
 /* Goal: who takes a large answer slowly and steadily gets all of it; who takes nothing of it is cut.
  * Method: answers of 8 MB, and a server that waits for two seconds: one client takes a little all the time,
- * for longer than that, and then the rest; the other one begins only then. */
+ * for longer than that, and then the rest; the other one begins once it has been cut. */
 static void steady_readers_are_not_cut(void **state)
 {
     struct http_options options = {.threads = 1, .idle_timeout_s = 2, .write_timeout_ms = 20000};
@@ -196,6 +196,10 @@ static void steady_readers_are_not_cut(void **state)
         taken += (size_t)got;
     assert_int_equal(got, 0);
     assert_true(taken > 250 * 32000);
+    for (int waited_ms = 0; server_cut_total(self->server) == 0; waited_ms += 10) {
+        assert_true(waited_ms < 3 * PATIENCE_MS); /* its answer may still be in the making */
+        nap_ms(10);
+    }
     size_t rest = 0;
     while ((got = recv(silent, block, sizeof(block), 0)) > 0)
         rest += (size_t)got;

@@ -74,8 +74,9 @@ void outlook_of(struct relay *relay, size_t peer, struct outlook *out)
     const bool is_agent = relay->settings->peers[peer].type == RELAY_PEER_AGENT;
     const uint64_t all = out->bytes + (is_agent ? out->files * FRAME_BYTES : 0);
     const uint64_t left = all > meter.under_way ? all - meter.under_way : 0;
-    /* After a fault the reason stays until a transfer has ended well, and that may be a long one. */
-    if (meter.under_way > 0 && meter.bytes_per_second > 0)
+    /* After a fault the reason stays until a transfer has ended well, and that may be a long one.
+     * A peer that refuses this host reads the bytes before it says so: they are no progress. */
+    if (!state.denied && meter.under_way > 0 && meter.bytes_per_second > 0)
         out->why[0] = '\0';
     out->bytes_per_second = out->why[0] ? 0 : meter.bytes_per_second;
     out->seconds_left = out->bytes_per_second == 0 ? OUTLOOK_UNKNOWN : left / out->bytes_per_second + 1;

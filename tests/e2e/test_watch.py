@@ -101,7 +101,8 @@ def a_screen_outlives_the_servers(cluster, env):
         watch.wait_for("the error above the last look", lambda s: "no server answered" in s.text() and "as of" in s.text()
                        and "paused" in s.text())
         code, text = piped.end()
-        assert code == 3 and "no server answered" in text, (code, text)
+        # A request that follows the kills from node to node sees two nodes die under it, and says that instead.
+        assert code == 3 and ("no server answered" in text or "as has happened a moment before" in text), (code, text)
         for node in cluster.nodes:
             node.start()
         cluster.wait_ready()

@@ -13,7 +13,7 @@ from tiers import ROOT, Row, function_arguments
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
-BUSY_SLOTS = 2  # of the three for each processor
+BUSY_SLOTS = 2  # a whole processor
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 
 
@@ -105,7 +105,7 @@ def run_jobs(jobs: list[Job], name: str) -> Counts:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
-    at_once = 3 * len(os.sched_getaffinity(0))  # end-to-end tests wait for most of their time
+    at_once = 2 * len(os.sched_getaffinity(0))  # end-to-end tests wait for half of their time
     with subprocess.Popen(["ctest", "-j", str(at_once), "--no-tests=error"], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
         for line in ctest.stdout or ():
             if re.match(r" *\d+/\d+ Test", line):

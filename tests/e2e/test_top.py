@@ -141,6 +141,11 @@ def says_when_nobody_answers(cluster, env):
         assert top.end() == 0
 
 
+def has_all_rates(look):
+    """A node whose metrics came too late for this look, or for the one before, has no rate."""
+    return all(isinstance(member.get("reads_per_s"), (int, float)) for member in look["members"])
+
+
 def prints_elsewhere(env):
     def printed(*words):
         """Any node may be late for a look, also all of them: they have 250 ms."""
@@ -154,10 +159,9 @@ def prints_elsewhere(env):
     def three_looks():
         looks = [json.loads(line) for line in printed("--output", "json", "--count", "3").splitlines()]
         assert len(looks) in (0, 3), looks
-        return all(look["answered"] and look["write_ready"] for look in looks) and looks
+        return all(look["answered"] and look["write_ready"] and has_all_rates(look) for look in looks) and looks
 
-    looks = wait_for("three looks that everybody answers", three_looks)
-    assert all(isinstance(m["reads_per_s"], (int, float)) for look in looks for m in look["members"]), looks[0]["members"]
+    looks = wait_for("three looks with the rates of every node", three_looks)
     assert [s["name"] for s in looks[0]["kill_switches"]] == ["cart"] and looks[0]["plans"][0]["plan_id"] == "demo"
     piped = subprocess.run(f"'{BIN}/autonomy' top --count 0 --interval 100ms --output json | head -n 2", shell=True, check=True,
                            env=dict(os.environ, **env), capture_output=True, text=True, timeout=60)

@@ -115,3 +115,8 @@ target_include_directories(state_edit PRIVATE ${CMAKE_SOURCE_DIR})
 # What edged starts in tests and demonstrations.
 add_executable(sample-worker support/sample_worker.c)
 target_link_libraries(sample-worker PRIVATE autonomy_flags)
+
+# Digests of random logs; run by tools/fingerprint.
+add_executable(log_digests support/log_digests.c)
+target_link_libraries(log_digests PRIVATE autonomy_fsm autonomy_kv PkgConfig::CMOCKA)
+target_include_directories(log_digests PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})

@@ -1,0 +1,61 @@
+"""Writes the files of tools/fingerprint. Two builds that behave alike get the same bytes."""
+import json
+import pathlib
+import subprocess
+import sys
+
+from harness import BIN, Cluster
+from network import isolate
+
+SIMULATOR_SEEDS = range(1, 41)
+
+
+def output_of(program, *arguments, stdin=""):
+    text = subprocess.run([BIN / program, *arguments], input=stdin, stdout=subprocess.PIPE, text=True, check=True).stdout
+    assert text, f"{program} printed nothing"
+    return text
+
+
+def read_help():
+    pages = [output_of("autonomy", option) for option in ("--help", "--help-markdown", "--help-man")]
+    return "".join(pages + [output_of(program, "--help") for program in ("autonomyd", "edged", "edgectl")])
+
+
+def read_mcp_tools():
+    hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "fingerprint", "version": "1"}}
+    messages = [{"id": 1, "method": "initialize", "params": hello}, {"id": 2, "method": "tools/list"}]
+    answers = output_of("autonomy", "mcp", stdin="".join(json.dumps({"jsonrpc": "2.0", **message}) + "\n" for message in messages))
+    return json.dumps(json.loads(answers.splitlines()[-1])["result"]["tools"], indent=1)
+
+
+def ask_new_node(path):
+    with Cluster(1) as cluster:
+        answer = cluster.nodes[0].ask("GET", path)
+        assert answer.status == 200, answer
+        return answer
+
+
+def read_openapi():
+    return json.dumps(ask_new_node("/openapi.json").json(), indent=1, sort_keys=True)
+
+
+def read_metrics():
+    """Names, types and help texts. Values and labels differ from run to run."""
+    return "".join(line for line in ask_new_node("/metrics").body.decode().splitlines(True) if line.startswith("#"))
+
+
+def read_traces():
+    traces = [output_of("sim", "--seed", str(seed), "--minutes", "2").splitlines()[-1] for seed in SIMULATOR_SEEDS]
+    return "".join(f"seed {seed}: {trace}\n" for seed, trace in zip(SIMULATOR_SEEDS, traces))
+
+
+READERS = {"help.txt": read_help, "mcp.json": read_mcp_tools, "openapi.json": read_openapi, "metrics.txt": read_metrics,
+           "digests.txt": lambda: output_of("log_digests"), "traces.txt": read_traces}
+
+if __name__ == "__main__":
+    isolate()
+    folder = pathlib.Path(sys.argv[1])
+    folder.mkdir(parents=True, exist_ok=True)
+    for name in sys.argv[2:] or READERS:
+        print(f"writing {folder / name}", flush=True)
+        (folder / name).write_text(READERS[name]())

@@ -1,6 +1,6 @@
-# cmake -DOUTPUT=files.c -DFOLDER=node/console -P embed.cmake: the console's files as the table that node/http/console.h declares.
+# cmake -DOUTPUT=files.c -DFOLDER=node/console -P embed.cmake: the console's files as the table that node/api/console.h declares.
 file(GLOB names RELATIVE ${FOLDER} ${FOLDER}/*.html ${FOLDER}/*.css ${FOLDER}/*.js ${FOLDER}/*.svg)
-set(text "#include \"node/http/console.h\"\n\nconst struct console_file console_files[] = {\n")
+set(text "#include \"node/api/console.h\"\n\nconst struct console_file console_files[] = {\n")
 foreach(name IN LISTS names)
   file(READ ${FOLDER}/${name} digits HEX)
   file(SIZE ${FOLDER}/${name} bytes)

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "base/arena.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "consensus/confirm.h"
 #include "consensus/consensus.h"
 #include "consensus/contact.h"

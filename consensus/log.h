@@ -26,7 +26,7 @@
 #include "base/error.h"
 #include "base/histogram.h"
 #include "base/limits.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "consensus/machine.h"
 #include "consensus/wire.h"
 

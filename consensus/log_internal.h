@@ -2,7 +2,7 @@
  * disk; log_sync.c: writing; log_read.c: reading back; log_record.c: the form of everything stored. */
 #pragma once
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "base/schema/schema.h"
 #include "consensus/log.h"

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/resolver.h"
-#include "base/tls.h"
+#include "base/crypto/tls.h"
+#include "base/net/resolver.h"
 #include "consensus/wire_frame.h"
 
 #define USER_TIMEOUT_MS 1500 /* unacknowledged for so long: broken. The kernel's default is 15 minutes */

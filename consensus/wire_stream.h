@@ -30,7 +30,7 @@ struct wire_stream_events {
     void (*closed)(void *context);
 };
 
-/** Resolves, as base/resolver.h does, and connects. An address that isn't "host:port" ends
+/** Resolves, as base/net/resolver.h does, and connects. An address that isn't "host:port" ends
  * as UV_EINVAL. @param tls  NULL: in the clear */
 struct wire_stream *wire_stream_connect(uv_loop_t *loop, struct tls *tls, const char *address,
                                         uint32_t attempt, const struct wire_stream_events *events,

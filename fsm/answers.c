@@ -10,9 +10,9 @@
 #include "fsm/cluster/migration_internal.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/pending.h"
-#include "fsm/rollout/plan.h"
-#include "fsm/rollout/targets.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/rollback/targets.h"
+#include "fsm/rollout/view/pending.h"
 
 /* --- plans, read --- */
 

@@ -16,7 +16,7 @@ extern const struct schema plan_created_shape, plan_verb_shape, plan_halted_shap
 /* targets.c, rollback_view.c, rollback.c */
 extern const struct schema rollback_target_shape, rollback_targets_shape, rollback_preview_shape,
     rollback_resign_shape, rollback_done_shape;
-/* host_view.c, host_report.c; node/http/routes_hosts.c */
+/* host_view.c, host_report.c; node/api/fleet/routes_hosts.c */
 extern const struct schema host_shape, host_page_shape, host_removed_shape, host_orders_shape,
     fleet_adopted_shape, hosts_heard_shape;
 /* restart_view.c */

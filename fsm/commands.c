@@ -15,12 +15,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/credential_id.h"
+#include "base/crypto/credential_id.h"
 #include "fsm/access/roles.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host.h"
 #include "fsm/preview/preview.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 #include "fsm/trail/audit_store.h"
 
 #define ENVELOPE_HEAD_BYTES 16u

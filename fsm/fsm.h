@@ -217,7 +217,7 @@ enum error_code view_stuck(struct view *self, uint64_t threshold_ms, uint64_t no
 enum error_code view_gates(struct view *self, const char *plan_id, const char *stage_id, uint64_t now_ms,
                            struct json_t **out, struct error *error) MUST_USE;
 /* Static properties of rollback targets, without a view (offline preview): rollback_targets() in
- * fsm/rollout/targets.h. */
+ * fsm/rollout/rollback/targets.h. */
 /** What would happen to this resource now, and its preview_token. */
 enum error_code view_preview(struct view *self, const char *target, const char *resource,
                              const char *strategy, struct json_t **out, struct error *error) MUST_USE;

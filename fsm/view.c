@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/moment.h"
 

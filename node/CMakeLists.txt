@@ -1,11 +1,7 @@
-# node: autonomyd, one folder for each subject. http/ is a library of its own: it sees the node through requests/service.h only. Three files behind
+# node: autonomyd, one folder for each subject. http/ with api/ is a library of its own: it sees the node through requests/service.h only. Three files behind
 # that header need no node, and are in it.
-# What flags evaluate to: for nodes and for agents.
-file(GLOB evaluation_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/evaluation/*.c)
-add_library(autonomy_evaluation STATIC ${evaluation_sources})
-target_link_libraries(autonomy_evaluation PUBLIC autonomy_base m)
-
-file(GLOB http_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http/*.c ${CMAKE_CURRENT_SOURCE_DIR}/flags/*.c)
+file(GLOB_RECURSE http_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http/*.c ${CMAKE_CURRENT_SOURCE_DIR}/api/*.c
+  ${CMAKE_CURRENT_SOURCE_DIR}/flags/*.c)
 file(GLOB console_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/*)
 add_custom_command(OUTPUT console_files.c DEPENDS ${console_files} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=console_files.c -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
@@ -13,7 +9,7 @@ add_library(autonomy_http STATIC ${http_sources} console_files.c requests/outcom
 target_link_libraries(autonomy_http PUBLIC autonomy_evaluation autonomy_fsm autonomy_kv autonomy_detect PkgConfig::MHD)
 
 file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|flags/.*|evaluation/.*|edge/.*|relay/.*|serve/.*|main|requests/outcome|requests/voters|fleet/sync)\\.c$")
+list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|flags/.*|api/.*|main|requests/outcome|requests/voters|fleet/sync)\\.c$")
 add_library(autonomy_node STATIC ${node_sources})
 target_link_libraries(autonomy_node PUBLIC autonomy_flags autonomy_consensus autonomy_wire autonomy_fsm autonomy_kv autonomy_worker autonomy_http
   autonomy_http_call PkgConfig::UV)
@@ -31,22 +27,3 @@ endif()
 
 add_executable(autonomyd main.c)
 target_link_libraries(autonomyd PRIVATE autonomy_node)
-
-# The HTTP servers of edged.
-add_library(autonomy_serve STATIC serve/serve.c)
-target_link_libraries(autonomy_serve PUBLIC autonomy_base PkgConfig::MHD)
-
-# The relay of edged: files that leave a host, and arrive there.
-file(GLOB relay_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/relay/*.c)
-add_library(autonomy_relay STATIC ${relay_sources})
-target_link_libraries(autonomy_relay PUBLIC autonomy_kv autonomy_disk autonomy_serve autonomy_http_call Threads::Threads)
-
-# edged: the agent on every host. Nothing of the node's is in it.
-file(GLOB edge_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/edge/*.c)
-list(FILTER edge_sources EXCLUDE REGEX "/(main|edgectl[a-z_]*)\\.c$")
-add_library(autonomy_edge STATIC ${edge_sources})
-target_link_libraries(autonomy_edge PUBLIC autonomy_relay autonomy_evaluation autonomy_disk autonomy_tarball Threads::Threads)
-add_executable(edged edge/main.c)
-target_link_libraries(edged PRIVATE autonomy_edge)
-add_executable(edgectl edge/edgectl.c edge/edgectl_ask.c edge/edgectl_files.c edge/edgectl_relay.c edge/edgectl_wait.c)
-target_link_libraries(edgectl PRIVATE autonomy_http_call)

@@ -14,9 +14,9 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/document.h"
-#include "base/network.h"
-#include "base/variables.h"
+#include "base/document/document.h"
+#include "base/document/variables.h"
+#include "base/net/network.h"
 #include "node/config_rules.h"
 #include "node/config_text.h"
 

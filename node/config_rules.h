@@ -2,7 +2,7 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "base/document.h"
+#include "base/document/document.h"
 #include "node/config.h"
 
 /* What is wrong, a line each. */

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/address.h"
 #include "base/bytes.h"
+#include "base/net/address.h"
 #include "node/config.h"
 
 bool parse_bool(const char *text, uint64_t *out)

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "fsm/result.h"
 #include "node/client/client.h"
 #include "node/flags/local_switches.h"

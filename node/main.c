@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/document.h"
+#include "base/document/document.h"
 #include "base/logger.h"
-#include "base/memory_limit.h"
-#include "base/reaper.h"
+#include "base/process/memory_limit.h"
+#include "base/process/reaper.h"
 #include "base/version.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/node.h"

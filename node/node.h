@@ -4,7 +4,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "base/exit_code.h"
+#include "base/process/exit_code.h"
 #include "node/config.h"
 
 struct node;

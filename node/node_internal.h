@@ -9,9 +9,9 @@
 #include <stdatomic.h>
 #include <uv.h>
 
-#include "base/authority.h"
-#include "base/disk.h"
-#include "base/usage.h"
+#include "base/crypto/authority.h"
+#include "base/disk/disk.h"
+#include "base/process/usage.h"
 #include "node/backup/rehearsal.h"
 #include "node/damage.h"
 #include "node/http/server.h"

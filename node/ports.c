@@ -1,6 +1,6 @@
 #include "node/ports.h"
 
-#include "base/listen.h"
+#include "base/net/listen.h"
 
 /** What else may be wrong with an address is for its listener to say. */
 static enum error_code take(const char *setting, const char *address, struct listen_sockets *out,

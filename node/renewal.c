@@ -4,11 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/authority_folder.h"
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/crypto/authority_folder.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
 #include "base/logger.h"
-#include "base/path.h"
 #include "base/schema/schema.h"
 #include "node/client/client.h"
 #include "node/node_internal.h"

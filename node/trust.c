@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/tls.h"
+#include "base/crypto/tls.h"
 #include "node/membership/join.h"
 #include "node/node_internal.h"
 #include "node/security/identity.h"

@@ -3,7 +3,8 @@
 # Unit tests mirror the source folders: tests/unit/<folder>/test_<name>.c is one program and one ctest entry;
 # folders may have folders.
 # A file beside it named test_<name>.libs lists more libraries, one a line.
-set(unit_libs_base autonomy_kv autonomy_worker autonomy_resolver)
+set(unit_libs_agent autonomy_edge)
+set(unit_libs_base autonomy_evaluation autonomy_kv autonomy_worker autonomy_resolver)
 set(unit_libs_consensus autonomy_consensus)
 set(unit_libs_fsm autonomy_fsm autonomy_kv)
 set(unit_libs_node autonomy_node)
@@ -38,14 +39,8 @@ foreach(program ${programs})
   string(REGEX REPLACE "^unit/([a-z]+)/.*$" "\\1" folder ${test})
   add_executable(${target} ${program})
   set(libs ${unit_libs_${folder}})
-  if(test MATCHES "^unit/node/http/")
+  if(test MATCHES "^unit/node/(http|api)/")
     set(libs autonomy_http_support) # and no node behind it
-  elseif(test MATCHES "^unit/node/edge/")
-    set(libs autonomy_edge) # another program
-  elseif(test MATCHES "^unit/node/relay/")
-    set(libs autonomy_relay)
-  elseif(test MATCHES "^unit/node/serve/")
-    set(libs autonomy_serve)
   endif()
   string(REGEX REPLACE "\\.c$" ".libs" libs_file ${program})
   if(EXISTS ${libs_file})
@@ -76,14 +71,13 @@ add_subdirectory(fuzz)
 
 # What uses threads runs under TSan too (preset tsan): tools/test builds this target and runs the label.
 add_custom_target(tsan_tests)
-foreach(test base/test_worker base/test_wake base/test_resolver fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
+foreach(test base/process/test_worker base/process/test_wake base/net/test_resolver
+    fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
     node/http/test_connections node/http/test_waiting node/http/test_stream node/http/test_notices node/http/test_other_clients
     node/client/test_outside node/test_node)
   string(REPLACE "/" "_" name ${test})
-  if(TARGET unit_${name})
-    add_dependencies(tsan_tests unit_${name})
-    set_property(TEST unit/${test} APPEND PROPERTY LABELS tsan)
-  endif()
+  add_dependencies(tsan_tests unit_${name})
+  set_property(TEST unit/${test} APPEND PROPERTY LABELS tsan)
 endforeach()
 
 # The next build: the same sources, one level of behaviour further. Its fsm_build is found before the library's.
@@ -107,7 +101,7 @@ add_executable(fleet_bench support/fleet_bench.c)
 target_link_libraries(fleet_bench PRIVATE autonomy_fsm autonomy_kv autonomy_base PkgConfig::CMOCKA)
 target_include_directories(fleet_bench PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 
-# Changes a value behind a node's back; run by tests/e2e/test_split_brain.py.
+# Changes a value behind a node's back; run by tests/e2e/cluster/test_split_brain.py.
 add_executable(state_edit support/state_edit.c)
 target_link_libraries(state_edit PRIVATE autonomy_fsm autonomy_kv)
 target_include_directories(state_edit PRIVATE ${CMAKE_SOURCE_DIR})

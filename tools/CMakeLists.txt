@@ -1,6 +1,5 @@
 # tools: the operator's command line. It speaks HTTP; from the project it links only what reads audit folders offline.
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/autonomy/*.c
-  ${CMAKE_CURRENT_SOURCE_DIR}/autonomy/mcp/*.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/autonomy/*.c)
 list(FILTER sources EXCLUDE REGEX "/main\\.c$")
 add_library(autonomy_cli STATIC ${sources})
 target_link_libraries(autonomy_cli PUBLIC autonomy_fsm autonomy_disk autonomy_tarball autonomy_http_call m)

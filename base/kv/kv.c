@@ -26,7 +26,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv_options.h"
 #include "base/kv/kv_wal.h"
 #include "base/kv/kv_writes.h"

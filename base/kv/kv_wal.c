@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/disk.h"
-#include "base/file.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "base/hash.h"
 
 #define BLOCK_BYTES    32768u

@@ -5,9 +5,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema_internal.h"
-#include "base/spelling.h"
+#include "base/schema/spelling.h"
 
 /* --- text -> JSON
  * ------------------------------------------------------------------------------------------------- */

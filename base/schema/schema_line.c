@@ -15,7 +15,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/json_line.h"
+#include "base/schema/json_line.h"
 #include "base/schema/schema_internal.h"
 #include "base/schema/value_line.h"
 

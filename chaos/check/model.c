@@ -52,7 +52,7 @@ static enum model_step flag_set(const struct model_op *op, struct model_state *s
     return STEP_CHANGED;
 }
 
-/* --- plans: the table of fsm/rollout/plan_table.c, for a plan whose only gate is manual and that no node activates
+/* --- plans: the table of fsm/rollout/record/plan_table.c, for a plan whose only gate is manual and that no node activates
  * --- */
 
 struct plan_way {

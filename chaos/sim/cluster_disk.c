@@ -1,7 +1,7 @@
 #include "chaos/sim/cluster_disk.h"
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "chaos/sim/fake_disk.h"
 #include "chaos/sim/fake_worker.h"
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "chaos/sim/fake_disk_internal.h"
 
@@ -388,7 +388,7 @@ bool fake_disk_is_damaged(const char *path)
     return store && fake_table_is_damaged(&store->live);
 }
 
-/* --- base/disk.h
+/* --- base/disk/disk.h
  * ---------------------------------------------------------------------------------------------------- */
 
 static struct small_file *file_get(const char *path, bool make)

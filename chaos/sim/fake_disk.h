@@ -1,4 +1,4 @@
-/* base/disk.h and base/kv/kv.h in memory: stores and small files that survive being closed and opened, keyed by
+/* base/disk/disk.h and base/kv/kv.h in memory: stores and small files that survive being closed and opened, keyed by
  * their path.
  *
  * A store has a synced part and batches that were written after it. A crash loses those, or all but the

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "base/kv/kv_writes.h"
 #include "chaos/sim/fake_disk_internal.h"

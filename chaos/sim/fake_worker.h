@@ -1,11 +1,11 @@
-/* base/worker.h on one thread: jobs wait until the test lets them run, in virtual time or by number. */
+/* base/process/worker.h on one thread: jobs wait until the test lets them run, in virtual time or by number. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 
 /** From now on each job takes 0 .. `duration_max_ms` of this clock's time, drawn from `seed`; its work is
  * done somewhere within, its end is told at the end: a crash in between leaves what was written and told to

@@ -6,7 +6,7 @@
 
 #include "chaos/sim/fleet_internal.h"
 #include "chaos/sim/mutants.h"
-#include "fsm/rollout/seat.h"
+#include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
 
 bool fleet_plan(struct sim *self, uint64_t number, struct arena *arena, struct plan *out)

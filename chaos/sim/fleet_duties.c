@@ -8,9 +8,9 @@
 #include "chaos/sim/commands.h"
 #include "chaos/sim/fleet_internal.h"
 #include "chaos/sim/operator.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/plan_share.h"
 #include "fsm/view.h"
 
 #define DUTY_MS    250u

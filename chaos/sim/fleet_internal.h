@@ -2,7 +2,7 @@
 #pragma once
 
 #include "chaos/sim/sim_internal.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 #define FLEET_ARENA (16u << 20)
 

@@ -1,10 +1,10 @@
-/* Planted mistakes in what hosts should run (fsm/rollout/wanted.c) and in how they follow it (plan_follow.c): the linker
+/* Planted mistakes in what hosts should run (fsm/rollout/wanted/wanted.c) and in how they follow it (plan_follow.c): the linker
  * leads calls of these functions here, so all nodes and the reference make the same mistake. */
 #include <string.h>
 
 #include "base/arena.h"
 #include "chaos/sim/mutants.h"
-#include "fsm/rollout/seat.h"
+#include "fsm/rollout/wanted/seat.h"
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker looks for these names */
 struct wanted __real_wanted_version(const struct wanted_plan *plans, size_t plan_count,

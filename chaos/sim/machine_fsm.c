@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "chaos/sim/commands.h"
 #include "chaos/sim/mutants.h"

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/event_frames.h"
+#include "base/net/event_frames.h"
 #include "chaos/workload/objects.h"
 #include "chaos/workload/record.h"
 

@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/credential_id.h"
+#include "base/crypto/credential_id.h"
 #include "fsm/apply.h"
 #include "fsm/view.h"
 

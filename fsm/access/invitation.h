@@ -1,6 +1,6 @@
 /* Invitations: which nodes have used one, and which ones were ended.
  *
- * Any node makes an invitation without the log: it is a permit of the authority (base/authority.h) whose holder
+ * Any node makes an invitation without the log: it is a permit of the authority (base/crypto/authority.h) whose holder
  * states its terms. The state learns of it when it is used. It carries the series that was current when it was made,
  * and ending all invitations begins another series, so no two clocks are compared for that. */
 #pragma once
@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/authority.h"
+#include "base/crypto/authority.h"
 #include "fsm/view.h"
 
 #define LEVEL_INVITATIONS   3u

@@ -10,9 +10,9 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/incident/incident.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/rollback.h"
+#include "fsm/rollout/rollback/rollback.h"
 
 #define NO_PART "this is neither a rollout nor a flag"
 

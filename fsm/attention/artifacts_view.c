@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/view/pending.h"
 
 #define VERSIONS_MAX 32u /* of one artifact that are told apart */
 #define CURSOR_HEAD  "after."

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/settled.h"

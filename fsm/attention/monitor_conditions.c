@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/trail/audit.h"
 

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
-#include "fsm/rollout/destinations.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/wanted.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 #define WAITS_BYTES 1024u
 #define SAMPLE_MAX  64u /* failed hosts that are looked at for one to quote */

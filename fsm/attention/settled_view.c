@@ -4,10 +4,10 @@
 
 #include "fsm/attention/settled.h"
 #include "fsm/fleet/restart.h"
-#include "fsm/rollout/pending.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/plan_view.h"
-#include "fsm/rollout/wanted.h"
+#include "fsm/rollout/view/pending.h"
+#include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 #define LOOKS_MAX 1024u /* at hosts, for one answer */
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/view.h"
 

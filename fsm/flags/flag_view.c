@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
 

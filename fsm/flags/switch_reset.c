@@ -8,7 +8,7 @@
 #include "base/person.h"
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 
 #define HEALTHY_MS     900000u  /* before a reset */
 #define ASKED_HOLDS_MS 1800000u /* until it is approved */

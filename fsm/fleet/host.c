@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 const char *const host_action_names[HOST_ACTION_COUNT] = {"activate", "revert"};
 const char *const host_health_names[HEALTH_COUNT] = {"well", "unwell", "silent"};

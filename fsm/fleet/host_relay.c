@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 #define SEGMENT_DIGITS_MIN 8u
 #define SEGMENT_DIGITS_MAX 64u

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/rollout/targets.h"
+#include "fsm/rollout/rollback/targets.h"
 
 #define TARGET_ARENA_BYTES 4096u
 

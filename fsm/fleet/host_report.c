@@ -6,7 +6,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 bool host_labels_same(const struct host *host, const struct host_report *report)
 {

@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 #define WHY_BYTES_MAX                                                                                        \
     (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)

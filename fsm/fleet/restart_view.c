@@ -2,12 +2,12 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 

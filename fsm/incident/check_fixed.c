@@ -1,8 +1,8 @@
 /* `fixed`: for each attached plan, a later plan of its artifact has brought another version past its monitor. */
 #include "fsm/incident/inquiry.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/wanted.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 /* Versions have no order: one is old if the bad plan, or one before it, names it. */
 struct past {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fsm/incident/inquiry.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/trail/audit_store.h"
 

@@ -4,7 +4,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/incident/inquiry.h"
 #include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/wanted.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 /* --- plans --- */
 

@@ -2,7 +2,7 @@
 #include <jansson.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/apply.h"
 #include "fsm/incident/checks.h"

@@ -3,7 +3,7 @@
 
 #include "fsm/fleet/host.h"
 #include "fsm/incident/checks.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 struct inquiry {
     struct reader reader;

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/incident/incident.h"
 #include "fsm/trail/audit_store.h"

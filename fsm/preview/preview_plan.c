@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "fsm/preview/preview_internal.h"
-#include "fsm/rollout/destinations.h"
-#include "fsm/rollout/plan_share.h"
-#include "fsm/rollout/rollback.h"
+#include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/wanted/destinations.h"
 
 #define NO_EVENT EVENT_COUNT
 

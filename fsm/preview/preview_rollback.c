@@ -3,8 +3,8 @@
  *
  * The plan's counters say how many hosts run its version. Where they go is asked host by host, until UNDO_LOOKS_MAX. */
 #include "fsm/preview/preview_internal.h"
-#include "fsm/rollout/destinations.h"
-#include "fsm/rollout/seat.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/seat.h"
 
 #define DESTINATIONS_NAMED_MAX 4u
 

@@ -1,9 +1,9 @@
-/* What the files of the plan machine share. Others include fsm/rollout/plan.h. */
+/* What the files of the plan machine share. Others include fsm/rollout/record/plan.h. */
 #pragma once
 
 #include "fsm/apply.h"
-#include "fsm/rollout/plan.h"
-#include "fsm/rollout/plan_table.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/view.h"
 
 /* --- plan_store.c: keys, loading, saving --- */

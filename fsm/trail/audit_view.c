@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 
 #define BUILT_IN_SWITCH "DISABLE_NEW" /* the one that the runbook's log is about */
 #define BY_ITSELF       "system"      /* the actor of what the cluster does without a person */

@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/spelling.h"
+#include "base/schema/spelling.h"
 
 #define WHY     "[: {reason}]"
 #define PLAN    "Plan {plan}"

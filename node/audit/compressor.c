@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "node/audit/segments.h"
 #include "node/config.h"
 

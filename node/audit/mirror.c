@@ -9,11 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/archive/gzip.h"
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/file.h"
-#include "base/gzip.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "base/logger.h"
 #include "node/audit/segments.h"
 

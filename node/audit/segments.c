@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/archive/gzip.h"
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/gzip.h"
+#include "base/disk/disk.h"
 
 #define SEQ_PREFIX "{\"seq\":"
 #define END_BYTES  (256u * 1024u) /* of a segment: more than its last line takes */

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
 #include "base/logger.h"
-#include "base/path.h"
 #include "consensus/consensus.h"
 #include "fsm/fsm.h"
 #include "node/backup/restore.h"

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "node/backup/jobs.h"
 #include "node/backup/restore.h"
 #include "node/requests/internal.h"

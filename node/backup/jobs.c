@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/logger.h"
-#include "base/refusal.h"
-#include "base/worker.h"
+#include "base/net/refusal.h"
+#include "base/process/worker.h"
 #include "fsm/result.h"
 #include "node/backup/access_today.h"
 #include "node/backup/files.h"

@@ -12,10 +12,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/logger.h"
+#include "base/process/worker.h"
 #include "base/version.h"
-#include "base/worker.h"
 #include "fsm/cluster/migration.h"
 #include "fsm/request.h"
 #include "node/requests/change.h"

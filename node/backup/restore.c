@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "fsm/fsm.h"
 #include "node/backup/access_today.h"
 #include "node/backup/files.h"

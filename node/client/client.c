@@ -7,7 +7,7 @@
 #include <uv.h>
 
 #include "base/check.h"
-#include "base/resolver.h"
+#include "base/net/resolver.h"
 #include "node/client/locate.h"
 #include "node/client/secure.h"
 

@@ -3,10 +3,10 @@
 #include <curl/curl.h>
 #include <stdio.h>
 
-#include "base/address.h"
 #include "base/check.h"
 #include "base/limits.h"
-#include "base/resolver.h"
+#include "base/net/address.h"
+#include "base/net/resolver.h"
 
 #define ENTRY_BYTES (ADDRESS_BYTES_MAX + RESOLVER_ADDRESSES_MAX * (RESOLVER_TEXT_BYTES + 1u))
 

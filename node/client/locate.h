@@ -1,4 +1,4 @@
-/* Tells libcurl where the host of a URL is (base/resolver.h), so that it never looks a name up itself. If it
+/* Tells libcurl where the host of a URL is (base/net/resolver.h), so that it never looks a name up itself. If it
  * did, the end of such a request would wait for the thread that looks, and the loop, a stop or a deadline
  * with it.
  *

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/http_call.h"
-#include "base/resolver.h"
+#include "base/net/http_call.h"
+#include "base/net/resolver.h"
 #include "node/client/locate.h"
 
 #define IDLE_MS 1000 /* without anything to do; a new request wakes the thread */

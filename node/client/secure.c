@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/tls.h"
+#include "base/crypto/tls.h"
 
 /* --- kept connections that are dead --- */
 

@@ -1,13 +1,13 @@
 /* What libcurl needs to talk to other nodes with `security: on`.
  *
- * libcurl itself would look at dates and host names, which don't count between nodes (base/tls.h). So the
+ * libcurl itself would look at dates and host names, which don't count between nodes (base/crypto/tls.h). So the
  * other end is asked who it is here: after the handshake, and before anything of the request leaves. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/http_call.h"
+#include "base/net/http_call.h"
 
 struct tls;
 

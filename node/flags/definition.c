@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/evaluation/flag_file.h"
+#include "base/evaluation/logic.h"
+#include "base/evaluation/rule.h"
+#include "base/evaluation/snapshot.h"
 #include "base/limits.h"
 #include "fsm/flags/flag.h"
-#include "node/evaluation/flag_file.h"
-#include "node/evaluation/logic.h"
-#include "node/evaluation/rule.h"
-#include "node/evaluation/snapshot.h"
 
 #define FAULT_TEXT_MAX 400u /* of the error's message: the rest is counted */
 

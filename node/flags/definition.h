@@ -25,5 +25,5 @@ enum error_code definitions_read(const struct json_t *file, struct json_t **out,
  * @param flags  takes the definitions; one without becomes two variants, `default` and `safe` */
 struct json_t *definitions_file(const struct json_t *flags);
 /** Gives all flags, built-in ones too, definitions as they are in force: what was set or is under a kill switch is so for
- * everybody. See node/evaluation/flag_file.h. @param snapshot  knows the kill switches */
+ * everybody. See base/evaluation/flag_file.h. @param snapshot  knows the kill switches */
 void definitions_in_force(struct json_t *flags, const struct flag_snapshot *snapshot);

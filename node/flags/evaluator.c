@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/evaluation/snapshot.h"
 #include "base/hash.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/trail/audit.h"
 #include "fsm/view.h"
-#include "node/evaluation/snapshot.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 

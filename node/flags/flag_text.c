@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/evaluation/flag_file.h"
+#include "base/evaluation/rule.h"
+#include "base/evaluation/snapshot.h"
 #include "base/logger.h"
-#include "node/evaluation/flag_file.h"
-#include "node/evaluation/rule.h"
-#include "node/evaluation/snapshot.h"
+#include "base/schema/json_text.h"
 #include "node/flags/definition.h"
 
 #define MEMBER_DEPTH  3u    /* objects around a member of a flag, in the file */

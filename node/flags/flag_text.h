@@ -1,4 +1,4 @@
-/* The flags as hosts get them (node/evaluation/flag_file.h), in two files that no flag can keep from them:
+/* The flags as hosts get them (base/evaluation/flag_file.h), in two files that no flag can keep from them:
  *
  *   all     as they are in force. A flag that hosts couldn't read, or for which there is no room, is left out, and the file
  *           says so; one under a kill switch never is.

@@ -9,7 +9,7 @@
 #include "base/link.h"
 #include "base/logger.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/batch.h"
 #include "node/fleet/sync.h"

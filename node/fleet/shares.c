@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "fsm/rollout/plan_share.h"
+#include "fsm/rollout/commands/plan_share.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 

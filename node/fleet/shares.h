@@ -1,5 +1,5 @@
 /* Counts hosts for plans whose open stage is a share of them, while this node leads: some at a time, so that the loop goes on.
- * What is found is proposed (fsm/rollout/plan_share.h).
+ * What is found is proposed (fsm/rollout/commands/plan_share.h).
  *
  * Threads: the loop thread. */
 #pragma once

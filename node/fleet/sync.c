@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crypto/signature.h"
 #include "base/hash.h"
-#include "base/signature.h"
 #include "fsm/fleet/host.h"
 #include "fsm/result.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"

@@ -1,4 +1,4 @@
-/* What a host is answered, which asks what it should run: the other end of edge/sync.c.
+/* What a host is answered, which asks what it should run: the other end of agent/sync/sync.c.
  *
  * One request has all that a host says, and its answer all that it should change. What the state has for the host is
  * looked up; the loop hears the host (hosts.c), and keeps the request until that may have changed; then it is looked up

@@ -5,12 +5,12 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/authority.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 #include "base/hash.h"
 #include "base/person.h"
-#include "base/tls.h"
 #include "fsm/access/credential.h"
 #include "fsm/access/roles.h"
 #include "node/http/problem.h"

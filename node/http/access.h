@@ -6,7 +6,7 @@
 
 #include <stdbool.h>
 
-#include "base/authority.h"
+#include "base/crypto/authority.h"
 #include "fsm/access/credential.h"
 
 struct http_server;

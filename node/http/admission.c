@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
-#include "base/network.h"
+#include "base/net/network.h"
 #include "node/http/seldom.h"
 
 #define BUCKETS 1024u

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 #include "fsm/trail/audit_view.h"
 #include "fsm/trail/changes_view.h"
 #include "fsm/view.h"

@@ -5,17 +5,17 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json_line.h"
+#include "base/schema/json_line.h"
 #include "base/schema/schema.h"
 #include "base/schema/value_line.h"
 #include "fsm/result.h"
 #include "fsm/view.h"
+#include "node/api/routes.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/lane.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
-#include "node/http/routes.h"
 
 #define JUDGE_MS 2000u /* between two looks at whether somebody who waits still may */
 

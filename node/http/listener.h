@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 
 #include "base/error.h"
-#include "base/listen.h"
+#include "base/net/listen.h"
 
 struct listener;
 

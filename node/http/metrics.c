@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 enum read {
     READ_WRITE, /* by the row's function */

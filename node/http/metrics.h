@@ -11,7 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/histogram.h"
-#include "base/usage.h"
+#include "base/process/usage.h"
 #include "node/requests/service.h"
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/address.h"
+#include "base/net/address.h"
 
 static bool is_address(const char *host)
 {

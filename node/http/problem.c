@@ -9,7 +9,7 @@
 #include "base/logger.h"
 #include "fsm/flags/flag.h"
 #include "fsm/result.h"
-#include "node/http/answers.h"
+#include "node/api/answers.h"
 #include "node/http/seldom.h"
 #include "node/http/status.h"
 #include "node/http/stream.h"

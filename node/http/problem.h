@@ -1,11 +1,11 @@
-/* Errors as application/problem+json (RFC 9457); base/refusal.h has their statuses.
+/* Errors as application/problem+json (RFC 9457); base/net/refusal.h has their statuses.
  *
  * Threads: the one that has the request (request.h); problem_code_at() any. */
 #pragma once
 
 #include <stdint.h>
 
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "node/http/request.h"
 
 /** Answers a problem.

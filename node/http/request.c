@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/json_line.h"
+#include "base/schema/json_line.h"
 #include "base/schema/schema.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"

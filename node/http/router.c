@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/evaluation/ofrep.h"
 #include "fsm/view.h"
-#include "node/evaluation/ofrep.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"

@@ -20,11 +20,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/authority.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 #include "base/logger.h"
-#include "base/tls.h"
+#include "node/api/attention/routes_attention.h"
+#include "node/api/openapi.h"
 #include "node/flags/evaluator.h"
 #include "node/http/access.h"
 #include "node/http/admission.h"
@@ -33,11 +35,9 @@
 #include "node/http/headers.h"
 #include "node/http/lane.h"
 #include "node/http/listener.h"
-#include "node/http/openapi.h"
 #include "node/http/problem.h"
 #include "node/http/request.h"
 #include "node/http/router.h"
-#include "node/http/routes_attention.h"
 #include "node/http/server_internal.h"
 #include "node/http/stream.h"
 #include "node/http/target.h"
@@ -541,7 +541,7 @@ static void widen_descriptors(const struct http_server *self, int any)
         close(last);
 }
 
-/* libmicrohttpd wants some certificate; each session gets its own (base/tls.h). */
+/* libmicrohttpd wants some certificate; each session gets its own (base/crypto/tls.h). */
 static int no_certificate(void)
 {
     return -1;

@@ -7,8 +7,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "node/api/cluster/routes_cluster.h"
 #include "node/http/flow.h"
-#include "node/http/routes_cluster.h"
 #include "node/http/status.h"
 #include "node/http/stream_internal.h"
 

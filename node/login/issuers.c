@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/jwt.h"
-#include "base/jwt_discovery.h"
+#include "base/crypto/jwt.h"
+#include "base/crypto/jwt_discovery.h"
 #include "base/logger.h"
 #include "fsm/access/issuer.h"
 #include "fsm/view.h"

@@ -1,4 +1,4 @@
-/* The room of logins: what this node asks of issuers. It judges no JWT; HTTP's threads do (http/routes_login.c).
+/* The room of logins: what this node asks of issuers. It judges no JWT; HTTP's threads do (api/access/routes_login.c).
  *
  * An issuer's keys are fetched at the first login that needs them, then hourly, and when a login doubts them. They
  * are never written to disk.

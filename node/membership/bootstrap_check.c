@@ -9,10 +9,10 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/file.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/disk/path.h"
 #include "base/logger.h"
-#include "base/path.h"
 #include "node/client/client.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"

@@ -18,7 +18,7 @@
 #include "base/logger.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/result.h"
-#include "fsm/rollout/targets.h"
+#include "fsm/rollout/rollback/targets.h"
 #include "node/membership/leader.h"
 #include "node/membership/open_action.h"
 #include "node/requests/change.h"

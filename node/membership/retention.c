@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "fsm/result.h"
 #include "fsm/trail/expiry_view.h"
 #include "node/requests/change.h"

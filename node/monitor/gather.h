@@ -3,7 +3,7 @@
  * Threads: the loop thread. */
 #pragma once
 
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "node/monitor/readings.h"
 
 struct gathering {

@@ -9,7 +9,7 @@
 #include "base/logger.h"
 #include "fsm/flags/flag.h"
 #include "fsm/result.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "node/client/client.h"
 #include "node/monitor/gather.h"
 #include "node/monitor/watched.h"

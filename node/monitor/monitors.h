@@ -1,7 +1,7 @@
 /* The room of the health monitors: hears what hosts count, and lets the state decide about it.
  *
  * Every node takes readings and keeps the newest of each host. While another node leads, it sends them on to
- * that one, all of them again to a new leader. The leader looks in the state for what is due (fsm/rollout/monitor.h),
+ * that one, all of them again to a new leader. The leader looks in the state for what is due (fsm/rollout/monitor/monitor.h),
  * begins watches, subtracts, sums, and proposes one monitor.check at a time. Nothing that a host says is in the log.
  *
  * A check waits for a reading that is newer than those of the last one. A host that has said nothing for two
@@ -11,7 +11,7 @@
 #pragma once
 
 #include "base/error.h"
-#include "fsm/rollout/monitor_reading.h"
+#include "fsm/rollout/health/monitor_reading.h"
 
 struct monitors;
 struct operation;

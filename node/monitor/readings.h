@@ -4,7 +4,7 @@
  * Threads: the loop thread. */
 #pragma once
 
-#include "fsm/rollout/monitor_reading.h"
+#include "fsm/rollout/health/monitor_reading.h"
 
 #define READINGS_MAX     20000u  /* hosts times artifacts; the next new one is ignored */
 #define READINGS_KEEP_MS 600000u /* one that wasn't heard of for so long goes */

@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "fsm/rollout/monitor.h"
+#include "fsm/rollout/monitor/monitor.h"
 
 #define TEXTS_BYTES (64u << 20)
 

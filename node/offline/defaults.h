@@ -2,7 +2,7 @@
  * environment. An empty value counts as absent, because that is what a shell makes of an unset variable. */
 #pragma once
 
-#include "base/package_paths.h"
+#include "base/disk/package_paths.h"
 
 /** The lines that describe the defaults in a command's help. */
 #define DEFAULTS_CONFIG_HELP "  --config FILE    default: AUTONOMY_CONFIG_FILE, or " PACKAGE_CONFIG_FILE "\n"

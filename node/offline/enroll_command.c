@@ -11,13 +11,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/authority_folder.h"
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/exit_code.h"
-#include "base/file.h"
-#include "base/package_paths.h"
-#include "base/path.h"
+#include "base/crypto/authority_folder.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/disk/package_paths.h"
+#include "base/disk/path.h"
+#include "base/process/exit_code.h"
 #include "base/schema/schema.h"
 #include "node/config.h"
 #include "node/membership/bootstrap_check.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/exit_code.h"
+#include "base/disk/disk.h"
+#include "base/process/exit_code.h"
 #include "node/backup/restore.h"
 #include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"

@@ -6,12 +6,12 @@
 #include <string.h>
 #include <time.h>
 
-#include "base/authority_folder.h"
 #include "base/clock.h"
-#include "base/disk.h"
-#include "base/file.h"
+#include "base/crypto/authority_folder.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/disk/path.h"
 #include "base/hash.h"
-#include "base/path.h"
 #include "fsm/access/invitation.h"
 #include "node/config.h"
 #include "node/offline/node_call.h"

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "base/authority.h"
+#include "base/crypto/authority.h"
 #include "base/error.h"
 
 struct config;

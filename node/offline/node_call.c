@@ -6,10 +6,10 @@
 #include <time.h>
 #include <uv.h>
 
-#include "base/authority.h"
 #include "base/check.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 #include "base/schema/schema.h"
-#include "base/tls.h"
 
 #define TOKEN_VALID_S 900u /* the two clocks may differ */
 

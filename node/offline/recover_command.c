@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/exit_code.h"
 #include "base/logger.h"
+#include "base/process/exit_code.h"
 #include "node/config.h"
 #include "node/offline/defaults.h"
 #include "node/offline/rejoin_command.h"

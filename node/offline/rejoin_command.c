@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/authority_folder.h"
-#include "base/disk.h"
-#include "base/exit_code.h"
+#include "base/crypto/authority_folder.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
 #include "base/logger.h"
-#include "base/path.h"
+#include "base/process/exit_code.h"
 #include "node/backup/restore.h"
 #include "node/config.h"
 #include "node/membership/bootstrap_check.h"

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/disk.h"
-#include "base/exit_code.h"
+#include "base/disk/disk.h"
+#include "base/process/exit_code.h"
 #include "fsm/entry_skip.h"
 #include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"

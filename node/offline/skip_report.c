@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/logger.h"
 #include "fsm/entry_skip.h"
 #include "node/requests/internal.h"

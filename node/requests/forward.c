@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "base/schema/schema.h"
 #include "node/client/client.h"
 #include "node/requests/outcome.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "fsm/request.h"
 #include "fsm/result.h"
 #include "node/client/client.h"

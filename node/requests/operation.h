@@ -17,7 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/credential_id.h"
+#include "base/crypto/credential_id.h"
 #include "node/requests/internal.h"
 #include "node/requests/waiter.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "base/version.h"
 #include "node/audit/mirror_feed.h"
 #include "node/requests/change.h"

@@ -6,15 +6,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/address.h"
-#include "base/authority_folder.h"
-#include "base/certificate.h"
 #include "base/check.h"
-#include "base/file.h"
+#include "base/crypto/authority_folder.h"
+#include "base/crypto/certificate.h"
+#include "base/crypto/tls.h"
+#include "base/disk/file.h"
+#include "base/disk/path.h"
 #include "base/logger.h"
-#include "base/path.h"
-#include "base/tls.h"
-#include "base/worker.h"
+#include "base/net/address.h"
+#include "base/process/worker.h"
 #include "node/config.h"
 
 #define LIFE_S   (30ull * 24 * 60 * 60)

@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/schema/schema.h"
 
 #define PATH_BYTES 1200u

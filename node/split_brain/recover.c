@@ -21,7 +21,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "fsm/cluster/leadership.h"
 #include "node/client/client.h"
 #include "node/membership/leader.h"

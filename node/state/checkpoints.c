@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/hash.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "node/state/manifest.h"
 
 #define PATH_BYTES 1300u

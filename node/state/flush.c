@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "base/worker.h"
+#include "base/process/worker.h"
 #include "node/state/state.h"
 
 #define EVERY_MS 5000u

@@ -9,8 +9,8 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/disk.h"
-#include "base/file.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "fsm/fsm.h"
 
 #define FILES_MAX  100000u

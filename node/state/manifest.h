@@ -11,8 +11,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/disk/path.h"
 #include "base/error.h"
-#include "base/path.h"
 
 struct json_t;
 struct fsm_state;

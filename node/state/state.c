@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "base/logger.h"
 #include "base/version.h"

@@ -9,8 +9,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/file.h"
-#include "base/resolver.h"
+#include "base/disk/file.h"
+#include "base/net/resolver.h"
 #include "node/client/locate.h"
 #include "node/client/secure.h"
 

@@ -17,7 +17,7 @@ from machine import mirror, need
 from unpacked import unpacked
 
 FOLDER, SYSROOT = ROOT / "build/tests-arm64", ROOT / "build/sysroot-arm64"
-UNITS = r"unit/(base|node/edge|node/relay|node/serve)/"
+UNITS = r"unit/(base|agent)/"
 SUITES = "edge edge_after_stop edge_archives edge_control edge_fleet edge_formats edge_probes edge_sockets edge_workers relay".split()
 NOT_EMULATED = {"test_word_of_a_stranger_does_not_count": "the emulator keeps descriptors open that the kernel would drop from a message"}
 ELF = r"\x7fELF\x02\x01\x01" + r"\x00" * 9 + r"\x02\x00\xb7\x00"
@@ -75,7 +75,7 @@ def test_units() -> None:
 
 def run_suite(script: pathlib.Path) -> bool:
     names = re.findall(r"^def (test_\w+)", script.read_text(), re.M)
-    return emulated(sys.executable, str(script), *(name for name in names if name not in NOT_EMULATED))
+    return emulated(str(ROOT / "tests/e2e/run"), script.stem, *(name for name in names if name not in NOT_EMULATED))
 
 
 def test_end_to_end() -> None:
@@ -89,7 +89,7 @@ def test_end_to_end() -> None:
     subprocess.run(["cc", "-D_GNU_SOURCE", "-o", programs / "sample-worker", ROOT / "tests/support/sample_worker.c"], check=True)
     for name, why in NOT_EMULATED.items():
         print(f"skip - {name}: {why}", flush=True)
-    failed = [suite for suite in SUITES if not run_suite(ROOT / f"tests/e2e/test_{suite}.py")]
+    failed = [suite for suite in SUITES if not run_suite(next((ROOT / "tests/e2e").rglob(f"test_{suite}.py")))]
     assert not failed, failed
 
 

@@ -373,7 +373,7 @@ class Client:
         raise Unknown(key)
 
 
-HINTED = re.compile(r"(?:^ *|: |\()(autonomy (?:'[^']*'|\\.|[^'\\;)\n])*)", re.M)  # as tools/autonomy/hints.h has it
+HINTED = re.compile(r"(?:^ *|: |\()(autonomy (?:'[^']*'|\\.|[^'\\;)\n])*)", re.M)  # as tools/autonomy/cli/hints.h has it
 PARSED = set()
 
 

@@ -10,7 +10,7 @@ import sysconfig
 from edge import Archive, manifest
 from harness import BIN, main, wait_for
 from machine import CACHE, fetch, mirror, need
-from test_edge_fleet import fleet, publish
+from agent.test_edge_fleet import fleet, publish
 
 
 def loader() -> tuple[str, ...]:

@@ -22,7 +22,7 @@ MARKS = ["configuration taken", "manifest taken", "backup taken", "trail verifie
 
 
 def sources():
-    for folder in ("base", "consensus", "fsm", "node", "tools"):
+    for folder in ("agent", "base", "consensus", "fsm", "node", "tools"):
         yield from sorted((ROOT / folder).rglob("*.c"))
 
 

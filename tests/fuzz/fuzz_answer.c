@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/schema/schema.h"
 #include "fuzz/fuzz.h"
 #include "node/backup/files.h"

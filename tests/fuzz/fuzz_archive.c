@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/disk.h"
-#include "base/path.h"
-#include "base/tarball.h"
-#include "base/tarball_artifact.h"
+#include "base/archive/tarball.h"
+#include "base/archive/tarball_artifact.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
 #include "fuzz/fuzz.h"
 
 static const struct tarball_bounds bounds = {

@@ -10,7 +10,7 @@
 #include "base/schema/schema.h"
 #include "fsm/trail/audit_view.h"
 #include "fuzz/fuzz.h"
-#include "tools/autonomy/audit_folder.h"
+#include "tools/autonomy/trail/audit_folder.h"
 
 #define SEGMENTS_MAX 3u
 #define LINES_MAX    512u

@@ -12,9 +12,9 @@
 
 #include "base/schema/schema.h"
 #include "fuzz/fuzz.h"
-#include "tools/autonomy/cluster_client.h"
-#include "tools/autonomy/config.h"
-#include "tools/autonomy/top.h"
+#include "tools/autonomy/attention/top.h"
+#include "tools/autonomy/cli/config.h"
+#include "tools/autonomy/client/cluster_client.h"
 
 #define WORDS_MAX 40u
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/hash.h"
 #include "fuzz/fuzz.h"
 

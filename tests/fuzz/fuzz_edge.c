@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/artifact.h"
-#include "base/tarball_rules.h"
+#include "agent/install/journal.h"
+#include "agent/settings.h"
+#include "agent/sync/sync_text.h"
+#include "agent/worker/counters.h"
+#include "base/archive/artifact.h"
+#include "base/archive/tarball_rules.h"
 #include "fuzz/fuzz.h"
-#include "node/edge/counters.h"
-#include "node/edge/journal.h"
-#include "node/edge/settings.h"
-#include "node/edge/sync_text.h"
 
 #define MEMORY (16u * 1024u * 1024u)
 

@@ -2,7 +2,7 @@
  * counts for whole frames only, so that going on after it loses nothing. */
 #include <string.h>
 
-#include "base/event_frames.h"
+#include "base/net/event_frames.h"
 #include "fuzz/fuzz.h"
 
 #define FRAMES_MAX 100u

@@ -1,7 +1,7 @@
 /* Whatever comes as a request's body is refused with a sentence, or is a record within its bounds. */
 #include <jansson.h>
 
-#include "base/json_lenient.h"
+#include "base/schema/json_lenient.h"
 #include "base/schema/schema.h"
 #include "fuzz/fuzz.h"
 #include "support/sample_schema.h"

@@ -6,10 +6,10 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/jwt.h"
-#include "base/jwt_discovery.h"
+#include "base/crypto/jwt.h"
+#include "base/crypto/jwt_discovery.h"
 #include "fuzz/fuzz.h"
-#include "tools/autonomy/login_sso.h"
+#include "tools/autonomy/access/login_sso.h"
 
 static const struct jwt_wanted wanted = {.issuer = "https://i", .audience = "a", .now_s = 1800000000};
 

@@ -3,7 +3,7 @@
  * then the bytes. Checksums are made right, since no fuzzer guesses them and RocksDB's own stand below. */
 #include <string.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/hash.h"
 #include "base/kv/kv.h"
 #include "chaos/sim/fake_disk.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "fuzz/fuzz.h"
 #include "node/audit/mirror.h"
 #include "node/audit/segments.h"

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/document.h"
-#include "fsm/rollout/plan.h"
+#include "base/document/document.h"
+#include "fsm/rollout/record/plan.h"
 #include "fuzz/fuzz.h"
 
 /* As the command line judges it: whatever the table says, it says it about a line of the file. */

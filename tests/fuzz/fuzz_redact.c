@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fuzz/fuzz.h"
-#include "tools/autonomy/redact.h"
+#include "tools/autonomy/incident/redact.h"
 
 #define SECRET "s3cr3t"
 

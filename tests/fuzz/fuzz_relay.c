@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/http_call.h"
+#include "agent/relay/courier_s3.h"
+#include "agent/relay/endpoint.h"
+#include "agent/relay/frame.h"
+#include "agent/relay/record.h"
+#include "base/net/http_call.h"
 #include "fuzz/fuzz.h"
-#include "node/relay/courier_s3.h"
-#include "node/relay/endpoint.h"
-#include "node/relay/frame.h"
-#include "node/relay/record.h"
 
 #define MEMORY (16u * 1024u * 1024u)
 

@@ -15,8 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/authority.h"
-#include "base/disk.h"
+#include "base/crypto/authority.h"
+#include "base/disk/disk.h"
 #include "fuzz/fuzz.h"
 #include "node/flags/local_switches.h"
 #include "node/http/router.h"

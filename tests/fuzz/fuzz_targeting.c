@@ -2,13 +2,13 @@
  * is such a file; its members `$context` and `context` are who asks. */
 #include <jansson.h>
 
+#include "base/evaluation/flag_file.h"
+#include "base/evaluation/logic.h"
+#include "base/evaluation/ofrep.h"
+#include "base/evaluation/rule.h"
+#include "base/evaluation/snapshot.h"
 #include "base/schema/schema.h"
 #include "fuzz/fuzz.h"
-#include "node/evaluation/flag_file.h"
-#include "node/evaluation/logic.h"
-#include "node/evaluation/ofrep.h"
-#include "node/evaluation/rule.h"
-#include "node/evaluation/snapshot.h"
 #include "node/flags/definition.h"
 
 static void evaluate(const json_t *flag, const json_t *context)

@@ -5,8 +5,8 @@
  *   t...  as an invitation */
 #include <string.h>
 
-#include "base/authority.h"
-#include "base/tls.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 #include "fuzz/fuzz.h"
 #include "support/authority_sample.h"
 

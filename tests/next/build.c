@@ -1,18 +1,18 @@
 /* The build after this one: the same sources but for this file, which stands in fsm/build.c's place. Clusters
- * of both, rolling upgrades, the raise of the level and a migration are tested with it (e2e/test_levels.py).
+ * of both, rolling upgrades, the raise of the level and a migration are tested with it (e2e/upgrade/test_levels.py).
  *
  * Level 5: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
  * level 5, or doesn't from there on, digests differ. Schema 3: plans are found by their version, key 'Z'
  * version \0 plan_id. From level 5 on new plans are; the migration files those from before.
  *
- * At every level, a flag called "ends.every.node" ends this build when it is defined (e2e/test_skip_entry.py). */
+ * At every level, a flag called "ends.every.node" ends this build when it is defined (e2e/cluster/test_skip_entry.py). */
 #include <string.h>
 
 #include "base/check.h"
 #include "fsm/cluster/migration.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag.h"
-#include "fsm/rollout/plan.h"
+#include "fsm/rollout/record/plan.h"
 
 static void flag_define_next(struct apply *apply, const void *data)
 {

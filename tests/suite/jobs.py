@@ -50,7 +50,7 @@ def list_simulator_jobs(seed: int) -> dict[str, Job]:
 
 
 def list_end_to_end_programs() -> list[str]:
-    return [f"e2e/{path.stem}" for path in sorted((ROOT / "tests/e2e").glob("test_*.py"))]
+    return [str(path.relative_to(ROOT / "tests").with_suffix("")) for path in sorted((ROOT / "tests/e2e").rglob("test_*.py"))]
 
 
 @functools.cache
@@ -73,10 +73,10 @@ def schedule_job(job: Job, row: Row) -> Job:
 
 
 def make_end_to_end_job(row: Row, rows: list[Row], preset: str, secure: bool, slow: bool) -> Job:
-    variables = [f"AUTONOMY_BIN={ROOT}/build/{preset}/bin", *row.variables,
+    variables = [f"AUTONOMY_BIN={ROOT}/build/{preset}/bin", f"PYTHONPATH={ROOT}/tests/e2e", *row.variables,
                  f"AUTONOMY_DEADLINE_S={deadline_s(row)}", f"AUTONOMY_SECURITY={'on' if secure else 'off'}"]
     properties = {"ENVIRONMENT": variables + [f"LD_PRELOAD={SLOW_CALLS}"] * slow, "RESOURCE_LOCK": [] if has_namespaces() else ["ports"]}
-    name = row.name.replace("e2e/", "e2e/secure_") if secure else row.name
+    name = row.name.replace("/test_", "/secure_test_") if secure else row.name
     return Job(name, [sys.executable, f"{ROOT}/tests/{row.program}.py", *function_arguments(row, rows)], properties)
 
 

@@ -13,7 +13,7 @@ import passed
 from jobs import Counts, Job, call_shell
 from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pulled_in
 
-SEED_FOLDERS = ["base", "consensus", "fsm", "node", "tools/autonomy"]
+SEED_FOLDERS = ["agent", "base", "consensus", "fsm", "node", "tools/autonomy"]
 QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
 RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench", "state_edit"]
 

@@ -8,15 +8,15 @@ TABLE = ROOT / "tests/suite/tiers.txt"
 ORDINARY = ("quick", "ordinary")
 # Each of these is a part of --release. A change to one of its paths pulls it into the ordinary run.
 RELEASE_TIERS = {
-    "console": ["node/console/*", "tests/e2e/browser.py", "tests/e2e/test_console*"],
-    "interop": ["docs/metrics/*", "docs/examples/client.*", "docs/proxy.md", "node/http/openapi*"],
+    "console": ["node/console/*", "tests/e2e/browser.py", "tests/e2e/console/test_console*"],
+    "interop": ["docs/metrics/*", "docs/examples/client.*", "docs/proxy.md", "node/api/openapi*"],
     "long": [],
     "chaos": [],
     "failing-calls": [],
     "upgrades": [],
     "speed": [],
-    "packages": ["cmake/debian/*", "cmake/*package*", "cmake/install.cmake", "tools/package", "tests/e2e/test_*package.py"],
-    "containers": ["tools/Containerfile", "tools/image", "docs/examples/containers/*", "tests/e2e/test_containers*"],
+    "packages": ["cmake/debian/*", "cmake/*package*", "cmake/install.cmake", "tools/package", "tests/e2e/package/test_*package.py"],
+    "containers": ["tools/Containerfile", "tools/image", "docs/examples/containers/*", "tests/e2e/package/test_containers*"],
     "sizes": [],
     "machines": [],
 }
@@ -24,7 +24,7 @@ MARKS = {"plain", "alone", "optimised"}
 
 
 class Row(NamedTuple):
-    program: str  # such as e2e/test_flags
+    program: str  # such as e2e/flags/test_flags
     function: str  # "": all that have no row of their own
     tier: str
     seconds: int

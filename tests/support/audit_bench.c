@@ -13,13 +13,13 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/hash.h"
 #include "fsm/commands.h"
 #include "fsm/fsm.h"
 #include "node/audit/mirror.h"
 #include "node/audit/segments.h"
-#include "tools/autonomy/audit_folder.h"
+#include "tools/autonomy/trail/audit_folder.h"
 
 #define GROUP         1000u
 #define SEGMENT_BYTES (64u << 20)

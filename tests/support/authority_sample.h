@@ -1,9 +1,9 @@
 /* An authority of nobody's, for tests and fuzz targets that need the same one each time. */
 #pragma once
 
-#include "base/authority.h"
 #include "base/check.h"
-#include "base/tls.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 
 static const char sample_key[] = "-----BEGIN PRIVATE KEY-----\n"
                                  "MIGTAgEAMBMGByqGSM49AgEGCCqGSM49AwEHBHkwdwIBAQQgEc1ivR8Qi/NKF5oe\n"

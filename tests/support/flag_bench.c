@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "node/evaluation/logic.h"
-#include "node/evaluation/snapshot.h"
+#include "base/evaluation/logic.h"
+#include "base/evaluation/snapshot.h"
 #include "node/flags/definition.h"
 #include "node/flags/evaluator.h"
 #include "support/fsm_fixture.h"

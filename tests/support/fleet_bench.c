@@ -10,9 +10,9 @@
 
 #include "fsm/attention/attention.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/monitor.h"
-#include "fsm/rollout/plan.h"
-#include "fsm/rollout/plan_view.h"
+#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/view/plan_view.h"
 #include "support/plan_fixture.h"
 
 #define ROLES       100u

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_share.h"
+#include "fsm/rollout/commands/plan_share.h"
 #include "support/plan_fixture.h"
 
 #define FLEET_MAX 64u

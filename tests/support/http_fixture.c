@@ -12,7 +12,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 
 struct http_fixture *http_fixture_new(const struct http_options *options)
 {

@@ -18,8 +18,8 @@
 #include <cmocka.h>
 
 #include "base/bytes.h"
-#include "base/disk.h"
-#include "base/http_call.h"
+#include "base/disk/disk.h"
+#include "base/net/http_call.h"
 
 #define AWAIT_MS 30000u
 

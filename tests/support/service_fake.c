@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 #include "base/schema/schema.h"
 #include "fsm/fleet/host.h"
 #include "fsm/result.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "base/file.h"
+#include "base/disk/file.h"
 
 #define TEXT_BYTES_MAX (16u << 20)
 

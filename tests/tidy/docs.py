@@ -148,8 +148,8 @@ def wrong_reference():
             errors.append(f"configuration.md: {path} is {rows[path]}, the source says {default}")
     page = (ROOT / "docs/reference/http-api.md").read_text()
     errors += [f"http-api.md lacks the code {code}" for code in codes() if f"`{code}`" not in page]
-    hints = (ROOT / "tools/autonomy/hints.c").read_text()
-    errors += [f"tools/autonomy/hints.c has no next step for {code}" for code in problems()
+    hints = (ROOT / "tools/autonomy/cli/hints.c").read_text()
+    errors += [f"tools/autonomy/cli/hints.c has no next step for {code}" for code in problems()
                if f'{{"{code}",' not in hints]
     if len(settings()) < 10 or len(codes()) < 30 or len(problems()) < 10:
         errors.append("hardly any settings, codes or problems were found in the source")

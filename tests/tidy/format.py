@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-FOLDERS = ("base", "fsm", "consensus", "node", "tools", "tests", "chaos")
+FOLDERS = ("agent", "base", "fsm", "consensus", "node", "tools", "tests", "chaos")
 FILE_LINES_MAX = 800
 FUNCTION_LINES_MAX = 70
 

@@ -16,30 +16,30 @@ MAY_INCLUDE = {
     "base": [],
     "fsm": ["base/", "fsm/trail/audit.h"],  # itself; of its rooms it knows no more than what a record looks like
     "consensus": ["base/"],
-    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/record_text.h", "fsm/rollout/monitor_rule.h", "fsm/rollout/plan.h", "fsm/rollout/targets.h"],
+    "tools": ["base/", "fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/record_text.h", "fsm/rollout/health/monitor_rule.h", "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h"],
     "chaos": ["base/", "fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h"],
 }
 
 # The rooms of node/, from the top: each may include those below it. The settings (node/config.h) are data that all of them read, but for
 # HTTP, which sees the node through one door, and the client, which other programs use, too.
-ROOMS = ["node", "node/offline", "node/backup", "node/split_brain", "node/membership", "node/fleet", "node/monitor", "node/alerts", "node/login", "node/http", "node/flags", "node/evaluation",
-         "node/requests", "node/audit", "node/state", "node/client", "node/security", "node/edge", "node/relay", "node/serve"]
+ROOMS = ["node", "node/offline", "node/backup", "node/split_brain", "node/membership", "node/fleet", "node/monitor", "node/alerts", "node/login", "node/http", "node/flags", "base/evaluation",
+         "node/requests", "node/audit", "node/state", "node/client", "node/security", "agent", "agent/relay", "agent/serve"]
 for place, room in enumerate(ROOMS):
-    MAY_INCLUDE[room] = ["base/", "fsm/", *CONSENSUS, "node/config.h", *(f"{below}/" for below in ROOMS[place + 1:] if below not in ("node/edge", "node/relay", "node/serve"))]
-MAY_INCLUDE["node/http"] = ["base/", "fsm/", *CONSENSUS, "node/flags/", "node/evaluation/", "node/requests/service.h", "node/requests/outcome.h", "node/requests/voters.h"]
-MAY_INCLUDE["node/flags"] = ["base/", "fsm/", "node/evaluation/"]
-MAY_INCLUDE["node/evaluation"] = ["base/"]
+    MAY_INCLUDE[room] = ["base/", "fsm/", *CONSENSUS, "node/config.h", *(f"{below}/" for below in ROOMS[place + 1:] if below not in ("agent", "agent/relay", "agent/serve"))]
+MAY_INCLUDE["node/http"] = ["base/", "fsm/", *CONSENSUS, "node/flags/", "base/evaluation/", "node/requests/service.h", "node/requests/outcome.h", "node/requests/voters.h"]
+MAY_INCLUDE["node/flags"] = ["base/", "fsm/", "base/evaluation/"]
+MAY_INCLUDE["base/evaluation"] = ["base/"]
 MAY_INCLUDE["node/client"] = ["base/"]
-MAY_INCLUDE["node/edge"] = ["base/", "node/evaluation/", "node/relay/", "node/serve/"]  # a program of its own, on hosts that are no nodes
-MAY_INCLUDE["node/relay"] = ["base/", "node/serve/"]
-MAY_INCLUDE["node/serve"] = ["base/"]
+MAY_INCLUDE["agent"] = ["base/", "base/evaluation/", "agent/relay/", "agent/serve/"]  # a program of its own, on hosts that are no nodes
+MAY_INCLUDE["agent/relay"] = ["base/", "agent/serve/"]
+MAY_INCLUDE["agent/serve"] = ["base/"]
 
 # The rooms of fsm/, and which others each may include; what stands in fsm/ itself is for all of them, and brings them together.
 FSM_ROOMS = {
     "fsm/access": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],  # keys of members; what commands touch
     "fsm/attention": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h"],
     "fsm/cluster": [],
-    "fsm/flags": ["fsm/rollout/monitor.h"],  # a monitor that sees trouble keeps a switch on
+    "fsm/flags": ["fsm/rollout/monitor/monitor.h"],  # a monitor that sees trouble keeps a switch on
     "fsm/preview": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/"],
     "fsm/fleet": ["fsm/rollout/"],
@@ -54,26 +54,26 @@ for module in ("answers", "build", "commands", "tick"):
     MAY_INCLUDE[f"fsm/{module}.c"] = ["base/", "fsm/"]
 
 # folders whose README has a tree of their files
-TREES = ["base", "fsm", "node", "node/edge", "node/http", "node/relay", "tools/autonomy"]
+TREES = ["base", "fsm", "node", "agent", "node/http", "agent/relay", "tools/autonomy"]
 
 # header of a library, or one that brings it: the only files that may include it
 OWNERS = {
     r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_options.[ch]"],
     r"msgpack.*": ["base/schema/*.c"],
-    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/json_text.c", "base/json_line.c", "base/jwt*.c", "base/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "node/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
+    r"jansson\.h": ["base/schema/*.c", "base/document*.c", "base/schema/json_text.c", "base/schema/json_line.c", "base/jwt*.c", "base/net/refusal.c", "fsm/*view*.c", "fsm/*/*view*.c", "fsm/rollout/rollback/targets.c", "node/*.c", "node/*/*.c", "node/http/*", "base/evaluation/*", "tools/autonomy/*", "tools/autonomy/mcp/*",
                    "chaos/*/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
-    r"uv\.h": ["base/worker.c", "base/wake.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
-    r"microhttpd\.h": ["node/http/*", "node/serve/serve.c"],
-    r"curl/.*|base/http_call\.h": ["base/http_call.[ch]", "node/client/*", "node/state/transfer_http.c", "node/edge/*", "node/relay/courier*", "tools/autonomy/*", "tools/autonomy/mcp/*"],
+    r"uv\.h": ["base/process/worker.c", "base/process/wake.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/*/*.c", "node/node_internal.h", "chaos/*/*"],
+    r"microhttpd\.h": ["node/http/*", "agent/serve/serve.c"],
+    r"curl/.*|base/http_call\.h": ["base/http_call.[ch]", "node/client/*", "node/state/transfer_http.c", "agent/*", "agent/relay/courier*", "tools/autonomy/*", "tools/autonomy/mcp/*"],
     r"yaml\.h": ["base/document*.c"],
-    r"zlib\.h": ["base/gzip.c"],
+    r"zlib\.h": ["base/archive/gzip.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/tarball_internal\.h": ["base/tarball*"],
     r"nghttp2/.*": ["tools/load/grpc.c"],
-    r"gnutls/.*": ["base/hash.c", "base/content_md5.c", "base/tls.c", "base/authority.c", "base/certificate.c", "base/signature.c", "base/jwt.c", "tools/load/channel.c"],
-    r"pthread\.h|threads\.h": ["base/clock.c", "base/worker.c", "base/resolver.c", "base/kv/kv.c", "base/tls.c", "fsm/moment.c", "node/*.c", "node/*/*.c", "node/http/*",
-                            "node/edge/unit_internal.h", "node/relay/*.h", "chaos/calls/slow_calls.c"],
+    r"gnutls/.*": ["base/hash.c", "base/crypto/content_md5.c", "base/crypto/tls.c", "base/crypto/authority.c", "base/crypto/certificate.c", "base/crypto/signature.c", "base/crypto/jwt.c", "tools/load/channel.c"],
+    r"pthread\.h|threads\.h": ["base/clock.c", "base/process/worker.c", "base/net/resolver.c", "base/kv/kv.c", "base/crypto/tls.c", "fsm/moment.c", "node/*.c", "node/*/*.c", "node/http/*",
+                            "agent/install/unit_internal.h", "agent/relay/*.h", "chaos/calls/slow_calls.c"],
 }
 
 # calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002): absent everywhere
@@ -159,17 +159,17 @@ def self_test():
         "base/x.c": '#include "fsm/fsm.h"',
         "fsm/x.c": '#include "consensus/consensus.h"',
         "fsm/y.c": "#include <uv.h>",
-        "fsm/z.c": '#include "base/http_call.h"',
+        "fsm/z.c": '#include "base/net/http_call.h"',
         "fsm/apply.c": '#include "fsm/trail/audit_store.h"',
-        "fsm/cluster/x.c": '#include "fsm/rollout/plan.h"',
+        "fsm/cluster/x.c": '#include "fsm/rollout/record/plan.h"',
         "consensus/x.c": '#include "fsm/fsm.h"',
         "consensus/log.c": "#include <raft.h>",
         "node/x.c": '#include "consensus/engine.h"',
         "node/state/x.c": '#include "node/requests/service.h"',
         "node/backup/x.c": '#include "node/node.h"',
         "node/client/x.c": '#include "node/config.h"',
-        "node/edge/x.c": '#include "fsm/rollout/plan.h"',
-        "node/relay/x.c": '#include "node/edge/agent.h"',
+        "agent/x.c": '#include "fsm/rollout/record/plan.h"',
+        "agent/relay/x.c": '#include "agent/agent.h"',
         "node/http/x.c": '#include "node/requests/mailbox.h"',
         "node/http/x.h": "/* What it does. */\n/** Threads: any. */\nvoid x(void);",
         "tools/autonomy/x.c": '#include "fsm/store.h"',

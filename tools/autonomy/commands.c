@@ -1,17 +1,17 @@
 /* Every command there is: one row each. */
-#include "tools/autonomy/attention.h"
-#include "tools/autonomy/cluster_label.h"
-#include "tools/autonomy/command_flags.h"
+#include "tools/autonomy/attention/attention.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cluster/cluster_label.h"
 
 #include <stddef.h>
 
-#include "tools/autonomy/access_commands.h"
-#include "tools/autonomy/alerts.h"
-#include "tools/autonomy/artifact_commands.h"
-#include "tools/autonomy/incident.h"
-#include "tools/autonomy/restarts.h"
-#include "tools/autonomy/switches.h"
-#include "tools/autonomy/wait.h"
+#include "tools/autonomy/access/access_commands.h"
+#include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/flags/switches.h"
+#include "tools/autonomy/fleet/restarts.h"
+#include "tools/autonomy/incident/incident.h"
+#include "tools/autonomy/rollout/artifact_commands.h"
+#include "tools/autonomy/trail/alerts.h"
 
 const struct command command_table[] = {
     {.path = "rollout plan create",

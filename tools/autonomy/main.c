@@ -4,7 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "tools/autonomy/cli.h"
+#include "tools/autonomy/cli/cli.h"
 
 int main(int argc, char **argv)
 {

@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/certificate.h"
+#include "base/crypto/certificate.h"
 
 /* One for all: it holds nothing. */
 static gnutls_certificate_credentials_t nothing(void)

@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "base/refusal.h"
+#include "base/net/refusal.h"
 
 /* Goal: a failing function can end with one call that fills the error and gives the code.
  * Method: set, then look at code and message. */

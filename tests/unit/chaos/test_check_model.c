@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "chaos/check/model.h"
-#include "fsm/rollout/plan.h"
-#include "fsm/rollout/plan_table.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_table.h"
 
 static const struct {
     enum history_kind kind;

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/kv/kv.h"
 #include "chaos/sim/fake_disk.h"
 #include "chaos/sim/fake_worker.h"

@@ -16,7 +16,7 @@
 #include <uv.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "consensus/log.h"
 
 #define ENTRIES     3u

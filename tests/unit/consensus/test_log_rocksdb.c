@@ -20,7 +20,7 @@
 #include <uv.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "consensus/log.h"
 #include "support/small_disk.h"
 

@@ -16,8 +16,8 @@
 #include <cmocka.h>
 #include <uv.h>
 
-#include "base/authority.h"
-#include "base/tls.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/tls.h"
 #include "consensus/wire.h"
 #include "consensus/wire_frame.h"
 #include "support/authority_sample.h"

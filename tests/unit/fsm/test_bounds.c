@@ -4,8 +4,8 @@
 
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/plan.h"
-#include "fsm/rollout/rollback.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/rollback/rollback.h"
 
 #define SEEDS      16u
 #define ENTRIES    200u

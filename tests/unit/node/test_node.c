@@ -19,7 +19,7 @@
 
 #include <cmocka.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "support/nodes.h"
 
 #define PLAN                                                                                                 \

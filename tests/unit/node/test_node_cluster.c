@@ -12,7 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "node/state/state.h"
 #include "support/nodes.h"
 

@@ -17,7 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "tools/autonomy/cli.h"
+#include "tools/autonomy/cli/cli.h"
 #include "tools/autonomy/mcp/mcp_child.h"
 
 /* --- mcp_rules.c --- */

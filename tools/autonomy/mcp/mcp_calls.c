@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
 #define GRACE_MS 60000u /* beyond a command's own patience; a list has several requests */

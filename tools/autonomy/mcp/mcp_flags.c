@@ -9,7 +9,7 @@
 #include <strings.h>
 
 #include "base/check.h"
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
 #define THE_SWITCH     "DISABLE_NEW"

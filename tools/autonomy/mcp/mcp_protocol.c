@@ -7,7 +7,7 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/json_text.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 #include "base/version.h"
 

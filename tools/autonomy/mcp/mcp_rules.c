@@ -1,5 +1,5 @@
 /* Which command reads, which changes something, and which is no tool: a row for each row of commands.c, which
- * tests/unit/tools/test_mcp_tools.c checks. Whoever adds a command says here what it is. */
+ * tests/unit/tools/autonomy/mcp/test_mcp_tools.c checks. Whoever adds a command says here what it is. */
 #include "tools/autonomy/mcp/mcp.h"
 
 #define READS(command)                                                                                       \

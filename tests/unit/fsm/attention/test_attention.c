@@ -1,6 +1,6 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
-#include "fsm/rollout/monitor_rule.h"
+#include "fsm/rollout/health/monitor_rule.h"
 #include "support/fleet_fixture.h"
 
 #include "fsm/attention/conditions.h"

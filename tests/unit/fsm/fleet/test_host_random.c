@@ -5,7 +5,7 @@
  * applies the log once more in other groups, and compares digests. SEEDS=A..B or SEEDS=N plays other histories. */
 #include <inttypes.h>
 
-#include "fsm/rollout/destinations.h"
+#include "fsm/rollout/wanted/destinations.h"
 #include "support/fleet_fixture.h"
 #include "support/preview_fixture.h"
 

@@ -12,13 +12,13 @@
 #include <cmocka.h>
 #include <jansson.h>
 
-#include "base/disk.h"
-#include "base/file.h"
-#include "base/gzip.h"
+#include "base/archive/gzip.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "node/audit/mirror.h"
 #include "node/audit/segments.h"
 #include "support/failing_calls.h"
-#include "tools/autonomy/audit_folder.h"
+#include "tools/autonomy/trail/audit_folder.h"
 
 #define RECORDS 50u /* in segments 1, 11, 21, 31 and 41 */
 

@@ -16,7 +16,7 @@
 #include <cmocka.h>
 #include <jansson.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "node/audit/mirror.h"
 
 #define RECORDS_MAX 512

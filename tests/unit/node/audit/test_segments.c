@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "node/audit/segments.h"
 
 static int set_up(void **state)

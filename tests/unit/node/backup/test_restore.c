@@ -16,7 +16,7 @@
 #include <jansson.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "fsm/fsm.h"
 #include "node/backup/files.h"
 #include "node/backup/jobs.h"

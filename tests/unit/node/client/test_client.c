@@ -17,7 +17,7 @@
 #include <cmocka.h>
 #include <uv.h>
 
-#include "base/tls.h"
+#include "base/crypto/tls.h"
 #include "node/client/client.h"
 #include "support/authority_sample.h"
 #include "support/canned.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "base/resolver.h"
+#include "base/net/resolver.h"
 #include "node/client/outside.h"
 #include "support/canned.h"
 

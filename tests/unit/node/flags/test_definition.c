@@ -10,8 +10,8 @@
 #include <cmocka.h>
 #include <jansson.h>
 
+#include "base/evaluation/logic.h"
 #include "base/schema/schema.h"
-#include "node/evaluation/logic.h"
 #include "node/flags/definition.h"
 #include "support/parse.h"
 

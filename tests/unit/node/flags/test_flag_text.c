@@ -10,10 +10,10 @@
 #include <cmocka.h>
 #include <jansson.h>
 
+#include "base/evaluation/flag_file.h"
+#include "base/evaluation/snapshot.h"
 #include "base/limits.h"
 #include "fsm/flags/flag.h"
-#include "node/evaluation/flag_file.h"
-#include "node/evaluation/snapshot.h"
 #include "node/flags/flag_text.h"
 
 static bool is_killed(const void *context, const char *key)

@@ -1,5 +1,5 @@
 /* Goal: the leader removes a member by itself only when that is safe.
- * Method: a clock of its own, and played answers at members' URLs. What succeeds runs in tests/e2e/test_scaling.py. */
+ * Method: a clock of its own, and played answers at members' URLs. What succeeds runs in tests/e2e/cluster/test_scaling.py. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

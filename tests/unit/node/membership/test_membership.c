@@ -1,6 +1,6 @@
 /* The leader's care for the membership where it can't succeed, with a clock of its own: Raft and the log are
  * played, so that a handover times out each time and a minute passes at once. What succeeds is tested with
- * real nodes (tests/e2e/test_membership.py). */
+ * real nodes (tests/e2e/cluster/test_membership.py). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

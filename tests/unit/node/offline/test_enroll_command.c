@@ -13,10 +13,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "base/authority_folder.h"
-#include "base/disk.h"
-#include "base/file.h"
-#include "base/path.h"
+#include "base/crypto/authority_folder.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/disk/path.h"
 #include "node/offline/enroll_command.h"
 #include "support/failing_calls.h"
 

@@ -13,10 +13,10 @@
 
 #include <cmocka.h>
 
-#include "base/authority_folder.h"
-#include "base/disk.h"
-#include "base/file.h"
-#include "base/tls.h"
+#include "base/crypto/authority_folder.h"
+#include "base/crypto/tls.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "node/config.h"
 #include "node/security/identity.h"
 

@@ -1,6 +1,6 @@
 /* Goal: resync-node reports success only when the node is back under a new id and in contact.
  * Method: the recovery starts at its last step, after n2 has accepted the order. Its outcome is answered instead of committed.
- * Whole recoveries run in tests/e2e/test_split_brain.py. */
+ * Whole recoveries run in tests/e2e/cluster/test_split_brain.py. */
 #include "support/operation_fixture.h"
 
 #define open_action_end answer_outcome

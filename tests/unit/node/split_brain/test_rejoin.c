@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "node/split_brain/fence.h"
 #include "node/split_brain/rejoin.h"
 

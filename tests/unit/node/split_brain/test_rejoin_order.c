@@ -2,7 +2,7 @@
  * Method: each order goes to rejoin_run(). A node that obeys writes the file "rejoin" and restarts. */
 #include "support/operation_fixture.h"
 
-#include "base/path.h"
+#include "base/disk/path.h"
 #include "node/split_brain/rejoin.h"
 
 #define GENERATION 5

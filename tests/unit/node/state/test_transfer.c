@@ -20,7 +20,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/disk.h"
+#include "base/disk/disk.h"
 #include "base/hash.h"
 #include "base/kv/kv.h"
 #include "fsm/fsm.h"

@@ -1,0 +1,18 @@
+# agent: edged, which runs on every host, and edgectl. They share only base/ with the node.
+add_library(autonomy_serve STATIC serve/serve.c)
+target_link_libraries(autonomy_serve PUBLIC autonomy_base PkgConfig::MHD)
+
+file(GLOB relay_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/relay/*.c)
+add_library(autonomy_relay STATIC ${relay_sources})
+target_link_libraries(autonomy_relay PUBLIC autonomy_kv autonomy_disk autonomy_serve autonomy_http_call Threads::Threads)
+
+file(GLOB_RECURSE edge_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
+list(FILTER edge_sources EXCLUDE REGEX "^(main\\.c|edgectl/|relay/|serve/)")
+add_library(autonomy_edge STATIC ${edge_sources})
+target_link_libraries(autonomy_edge PUBLIC autonomy_relay autonomy_evaluation autonomy_disk autonomy_tarball Threads::Threads)
+add_executable(edged main.c)
+target_link_libraries(edged PRIVATE autonomy_edge)
+
+file(GLOB edgectl_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/edgectl/*.c)
+add_executable(edgectl ${edgectl_sources})
+target_link_libraries(edgectl PRIVATE autonomy_http_call)

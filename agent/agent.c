@@ -1,0 +1,346 @@
+#include "agent/agent.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "agent/flags/flags.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/disk/disk.h"
+#include "base/logger.h"
+
+struct agent {
+    const struct edge_settings *settings;
+    struct disk_lock *folder_lock;
+    struct relay *relay;
+    struct edge_flags *flags;
+    _Atomic uint64_t changes;
+    atomic_bool stopping;
+    int wake_fd;
+
+    /* Taken in this order. Units come and go with `changing` and `lock`, so that either keeps them where they are. */
+    pthread_mutex_t changing; /* held while units are opened and removed, which takes a disk its time */
+    pthread_mutex_t asking;   /* held while units are asked for room: none is removed meanwhile */
+    pthread_mutex_t lock;     /* of these; with it nobody waits for a disk or a worker */
+    struct unit *units[AGENT_UNITS_MAX];
+    char names[AGENT_UNITS_MAX][NAME_BYTES_MAX + 1];
+    uint32_t unit_count;
+    struct contact contact;
+    struct renewal_report renewal;
+};
+
+static void wake(const struct agent *self)
+{
+    const uint64_t one = 1;
+    (void)!write(self->wake_fd, &one, sizeof one);
+}
+
+void agent_note_change(void *context)
+{
+    struct agent *self = context;
+    atomic_fetch_add(&self->changes, 1);
+    wake(self);
+}
+
+const struct edge_settings *agent_settings(const struct agent *self)
+{
+    return self->settings;
+}
+
+void agent_set_relay(struct agent *self, struct relay *relay)
+{
+    self->relay = relay;
+}
+
+struct edge_flags *agent_flags(const struct agent *self)
+{
+    return self->flags;
+}
+
+struct relay *agent_relay(const struct agent *self)
+{
+    return self->relay;
+}
+
+uint64_t agent_changes(const struct agent *self)
+{
+    return atomic_load(&self->changes);
+}
+
+int agent_wake_fd(const struct agent *self)
+{
+    return self->wake_fd;
+}
+
+void agent_stop(struct agent *self)
+{
+    atomic_store(&self->stopping, true);
+    wake(self);
+}
+
+bool agent_is_stopping(const struct agent *self)
+{
+    return atomic_load(&self->stopping);
+}
+
+void agent_note_contact(struct agent *self, const struct contact *contact)
+{
+    pthread_mutex_lock(&self->lock);
+    const uint64_t before_ms = self->contact.answered_ms;
+    self->contact = *contact;
+    self->contact.answered_ms = contact->answered ? clock_utc_ms() : before_ms;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void agent_contact(struct agent *self, struct contact *out)
+{
+    pthread_mutex_lock(&self->lock);
+    *out = self->contact;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void agent_note_renewal(struct agent *self, const struct renewal_report *report)
+{
+    pthread_mutex_lock(&self->lock);
+    self->renewal = *report;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void agent_renewal(struct agent *self, struct renewal_report *out)
+{
+    pthread_mutex_lock(&self->lock);
+    *out = self->renewal;
+    pthread_mutex_unlock(&self->lock);
+}
+
+/* --- units --- */
+
+/** Names come and go in a host's life. `changing` is held. */
+static void forget_unit(struct agent *self, uint32_t place)
+{
+    struct unit *unit = self->units[place];
+    pthread_mutex_lock(&self->lock);
+    self->unit_count--;
+    for (uint32_t i = place; i < self->unit_count; i++) {
+        self->units[i] = self->units[i + 1];
+        memcpy(self->names[i], self->names[i + 1], sizeof self->names[i]);
+    }
+    pthread_mutex_unlock(&self->lock);
+    unit_forget(unit);
+}
+
+/** Not while all are asked for room. */
+static void make_place(struct agent *self)
+{
+    uint32_t place = 0;
+    if (pthread_mutex_trylock(&self->asking) != 0)
+        return;
+    while (place < self->unit_count && !unit_is_unused(self->units[place]))
+        place++;
+    if (place < self->unit_count)
+        forget_unit(self, place);
+    pthread_mutex_unlock(&self->asking);
+}
+
+/** The first answer comes when agent_open() has found all artifacts. */
+static bool is_on_its_way(void *context, const char *name)
+{
+    struct agent *self = context;
+    struct unit_report report;
+    bool found = false;
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        if (strcmp(self->names[i], name) == 0)
+            found = (!unit_report(self->units[i], &report) || !report.well) && report.now.version[0];
+    pthread_mutex_unlock(&self->changing);
+    return found;
+}
+
+/** @return the unit, made if need be; NULL with `error`. `changing` is held. */
+static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
+{
+    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self};
+    struct unit *unit;
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        if (strcmp(self->names[i], name) == 0)
+            return self->units[i];
+    if (self->unit_count == AGENT_UNITS_MAX)
+        make_place(self);
+    if (self->unit_count == AGENT_UNITS_MAX) {
+        (void)error_set(error, ERROR_TOO_BIG, "%s: this host has %u artifacts already, and takes no more",
+                        name, AGENT_UNITS_MAX);
+        return NULL;
+    }
+    if (unit_open(&owner, name, &unit, error) != ERROR_OK)
+        return NULL;
+    pthread_mutex_lock(&self->lock);
+    memcpy(self->names[self->unit_count], name, strlen(name) + 1);
+    self->units[self->unit_count++] = unit;
+    pthread_mutex_unlock(&self->lock);
+    return unit;
+}
+
+static void open_found(void *context, const char *name)
+{
+    struct agent *self = context;
+    struct error error = {0};
+    if (!name_valid(name))
+        return;
+    struct unit *unit = unit_of(self, name, &error);
+    struct unit_report report;
+    if (!unit) {
+        log_error("agent", "an artifact is left alone", "artifact=%s why=\"%s\"", name, error.message);
+        return;
+    }
+    (void)unit_report(unit, &report);
+    if (!report.offer_id[0] && unit_is_unused(unit))
+        forget_unit(self, self->unit_count - 1);
+}
+
+bool agent_each(struct agent *self, void (*visit)(void *context, const struct unit_report *report),
+                void *context)
+{
+    struct unit_report report;
+    bool looked = true;
+    pthread_mutex_lock(&self->lock);
+    for (uint32_t i = 0; i < self->unit_count; i++) {
+        looked = unit_report(self->units[i], &report) && looked;
+        visit(context, &report);
+    }
+    pthread_mutex_unlock(&self->lock);
+    return looked;
+}
+
+/** The last one for this artifact; NULL: there is none. */
+static const struct offer *offer_for(const char *name, const struct offer *offers, uint32_t count)
+{
+    while (count-- > 0)
+        if (strcmp(offers[count].name, name) == 0)
+            return &offers[count];
+    return NULL;
+}
+
+void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held)
+{
+    struct error error = {0};
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < count; i++) {
+        struct unit *unit = unit_of(self, offers[i].name, &error);
+        if (unit)
+            unit_want(unit, &offers[i], held); /* at once: an unused one may make place for the next */
+        else
+            log_error("agent", "an offer can't be taken", "artifact=%s why=\"%s\"", offers[i].name,
+                      error.message);
+    }
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_want(self->units[i], offer_for(self->names[i], offers, count), held);
+    pthread_mutex_unlock(&self->changing);
+}
+
+void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count)
+{
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < self->unit_count; i++) {
+        const struct restart_order *order = NULL;
+        for (uint32_t j = 0; j < count; j++)
+            if (strcmp(restarts[j].name, self->names[i]) == 0)
+                order = &restarts[j].order;
+        unit_order_restart(self->units[i], order);
+    }
+    pthread_mutex_unlock(&self->changing);
+}
+
+enum error_code agent_command(struct agent *self, const struct offer *offer, struct error *error)
+{
+    pthread_mutex_lock(&self->changing);
+    struct unit *unit = unit_of(self, offer->name, error);
+    const enum error_code code = unit ? unit_command(unit, offer, error) : error->code;
+    pthread_mutex_unlock(&self->changing);
+    return code;
+}
+
+bool agent_make_room(struct agent *self, uint64_t bytes)
+{
+    uint64_t spare_bytes[AGENT_UNITS_MAX], sum = 0;
+    bool made = false;
+    pthread_mutex_lock(&self->asking);
+    pthread_mutex_lock(&self->lock);
+    const uint32_t count = self->unit_count;
+    for (uint32_t i = 0; i < count; i++)
+        unit_ask_room(self->units[i], ROOM_SPARE);
+    pthread_mutex_unlock(&self->lock);
+    for (uint32_t i = 0; i < count; i++)
+        sum += spare_bytes[i] = unit_take_room(self->units[i]);
+    for (enum room kind = ROOM_ARCHIVE; kind <= ROOM_VERSION && sum >= bytes; kind++)
+        for (uint32_t i = 0; i < count && !made; i++)
+            if (spare_bytes[i] > 0) {
+                unit_ask_room(self->units[i], kind);
+                made = unit_take_room(self->units[i]) > 0;
+            }
+    pthread_mutex_unlock(&self->asking);
+    return made;
+}
+
+void agent_repair(struct agent *self)
+{
+    pthread_mutex_lock(&self->lock);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_repair(self->units[i]);
+    pthread_mutex_unlock(&self->lock);
+}
+
+/* --- life --- */
+
+enum error_code agent_open(const struct edge_settings *settings, struct agent **out, struct error *error)
+{
+    char path[PATH_TEXT_BYTES];
+    struct disk_lock *lock;
+    path_join(path, settings->state_dir, "lock");
+    if (disk_folders_make(settings->state_dir, error) != ERROR_OK ||
+        disk_lock_take(path, &lock, error) != ERROR_OK)
+        return error->code;
+    const struct clock clock = clock_system();
+    struct agent *self = memory_zero(1, sizeof *self);
+    self->settings = settings;
+    self->flags = edge_flags_open(settings, &clock);
+    self->folder_lock = lock;
+    self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    CHECK(self->wake_fd >= 0, "no descriptor: %s", strerror(errno));
+    pthread_mutex_init(&self->changing, NULL);
+    pthread_mutex_init(&self->asking, NULL);
+    pthread_mutex_init(&self->lock, NULL);
+    path_join(path, settings->state_dir, "artifacts");
+    pthread_mutex_lock(&self->changing);
+    const enum error_code code = disk_list(path, open_found, self, error);
+    pthread_mutex_unlock(&self->changing);
+    if (code == ERROR_OK)
+        *out = self;
+    else
+        agent_close(self);
+    return code;
+}
+
+void agent_close(struct agent *self)
+{
+    if (!self)
+        return;
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_stop(self->units[i]);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_join(self->units[i]);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_free(self->units[i]); /* until here the others may ask how it does */
+    edge_flags_close(self->flags);
+    disk_lock_release(self->folder_lock);
+    pthread_mutex_destroy(&self->lock);
+    pthread_mutex_destroy(&self->asking);
+    pthread_mutex_destroy(&self->changing);
+    close(self->wake_fd);
+    free(self);
+}

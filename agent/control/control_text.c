@@ -1,0 +1,493 @@
+#include "agent/control/control_text.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/control/control.h"
+#include "agent/flags/flags.h"
+#include "agent/install/links.h"
+#include "agent/install/seal.h"
+#include "agent/relay/relay.h"
+#include "agent/sync/sync_text.h"
+#include "agent/worker/after_stop.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
+
+#define SILENT_MS 120000u /* a control plane is away when it hasn't answered for so long */
+
+static void put(json_t *object, const char *name, json_t *value)
+{
+    const int failed = json_object_set_new(object, name, value);
+    CHECK(failed == 0, "%s has no JSON form", name);
+}
+
+static json_t *text_or_null(const char *text)
+{
+    return text[0] ? json_string(text) : json_null();
+}
+
+static json_t *time_json(uint64_t wall_ms)
+{
+    char text[TIME_TEXT_BYTES];
+    if (wall_ms == 0)
+        return json_null();
+    time_format(wall_ms, text);
+    return json_string(text);
+}
+
+/* --- status --- */
+
+static json_t *worker_json(const struct keeper_status *status)
+{
+    if (!status->sha256[0])
+        return json_null();
+    return json_pack("{s:i, s:o, s:i, s:o, s:i, s:o}", "pid", (int)status->worker, "started_at",
+                     time_json(status->started_ms), "exits", (int)status->exits, "last_exit",
+                     text_or_null(status->last), "restarts", (int)status->restarts, "restarts_since",
+                     time_json(status->restarts > 0 ? status->restarts_since_ms : 0));
+}
+
+static void read_after_stop(const struct edge_settings *settings, const char *name, struct after_stop *out)
+{
+    char run[PATH_TEXT_BYTES];
+    (void)text_print(run, sizeof run, "%s/artifacts/%s/worker", settings->state_dir, name);
+    after_stop_read(run, "", out);
+}
+
+struct list {
+    json_t *artifacts;
+    const char *folder;
+    const struct edge_settings *settings;
+};
+
+static void note_entry(void *context, const char *name)
+{
+    (void)name;
+    *(bool *)context = true;
+}
+
+/** The worker's own folder, if something is in it: no removal touches that. */
+static json_t *data_json(const char *folder, const char *name)
+{
+    char artifact[PATH_TEXT_BYTES], data[PATH_TEXT_BYTES];
+    struct error error = {0};
+    bool any = false;
+    path_join(artifact, folder, name);
+    path_join(data, artifact, "data");
+    (void)!disk_list(data, note_entry, &any, &error);
+    return any ? json_string(data) : json_null();
+}
+
+static json_t *waiting_json(const struct unit_report *report)
+{
+    return !report->hold.id[0]          ? json_null()
+           : report->waiting_version[0] ? json_sprintf("version %s", report->waiting_version)
+                                        : json_string("a restart");
+}
+
+static void add_artifact(void *context, const struct unit_report *report)
+{
+    const struct list *list = context;
+    json_t *json = json_object(), *versions = json_array();
+    struct after_stop after_stop;
+    read_after_stop(list->settings, report->name, &after_stop);
+    for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && report->kept[i].version[0]; i++)
+        (void)json_array_append_new(versions, json_pack("{s:s, s:s}", "version", report->kept[i].version,
+                                                        "sha256", report->kept[i].sha256));
+    put(json, "name", json_string(report->name));
+    put(json, "version", text_or_null(report->now.version));
+    put(json, "well", json_boolean(report->well));
+    put(json, "why", text_or_null(report->why));
+    put(json, "unmeasured", text_or_null(report->sample.unmeasured));
+    put(json, "doing", json_string(unit_doing_names[report->doing]));
+    put(json, "waiting", waiting_json(report));
+    put(json, "waits", text_or_null(report->hold.reason));
+    put(json, "activated_at", time_json(report->activated_ms));
+    put(json, "worker", worker_json(&report->worker));
+    put(json, "after_stop_failure", text_or_null(after_stop.failure));
+    put(json, "offer_id", text_or_null(report->offer_id));
+    put(json, "failed", json_boolean(report->failed));
+    put(json, "detail", text_or_null(report->detail));
+    put(json, "commanded", json_boolean(report->commanded));
+    put(json, "pending",
+        json_boolean(report->doing != UNIT_RESTING || report->offered || report->commanded ||
+                     report->repairing ||
+                     (report->restart.order.id[0] && report->restart.step == RESTART_BEGUN)));
+    put(json, "answer", text_or_null(report->answer));
+    put(json, "versions", versions);
+    put(json, "data", data_json(list->folder, report->name));
+    (void)json_array_append_new(list->artifacts, json);
+}
+
+static json_t *renewal_json(struct agent *agent)
+{
+    struct renewal_report renewal;
+    agent_renewal(agent, &renewal);
+    if (!renewal.failure[0])
+        return json_null();
+    return json_pack("{s:s, s:o}", "why", renewal.failure, "good_until", time_json(renewal.ends_ms));
+}
+
+json_t *control_status(struct agent *agent)
+{
+    const struct edge_settings *settings = agent_settings(agent);
+    struct contact contact;
+    char folder[PATH_TEXT_BYTES];
+    json_t *json = json_object();
+    struct list list = {json_array(), folder, settings};
+    path_join(folder, settings->state_dir, "artifacts");
+    agent_contact(agent, &contact);
+    const bool has_looked = agent_each(agent, add_artifact, &list);
+    put(json, "name", json_string(settings->name));
+    put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    put(json, "starting", json_boolean(!has_looked));
+    put(json, "control_plane",
+        json_pack("{s:o, s:b, s:o, s:o, s:b}", "url", text_or_null(contact.url), "answered", contact.answered,
+                  "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note),
+                  "pending", settings->url_count > 0 && (!contact.answered || contact.note[0])));
+    put(json, "renewal_failure", renewal_json(agent));
+    put(json, "artifacts", list.artifacts);
+    put(json, "flags", edge_flags_status(agent_flags(agent)));
+    return json;
+}
+
+/* --- files --- */
+
+struct files {
+    json_t *list;
+    char folder[PATH_TEXT_BYTES];  /* of the artifact */
+    char current[PATH_TEXT_BYTES]; /* the link there, by which people know the version */
+    char version[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
+    bool manifest_changed; /* so it can't tell which links there are */
+};
+
+static void files_of(struct agent *agent, const struct unit_report *report, struct files *out)
+{
+    char folder[PATH_TEXT_BYTES];
+    path_join(folder, agent_settings(agent)->state_dir, "artifacts");
+    path_join(out->folder, folder, report->name);
+    path_join(out->current, out->folder, "current");
+    path_join(folder, out->folder, "versions");
+    path_join(out->version, folder, report->now.sha256);
+    path_join(folder, out->folder, "seals");
+    path_join(out->seal, folder, report->now.sha256);
+    out->list = json_array();
+    out->manifest_changed = false;
+}
+
+/** A path of an archive may have bytes that are no text. */
+static json_t *path_json(const char *folder, const char *name)
+{
+    char path[PATH_TEXT_BYTES];
+    path_join(path, folder, name);
+    utf8_mend(path);
+    return json_string(path);
+}
+
+static void add_file_difference(void *context, const struct seal_entry *entry)
+{
+    struct files *self = context;
+    if (!entry->fault)
+        return;
+    self->manifest_changed = self->manifest_changed || strcmp(entry->path, ARTIFACT_FILE) == 0;
+    (void)json_array_append_new(self->list,
+                                json_pack("{s:o, s:s, s:s}", "path", path_json(self->current, entry->path),
+                                          "kind", "file", "fault", entry->fault));
+}
+
+static void add_link_difference(void *context, const char *path, const char *fault)
+{
+    struct files *self = context;
+    (void)json_array_append_new(self->list,
+                                json_pack("{s:s, s:s, s:s}", "path", path, "kind", "link", "fault", fault));
+}
+
+static void add_file(void *context, const struct seal_entry *entry)
+{
+    struct files *self = context;
+    if (!entry->is_link) /* whoever checks sums would read the file that it leads to */
+        (void)json_array_append_new(
+            self->list,
+            json_pack("{s:o, s:s}", "path", path_json(self->current, entry->path), "sha256", entry->sha256));
+}
+
+static void look_at_links(struct files *self)
+{
+    char *found = realpath(self->current, NULL), *wanted = realpath(self->version, NULL);
+    struct artifact artifact = {0};
+    struct arena arena;
+    struct error error = {0};
+    if (!found || !wanted || strcmp(found, wanted) != 0)
+        add_link_difference(self, self->current, found ? "changed" : "missing");
+    free(found);
+    free(wanted);
+    arena_init(&arena, ARTIFACT_MEMORY);
+    if (!self->manifest_changed && artifact_read(self->version, &arena, &artifact, &error) == ERROR_OK)
+        links_look(self->folder, &artifact, add_link_difference, self);
+    arena_done(&arena);
+}
+
+static enum error_code look_at_files(struct files *self, const struct unit_report *report,
+                                     seal_visit_fn *visit, struct error *error)
+{
+    const enum error_code code = seal_look(self->version, self->seal, visit, self, error);
+    if (code == ERROR_OK)
+        return code;
+    json_decref(self->list);
+    return code != ERROR_NOT_FOUND
+               ? code
+               : error_set(
+                     error, ERROR_CONFLICT,
+                     "nobody noted what the files of %s %s were; `edgectl uninstall %s` and activate it anew",
+                     report->name, report->now.version, report->name);
+}
+
+enum error_code control_verify(struct agent *agent, const struct unit_report *report, json_t **out,
+                               struct error *error)
+{
+    const bool unlocked = clock_utc_ms() < report->unlocked_ms;
+    struct files files;
+    char data[PATH_TEXT_BYTES];
+    files_of(agent, report, &files);
+    if (look_at_files(&files, report, add_file_difference, error) != ERROR_OK)
+        return error->code;
+    if (report->doing < UNIT_SWITCHING) /* else they may lead to the next version already */
+        look_at_links(&files);
+    path_join(data, files.folder, "data");
+    *out = json_pack("{s:s, s:s, s:s, s:s, s:o, s:b, s:o}", "name", report->name, "version",
+                     report->now.version, "folder", files.version, "data", data, "unlocked_until",
+                     time_json(unlocked ? report->unlocked_ms : 0), "repairing", report->repairing,
+                     "differences", files.list);
+    return ERROR_OK;
+}
+
+enum error_code control_manifest(struct agent *agent, const struct unit_report *report, json_t **out,
+                                 struct error *error)
+{
+    struct files files;
+    files_of(agent, report, &files);
+    if (look_at_files(&files, report, add_file, error) != ERROR_OK)
+        return error->code;
+    *out = json_pack("{s:s, s:s, s:o}", "name", report->name, "version", report->now.version, "files",
+                     files.list);
+    return ERROR_OK;
+}
+
+/* --- doctor --- */
+
+struct doctor {
+    const struct edge_settings *settings;
+    json_t *checks;
+    bool healthy;
+};
+
+static void __attribute__((format(printf, 5, 6)))
+check(struct doctor *self, const char *name, bool ok, const char *mend, const char *format, ...)
+{
+    char detail[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(detail, sizeof detail, format, arguments);
+    va_end(arguments);
+    self->healthy = self->healthy && ok;
+    (void)json_array_append_new(self->checks,
+                                json_pack("{s:s, s:b, s:s, s:o}", "name", name, "ok", ok, "detail", detail,
+                                          "mend", ok ? json_null() : json_string(mend)));
+}
+
+static void check_after_stop(struct doctor *self, const struct unit_report *report)
+{
+    char name[NAME_BYTES_MAX + 16], mend[NAME_BYTES_MAX + 80];
+    struct after_stop after_stop;
+    read_after_stop(self->settings, report->name, &after_stop);
+    if (!after_stop.failure[0] || !report->worker.sha256[0])
+        return;
+    snprintf(name, sizeof name, "after_stop of %s", report->name);
+    snprintf(mend, sizeof mend, "read worker/log in its folder; `edgectl restart %s` runs it again",
+             report->name);
+    check(self, name, false, mend, "its last run failed: %s", after_stop.failure);
+}
+
+static void check_metrics(struct doctor *self, const struct unit_report *report)
+{
+    const struct worker_sample *sample = &report->sample;
+    char name[NAME_BYTES_MAX + 32];
+    for (enum counter i = 0; i < COUNTERS; i++) {
+        snprintf(name, sizeof name, "metrics.%s of %s", artifact_counter_names[i], report->name);
+        if (sample->matched.text[i][0])
+            check(self, name, true, "", "%s", sample->matched.text[i]);
+    }
+    snprintf(name, sizeof name, "metrics of %s", report->name);
+    if (sample->unmeasured[0])
+        check(self, name, false, "correct `metrics` in its artifact.yaml, or the program's metrics page",
+              "unmeasured: %s", sample->unmeasured);
+}
+
+static void check_artifact(void *context, const struct unit_report *report)
+{
+    struct doctor *self = context;
+    char name[NAME_BYTES_MAX + 16], mend[NAME_BYTES_MAX + 80];
+    snprintf(name, sizeof name, "artifact %s", report->name);
+    if (report->doing != UNIT_RESTING)
+        check(self, name, true, "", "it is %s", unit_doing_names[report->doing]);
+    else if (!report->now.version[0])
+        check(self, name, true, "", "no version is active%s%s", report->detail[0] ? ": " : "",
+              report->detail);
+    else {
+        if (report->unreadable)
+            snprintf(mend, sizeof mend, "mend what it names, or put its files back: edgectl doctor --repair");
+        else
+            snprintf(mend, sizeof mend, "edgectl revert %s, or read worker/log in its folder", report->name);
+        if (report->well && report->worker.restarts > 0)
+            check(self, name, false, mend,
+                  "%s runs now, and keeps ending: %" PRIu32 " times, the last time with %s",
+                  report->now.version, report->worker.restarts, report->worker.last);
+        else
+            check(self, name, report->well, mend, "%s %s%s%s", report->now.version,
+                  report->well ? "runs" : "isn't well", report->why[0] ? ": " : "", report->why);
+    }
+    check_metrics(self, report);
+    check_after_stop(self, report);
+}
+
+/** A disk may have free bytes and take nothing: without inodes, over a quota, or if it copies what it changes. */
+static bool takes_a_file(const char *folder, struct error *error)
+{
+    char path[PATH_TEXT_BYTES];
+    path_join(path, folder, "doctor");
+    const bool taken = disk_small_write(path, span_text("can this be written?"), error) == ERROR_OK;
+    (void)unlink(path);
+    return taken;
+}
+
+static void check_disk(struct doctor *self, const struct edge_settings *settings)
+{
+    char free_text[SIZE_TEXT_BYTES], kept_text[SIZE_TEXT_BYTES];
+    uint64_t free_bytes = 0;
+    struct error error = {0};
+    const bool known = disk_free_bytes(settings->state_dir, &free_bytes);
+    check(self, "disk", known && free_bytes > 2 * settings->limits.free_bytes,
+          "make room there, or lower limits.free_bytes", "%s are free in %s; %s stay free",
+          size_format(free_bytes, free_text), settings->state_dir,
+          size_format(settings->limits.free_bytes, kept_text));
+    const bool writable = takes_a_file(settings->state_dir, &error);
+    check(self, "folder", writable,
+          error.code == ERROR_NO_SPACE ? "the disk is full: make room there, also for more files"
+                                       : "mount it writable, and run the agent as its owner",
+          "%s", writable ? settings->state_dir : error.message);
+}
+
+/** @return what mends the way to the control plane */
+static void mend_contact(const struct edge_settings *settings, const struct contact *contact, char out[512])
+{
+    static const char *const texts[] = {
+        [CONTACT_GOOD] = "check `urls`, `token_file` and `ca_file` in edged.yaml, and the network",
+        [CONTACT_CERTIFICATE] = "set this host's clock, or mend `urls`, `ca_file` or the pin in `token_file`",
+        [CONTACT_NAME] = "give each host a `name` of its own in edged.yaml"};
+    if (contact->fault == CONTACT_TOKEN)
+        snprintf(out, 512, "write the token and pin that `autonomy fleet add %s` prints into %s%s",
+                 settings->name,
+                 settings->token_file ? settings->token_file : "a file, and name that in `token_file`",
+                 settings->ca_file ? ", and the cluster's authority into `ca_file`" : "");
+    else if (contact->fault == CONTACT_CLUSTER)
+        snprintf(out, 512,
+                 "mend `urls` in edged.yaml; if this cluster takes the old one's place: "
+                 "autonomy fleet adopt %s --reason REASON",
+                 contact->followed);
+    else
+        snprintf(out, 512, "%s", texts[contact->fault]);
+}
+
+static void check_contact(struct doctor *self, struct agent *agent)
+{
+    struct contact contact;
+    char mend[512];
+    agent_contact(agent, &contact);
+    mend_contact(agent_settings(agent), &contact, mend);
+    if (agent_settings(agent)->url_count == 0)
+        check(self, "control plane", true, "", "none: this host does what edgectl says");
+    else
+        check(self, "control plane",
+              contact.fault == CONTACT_GOOD &&
+                  (contact.answered || clock_utc_ms() < contact.answered_ms + SILENT_MS),
+              mend, "%s%s%s", contact.url[0] ? contact.url : "it hasn't answered yet",
+              contact.note[0] ? ": " : "", contact.note);
+}
+
+static void check_token(struct doctor *self, struct agent *agent)
+{
+    struct renewal_report renewal;
+    char until[TIME_TEXT_BYTES], mend[512];
+    agent_renewal(agent, &renewal);
+    if (!renewal.failure[0])
+        return;
+    time_format(renewal.ends_ms, until);
+    mend_contact(agent_settings(agent), &(struct contact){.fault = CONTACT_TOKEN}, mend);
+    check(self, "token", false, mend, "it is good until %s, and the agent keeps trying to renew it: %s",
+          until, renewal.failure);
+}
+
+static void check_flags(struct doctor *self, struct agent *agent)
+{
+    json_t *status = edge_flags_status(agent_flags(agent));
+    const char *problem = json_string_value(json_object_get(status, "problem"));
+    const char *left_out = json_string_value(json_object_get(status, "left_out"));
+    const json_int_t count = json_integer_value(json_object_get(status, "count"));
+    if (problem)
+        check(self, "flags", false, "make room on the disk, or mend the folder; they are sent again", "%s",
+              problem);
+    else if (json_is_true(json_object_get(status, "lease_lost")))
+        check(self, "flags", false, "mend the way to the control plane",
+              "safe values hold: nobody answered for %" PRIu64 " s",
+              agent_settings(agent)->flags.lease_seconds);
+    else if (left_out)
+        check(self, "flags", false, "make these flags smaller, or delete what nobody asks for",
+              "%" PRId64 " for the programs of this host, and not all: %s", (int64_t)count, left_out);
+    else if (count > 0)
+        check(self, "flags", true, "", "%" PRId64 " for the programs of this host", (int64_t)count);
+    json_decref(status);
+}
+
+static void check_relay(struct doctor *self, const struct control_relay *relay)
+{
+    char why[ERROR_MESSAGE_BYTES] = "";
+    if (relay->why[0]) {
+        check(self, "relay", false, "mend that, then restart edged", "it doesn't run: %s", relay->why);
+    } else if (relay->relay) {
+        const bool well = relay_is_well(relay->relay, why);
+        check(self, "relay", well, "edgectl relay status; edgectl relay deadletter list", "%s",
+              well ? "files leave this host" : why);
+    }
+}
+
+static void tell_exposed(void *context, const char *warning)
+{
+    check(context, "secrets", true, "", "warning: %s", warning);
+}
+
+json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
+{
+    const struct edge_settings *settings = agent_settings(agent);
+    struct doctor self = {.settings = settings, .checks = json_array(), .healthy = true};
+    check_disk(&self, settings);
+    check_contact(&self, agent);
+    check_token(&self, agent);
+    check(&self, "signatures", true, "",
+          settings->trusted_key_count > 0 ? "nothing unsigned runs"
+                                          : "no trusted_keys: unsigned artifacts run, too");
+    if (settings->label_count > LABELS_MAX)
+        check(&self, "labels", false, "have fewer in edged.yaml",
+              "plans see the first %u: %s and those after it are missing", LABELS_MAX,
+              settings->labels[LABELS_MAX].key);
+    edge_settings_exposed(settings, tell_exposed, &self);
+    check_flags(&self, agent);
+    check_relay(&self, relay);
+    (void)agent_each(agent, check_artifact, &self);
+    return json_pack("{s:b, s:o}", "healthy", self.healthy, "checks", self.checks);
+}

@@ -1,0 +1,49 @@
+/* The flags of this host: what its programs get, with or without a control plane.
+ *
+ * The control plane sends a file (base/evaluation/flag_file.h), which lies in `state_dir` as flags.json. That is also all
+ * that the agent knows of flags: after a restart they are what they were.
+ *
+ * While nobody answers for `flags.lease_seconds`, no kill switch can reach this host: flags whose `on_lease_loss` is safe go
+ * to their safe values by themselves, until a node sends the file again.
+ */
+#pragma once
+
+#include <stdbool.h>
+
+#include "agent/settings.h"
+#include "base/clock.h"
+#include "base/hash.h"
+
+#define EDGE_FLAGS_FILE      "flags.json"
+#define EDGE_FLAGS_TAG_BYTES (2 * DIGEST_BYTES + 1)
+
+struct flag_snapshot;
+struct edge_flags;
+struct json_t;
+
+struct edge_flags *edge_flags_open(const struct edge_settings *settings, const struct clock *clock);
+void edge_flags_close(struct edge_flags *self); /* NULL is fine; nothing may be held any more */
+
+/* What the control plane says: one thread. */
+
+/** What this host has, for whoever sends more.
+ * @param tag   SHA-256 of the file; "": there is none
+ * @param seen  of the newest one that only the killed flags were taken of; "": none since the start
+ * @return false: programs that read the file still find an older one */
+bool edge_flags_tags(const struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
+                     char seen[EDGE_FLAGS_TAG_BYTES]);
+/** A node has sent this file. @param killed_only  what isn't under a kill switch in it says nothing */
+void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only);
+/** A node has answered: the lease begins anew. */
+void edge_flags_heard(struct edge_flags *self);
+/** Does what is due by now. */
+void edge_flags_turn(struct edge_flags *self);
+/** How long it is until something is due; 0: now. */
+uint64_t edge_flags_next_turn_ms(const struct edge_flags *self);
+
+/* What programs and people ask: any thread. */
+
+/** What programs get now. @return until flag_snapshot_release() */
+struct flag_snapshot *edge_flags_hold(struct edge_flags *self);
+/** {count, lease_lost, file, problem, left_out}: a new reference */
+struct json_t *edge_flags_status(struct edge_flags *self);

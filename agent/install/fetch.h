@@ -1,0 +1,35 @@
+/* Downloads of archives, over file:, http: and https:. What a broken download left is gone on with.
+ *
+ * Threads: any; one a path. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/worker/keeper.h"
+#include "base/bytes.h"
+#include "base/error.h"
+
+struct fetch {
+    const char *url, *path; /* from where; to which file, which may hold a beginning already */
+    const char *sha256;     /* what it has to be; "": whatever it is */
+    uint64_t bytes_max, free_bytes, seconds;
+    bool (*go_on)(void *context); /* asked about once a second; false ends it with ERROR_CLOSED */
+    void *context;
+};
+
+/** @param sha256       of the file; the file is as offered then
+ * @param whole_bytes  with ERROR_NO_SPACE: the size of the file; `bytes_max` if the server doesn't say it
+ * @return ERROR_NOT_FOUND, ERROR_DENIED: the server won't; ERROR_UNAVAILABLE: not within `seconds`;
+ *         ERROR_CORRUPT: another digest; ERROR_TOO_BIG; ERROR_NO_SPACE; ERROR_CLOSED: what came so far stays */
+enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BYTES], uint64_t *whole_bytes,
+                           struct error *error) MUST_USE;
+
+#define FETCH_SHOWN_BYTES 201u
+/** A URL for messages: without user, password and query. */
+void fetch_show(const char *url, char out[FETCH_SHOWN_BYTES]);
+
+/** Whether the URL answers 2xx within two seconds. @param why  gets the reason if not */
+bool fetch_probe(const char *url, char why[KEEPER_REASON_BYTES]);
+/** The same, with what it answers. */
+bool fetch_text(const char *url, struct bytes *out, char why[KEEPER_REASON_BYTES]);

@@ -1,0 +1,409 @@
+/* From an offer to a whole version on disk: signature, download, digest, unpacking, check. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/install/current.h"
+#include "agent/install/fetch.h"
+#include "agent/install/links.h"
+#include "agent/install/seal.h"
+#include "agent/install/unit_internal.h"
+#include "base/archive/tarball.h"
+#include "base/archive/tarball_artifact.h"
+#include "base/check.h"
+#include "base/disk/disk.h"
+#include "base/logger.h"
+
+#define FRESH        ".new"          /* no digest, so it is no version */
+#define MARGIN_BYTES (1024u * 1024u) /* for what an archive doesn't tell, such as folders and the seal */
+
+/** An agent with keys runs nothing that none of them has signed. */
+static enum error_code check_signature(const struct unit *self, const struct release *release,
+                                       struct error *error)
+{
+    const struct edge_settings *settings = self->owner.settings;
+    const struct signed_artifact signed_one = {self->name, release->version, release->sha256};
+    for (size_t i = 0; i < settings->trusted_key_count; i++)
+        if (release->signature[0] &&
+            signature_holds(settings->trusted_keys[i], &signed_one, release->signature))
+            return ERROR_OK;
+    if (settings->trusted_key_count == 0)
+        return ERROR_OK;
+    return error_set(
+        error, ERROR_DENIED, "%s %s %s; sign it with `autonomy artifact sign FILE --key KEYFILE`", self->name,
+        release->version,
+        release->signature[0] ? "isn't signed by any of this host's trusted_keys" : "isn't signed");
+}
+
+/* --- unpacking --- */
+
+/** @param is_known  the folder is a version already */
+static enum error_code check_manifest(struct unit *self, const char *folder, const struct release *release,
+                                      bool is_known, struct error *error)
+{
+    struct artifact artifact;
+    struct arena arena;
+    arena_init(&arena, ARTIFACT_MEMORY);
+    enum error_code code = tarball_manifest(folder, &arena, &artifact, error);
+    if (code == ERROR_OK &&
+        (strcmp(artifact.name, self->name) != 0 || strcmp(artifact.version, release->version) != 0))
+        code = error_set(error, ERROR_INVALID,
+                         is_known ? "this host has the same file as %s %.100s, but %s %.100s was offered; "
+                                    "`autonomy artifact build` makes a file for each version"
+                                  : "the archive holds %s %.100s, but %s %.100s was offered",
+                         artifact.name, artifact.version, self->name, release->version);
+    if (code == ERROR_OK)
+        code = artifact_fill(&artifact, &arena, error);
+    arena_done(&arena);
+    return code;
+}
+
+static enum error_code sync_all(const char *folder, struct error *error)
+{
+    const int file = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (file < 0)
+        return path_error(error, folder);
+    const enum error_code code = syncfs(file) == 0 ? ERROR_OK : path_error(error, folder);
+    close(file);
+    return code;
+}
+
+/** The version's folder appears whole, by one rename. */
+static enum error_code unpack(struct unit *self, const char *archive, const struct release *release,
+                              const struct tarball_bounds *bounds, struct error *error)
+{
+    char fresh[PATH_TEXT_BYTES], final[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    path_join(fresh, self->versions, FRESH);
+    path_join(seal, self->seals, release->sha256);
+    path_join(final, self->versions, release->sha256);
+    enum error_code code = disk_remove(fresh, error);
+    if (code == ERROR_OK && mkdir(fresh, 0755) != 0)
+        code = path_error(error, fresh);
+    if (code == ERROR_OK)
+        code = tarball_unpack(archive, fresh, bounds, error);
+    if (code == ERROR_OK)
+        code = check_manifest(self, fresh, release, false, error);
+    if (code == ERROR_OK)
+        code = seal_make(fresh, seal, error);
+    if (code == ERROR_OK)
+        code = sync_all(fresh, error);
+    if (code == ERROR_OK)
+        code = disk_move(fresh, final, error);
+    if (code != ERROR_OK)
+        (void)!disk_remove(fresh, &ignored);
+    return code;
+}
+
+/* --- room --- */
+
+/** @return whether something was there, and is gone */
+static bool remove_from(const char *folder, const char *name)
+{
+    char path[PATH_TEXT_BYTES];
+    struct error error = {0};
+    path_join(path, folder, name);
+    return disk_exists(path) && disk_remove(path, &error) == ERROR_OK;
+}
+
+/** Gives up the oldest version but the one in use. */
+static bool drop_oldest(struct unit *self)
+{
+    struct release *kept = self->journal.kept;
+    uint32_t last = JOURNAL_KEPT_MAX - 1;
+    while (last > 0 && !kept[last].version[0])
+        last--;
+    if (last == 0)
+        return false;
+    const struct release oldest = kept[last];
+    kept[last] = (struct release){0};
+    if (!unit_record(self)) {
+        kept[last] = oldest;
+        return false;
+    }
+    log_info("unit", "an old version makes room", "artifact=%s version=%s", self->name, oldest.version);
+    (void)remove_from(self->seals, oldest.sha256);
+    (void)remove_from(self->versions, oldest.sha256);
+    return true;
+}
+
+bool prepare_room(struct unit *self, enum room kind)
+{
+    const struct release *kept = self->journal.kept;
+    if (kind == ROOM_VERSION)
+        return drop_oldest(self);
+    for (uint32_t i = JOURNAL_KEPT_MAX; i-- > 1;)
+        if (kept[i].version[0] && remove_from(self->archives, kept[i].sha256))
+            return true;
+    return false;
+}
+
+static uint64_t archive_bytes(const struct unit *self, const struct release *release)
+{
+    char path[PATH_TEXT_BYTES];
+    struct stat status;
+    path_join(path, self->archives, release->sha256);
+    return release->version[0] && stat(path, &status) == 0 ? (uint64_t)status.st_size : 0;
+}
+
+uint64_t prepare_spare_bytes(const struct unit *self)
+{
+    const struct release *kept = self->journal.kept;
+    char version[PATH_TEXT_BYTES];
+    uint64_t sum = 0;
+    for (uint32_t i = 1; i < JOURNAL_KEPT_MAX && kept[i].version[0]; i++) {
+        path_join(version, self->versions, kept[i].sha256);
+        sum += archive_bytes(self, &kept[i]) + disk_folder_bytes(version);
+    }
+    return sum;
+}
+
+/** On a full disk: archives first, since the way back needs only what was unpacked; the one of the version in use, which mends
+ * that, last. @param bytes  that are still to come @return false: nothing went; all of it wouldn't be enough */
+static bool make_room(struct unit *self, uint64_t bytes)
+{
+    const struct release *now = &self->journal.now;
+    const uint64_t spare_bytes = prepare_spare_bytes(self) + archive_bytes(self, now),
+                   wanted_bytes = self->owner.settings->limits.free_bytes + bytes + MARGIN_BYTES;
+    uint64_t free_bytes;
+    if (disk_free_bytes(self->folder, &free_bytes) && free_bytes + spare_bytes < wanted_bytes)
+        return false;
+    return prepare_room(self, ROOM_ARCHIVE) || prepare_room(self, ROOM_VERSION) ||
+           (now->version[0] && remove_from(self->archives, now->sha256));
+}
+
+/* --- all of it --- */
+
+/** Where the archive is, or will be. */
+static void archive_path(const struct unit *self, const struct offer *offer, const struct release *release,
+                         char out[PATH_TEXT_BYTES])
+{
+    char name[SHA256_TEXT_BYTES + 8];
+    snprintf(name, sizeof name, "%s" DOWNLOAD, release->sha256[0] ? release->sha256 : "unnamed");
+    path_join(out, self->folder, name);
+    if (offer->archive[0])
+        memcpy(out, offer->archive, sizeof offer->archive);
+}
+
+static enum error_code fetch(struct unit *self, const struct offer *offer, struct release *release,
+                             const char *archive, uint64_t *whole_bytes, struct error *error)
+{
+    const struct edge_limits *limits = &self->owner.settings->limits;
+    char sha256[SHA256_TEXT_BYTES];
+    if (offer->archive[0])
+        return ERROR_OK;
+    if (!offer->url[0])
+        return error_set(error, ERROR_NOT_FOUND,
+                         "%s %s isn't on this host any more, and the offer has no URL", self->name,
+                         release->version);
+    unit_say(self, UNIT_FETCHING);
+    const struct fetch wanted = {.url = offer->url,
+                                 .path = archive,
+                                 .sha256 = release->sha256,
+                                 .bytes_max = limits->archive_bytes,
+                                 .free_bytes = limits->free_bytes,
+                                 .seconds = limits->fetch_seconds,
+                                 .go_on = unit_still_wants,
+                                 .context = self};
+    const enum error_code code = fetch_file(&wanted, sha256, whole_bytes, error);
+    if (code == ERROR_OK)
+        memcpy(release->sha256, sha256, sizeof sha256);
+    return code;
+}
+
+/** The rest of the download, and the version, which takes at least as much as its archive, as a rule. */
+static uint64_t bytes_to_come(const char *archive, uint64_t whole_bytes)
+{
+    struct stat status;
+    const uint64_t here = stat(archive, &status) == 0 ? (uint64_t)status.st_size : 0;
+    return 2 * whole_bytes - (here < whole_bytes ? here : whole_bytes);
+}
+
+/** On a full disk old ones make room, unless the version wouldn't fit then either. */
+static enum error_code unpack_with_room(struct unit *self, const char *archive, const struct release *release,
+                                        struct error *error)
+{
+    const struct edge_limits *limits = &self->owner.settings->limits;
+    const struct tarball_bounds bounds = {.bytes = limits->unpacked_bytes,
+                                          .files = limits->files,
+                                          .free_bytes = limits->free_bytes,
+                                          .links_to = self->owner.settings->links_to,
+                                          .links_to_count = self->owner.settings->links_to_count,
+                                          .name = self->name,
+                                          .version = release->version,
+                                          .go_on = unit_still_wants,
+                                          .context = self};
+    struct error unmeasured = {0};
+    uint64_t bytes;
+    enum error_code code = unpack(self, archive, release, &bounds, error);
+    if (code != ERROR_NO_SPACE)
+        return code;
+    if (tarball_measure(archive, &bounds, &bytes, &unmeasured) != ERROR_OK) {
+        *error = unmeasured;
+        return error->code;
+    }
+    while (code == ERROR_NO_SPACE && make_room(self, bytes))
+        code = unpack(self, archive, release, &bounds, error);
+    return code;
+}
+
+/** A download that became a version stays, to put back what somebody changes (drift.c). */
+static void keep_archive(const struct unit *self, const char *archive, const struct release *release)
+{
+    char kept[PATH_TEXT_BYTES];
+    path_join(kept, self->archives, release->sha256);
+    if (rename(archive, kept) != 0 && errno != ENOENT)
+        (void)unlink(archive);
+}
+
+static bool is_unpacked(const struct unit *self, const struct release *release, char version[PATH_TEXT_BYTES])
+{
+    path_join(version, self->versions, release->sha256);
+    return release->sha256[0] && disk_exists(version);
+}
+
+static enum error_code fetch_with_room(struct unit *self, const struct offer *offer, struct release *release,
+                                       const char *archive, struct error *error)
+{
+    enum error_code code;
+    uint64_t whole_bytes = 0;
+    do
+        code = fetch(self, offer, release, archive, &whole_bytes, error);
+    while (code == ERROR_NO_SPACE && whole_bytes <= self->owner.settings->limits.archive_bytes &&
+           make_room(self, bytes_to_come(archive, whole_bytes)));
+    return code;
+}
+
+static enum error_code bring(struct unit *self, const struct offer *offer, struct release *release,
+                             struct error *error)
+{
+    char archive[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    archive_path(self, offer, release, archive);
+    enum error_code code = is_unpacked(self, release, version)
+                               ? ERROR_OK
+                               : fetch_with_room(self, offer, release, archive, error);
+    if (code == ERROR_CLOSED)
+        return code; /* the next time it goes on from here */
+    /* Before a crash, or as another version. An offer without a digest has one only now. */
+    if (code == ERROR_OK && is_unpacked(self, release, version)) {
+        keep_archive(self, archive, release);
+        return check_manifest(self, version, release, true, error);
+    }
+    if (code == ERROR_OK) {
+        unit_say(self, UNIT_UNPACKING);
+        code = unpack_with_room(self, archive, release, error);
+    }
+    if (code == ERROR_OK)
+        keep_archive(self, archive, release);
+    else
+        (void)unlink(archive);
+    return code;
+}
+
+/** Whether its links can be made, and its own check, if it has one. */
+static enum error_code check(struct unit *self, const struct release *release, struct error *error)
+{
+    char version[PATH_TEXT_BYTES];
+    struct artifact artifact = {0};
+    struct arena arena;
+    path_join(version, self->versions, release->sha256);
+    arena_init(&arena, ARTIFACT_MEMORY);
+    enum error_code code = tarball_manifest(version, &arena, &artifact, error);
+    if (code == ERROR_OK)
+        code = links_check(self->owner.settings, self->folder, version, &artifact, error);
+    arena_done(&arena);
+    if (code != ERROR_OK || artifact.check_count == 0)
+        return code;
+    unit_say(self, UNIT_CHECKING);
+    return keepers_check(&self->keepers, release->sha256, self->owner.settings->limits.check_seconds,
+                         unit_still_wants, self, error);
+}
+
+/** Whoever reads a refusal knows the URL that they gave, and no path of the agent's: that goes to the log. */
+static enum error_code name_source(const struct unit *self, const struct offer *offer, struct error *error)
+{
+    char url[FETCH_SHOWN_BYTES];
+    const char *cause = strrchr(error->message, ':');
+    if (cause && strstr(error->message, self->folder)) {
+        log_warn("unit", "a version can't be stored", "artifact=%s why=\"%s\"", self->name, error->message);
+        (void)error_set(error, error->code,
+                        "this host can't store it in its state_dir%s; see `edgectl doctor`", cause);
+    }
+    if (!offer->url[0])
+        return error->code;
+    fetch_show(offer->url, url);
+    return strstr(error->message, url) ? error->code : error_prefix(error, "%s", url);
+}
+
+enum error_code prepare(struct unit *self, const struct offer *offer, struct release *out,
+                        struct error *error)
+{
+    const char *sha256 = offer->release.sha256[0] ? offer->release.sha256 : NULL;
+    const struct release *kept = journal_find(&self->journal, offer->release.version, sha256);
+    struct release release = kept ? *kept : offer->release;
+    if (offer->release.signature[0])
+        memcpy(release.signature, offer->release.signature, sizeof release.signature);
+    if (check_signature(self, &release, error) != ERROR_OK ||
+        (!kept && bring(self, offer, &release, error) != ERROR_OK))
+        return name_source(self, offer, error);
+    *out = release;
+    if (offer->revert && kept)
+        return ERROR_OK; /* it has run before, and time counts */
+    return check(self, &release, error) == ERROR_OK ? ERROR_OK : name_source(self, offer, error);
+}
+
+/* --- what may go --- */
+
+struct sweep {
+    struct unit *unit;
+    const char *folder;
+};
+
+static bool is_kept(const struct journal *journal, const char *sha256)
+{
+    bool kept = strcmp(journal->now.sha256, sha256) == 0;
+    for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
+        kept = strcmp(journal->kept[i].sha256, sha256) == 0;
+    return kept;
+}
+
+static void sweep_version(void *context, const char *name)
+{
+    const struct sweep *sweep = context;
+    char path[PATH_TEXT_BYTES];
+    struct error error = {0};
+    if (is_kept(&sweep->unit->journal, name))
+        return;
+    path_join(path, sweep->folder, name);
+    if (disk_remove(path, &error) != ERROR_OK)
+        log_warn("unit", "an old version can't be removed", "why=\"%s\"", error.message);
+}
+
+/** Downloads, and links that wait for a version that is gone. */
+static void sweep_file(void *context, const char *name)
+{
+    const struct unit *self = context;
+    char path[PATH_TEXT_BYTES];
+    const char *end = strrchr(name, '.'), *waits_for = current_waits_for(name);
+    if (waits_for ? is_kept(&self->journal, waits_for) : !end || strcmp(end, DOWNLOAD) != 0)
+        return;
+    path_join(path, self->folder, name);
+    (void)unlink(path);
+}
+
+void prepare_sweep(struct unit *self)
+{
+    const char *const folders[] = {self->versions, self->archives, self->seals};
+    struct error error = {0};
+    CHECK(self->journal.step == STEP_RESTING, "a version may be needed for the way back");
+    if (!self->recorded)
+        return; /* on disk the journal still names what it named before */
+    for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
+        struct sweep sweep = {self, folders[i]};
+        (void)!disk_list(folders[i], sweep_version, &sweep, &error);
+    }
+    (void)!disk_list(self->folder, sweep_file, self, &error);
+}

@@ -1,0 +1,49 @@
+/* A restart that the control plane orders: of the worker, once, and watched until it has run well for a while.
+ *
+ *     order -> hold.h -> | end the worker, start it -> well for `healthy_seconds` -> restarted; else failed
+ *
+ * The bar is the record in FOLDER/restart. It names the worker that was to end, so an agent that starts after a crash
+ * sees whether that is still to be done. The journal isn't touched: a restart says nothing about offers and versions.
+ *
+ * Threads: the artifact's own. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/install/journal.h"
+#include "base/bytes.h"
+
+#define RESTART_DETAIL_BYTES 401u
+
+enum restart_step { RESTART_BEGUN, RESTART_DONE, RESTART_FAILED, RESTART_SKIPPED, RESTART_STEP_COUNT };
+extern const char *const restart_step_names[RESTART_STEP_COUNT];
+
+struct restart_order {
+    char id[OFFER_ID_BYTES]; /* "": none */
+    uint64_t healthy_seconds;
+};
+
+/** The newest one that was begun, as it is on disk. */
+struct restart_record {
+    struct restart_order order;
+    uint32_t step;                  /* enum restart_step */
+    char sha256[SHA256_TEXT_BYTES]; /* the version in use */
+    uint64_t worker_ms;             /* when the worker had started that was to end, as its keeper says it */
+    char detail[RESTART_DETAIL_BYTES];
+};
+
+struct restart {
+    struct restart_record record;
+    char asked_id[OFFER_ID_BYTES]; /* of the order that may be next */
+    uint64_t watched_ms, well_ms;  /* since when the new worker is, by the steady clock; 0: not yet */
+};
+
+struct unit;
+
+/** Before the unit's thread starts. */
+void restart_recall(struct unit *self);
+/** Begins what is ordered, when it may. @return false: nothing new is */
+bool restart_follow(struct unit *self);
+/** Brings what was begun nearer to its end. The worker has just been looked at. */
+void restart_watch(struct unit *self);

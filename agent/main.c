@@ -1,0 +1,244 @@
+/* edged: reads the arguments; agent.h says what it does. */
+#include <curl/curl.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/control/control.h"
+#include "agent/control/metrics.h"
+#include "agent/flags/flags_http.h"
+#include "agent/relay/relay.h"
+#include "agent/sync/sync.h"
+#include "agent/worker/group_limits.h"
+#include "agent/worker/keeper.h"
+#include "agent/worker/keeper_log.h"
+#include "base/archive/artifact.h"
+#include "base/check.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/logger.h"
+#include "base/process/exit_code.h"
+#include "base/process/reaper.h"
+
+static const char usage[] =
+    "edged: the agent on every host. It brings artifacts to the versions that the control plane offers.\n"
+    "\n"
+    "Usage:\n"
+    "  edged --config FILE\n"
+    "      run with this configuration\n"
+    "  edged --check-config --config FILE\n"
+    "      check the configuration\n"
+    "  edged --version | --help\n"
+    "\n"
+    "Example:\n"
+    "  printf 'name: web-1\\nurls: [\"http://127.0.0.1:7101\"]\\nstate_dir: /var/lib/edged\\n' >edged.yaml\n"
+    "  edged --config edged.yaml\n"
+    "\n"
+    "Workers go on while the agent is stopped or upgraded.\n"
+    "\n"
+    "Exit codes: 0 stopped as asked; 1 refused to start, and the message says why;\n"
+    "2 wrong usage; 3 environment (folder in use, disk full).\n";
+
+#define LOG_BYTES_MAX   (10 * 1024 * 1024) /* looked at when the agent starts */
+#define SETTINGS_MEMORY (4u * 1024u * 1024u)
+
+static struct agent *running; /* for the signals' sake */
+
+static void take_signal(int number)
+{
+    (void)number;
+    agent_stop(running);
+}
+
+static int wrong_usage(const char *what)
+{
+    fprintf(stderr, "edged: %s\n\n%s", what, usage);
+    return EXIT_USAGE;
+}
+
+/** @return -1 to go on, else the exit code */
+static int read_arguments(int argc, char **argv, const char **config, bool *check)
+{
+    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
+                                            {"check-config", no_argument, NULL, 'k'},
+                                            {"version", no_argument, NULL, 'v'},
+                                            {"help", no_argument, NULL, 'h'},
+                                            {NULL, 0, NULL, 0}};
+    int option;
+    opterr = 0;
+    while ((option = getopt_long(argc, argv, "c:vh", options, NULL)) != -1) {
+        switch (option) {
+        case 'c':
+            *config = optarg;
+            break;
+        case 'k':
+            *check = true;
+            break;
+        case 'v':
+            puts("edged " AUTONOMY_VERSION);
+            return EXIT_CLEAN;
+        case 'h':
+            fputs(usage, stdout);
+            return EXIT_CLEAN;
+        default:
+            return wrong_usage("unknown option, or an option without its value");
+        }
+    }
+    if (optind < argc)
+        return wrong_usage("unexpected argument");
+    return *config ? -1 : wrong_usage("give --config FILE");
+}
+
+/** Whoever reads the log, or wants to stop the agent, finds both in one folder. */
+static enum error_code prepare_run_dir(const struct edge_settings *settings, struct error *error)
+{
+    char path[PATH_TEXT_BYTES], older[PATH_TEXT_BYTES], text[24];
+    struct stat status;
+    if (disk_folders_make(settings->run_dir, error) != ERROR_OK)
+        return error->code;
+    if (settings->log == EDGE_LOG_FILE) {
+        path_join(path, settings->run_dir, "log");
+        path_join(older, settings->run_dir, "log.1");
+        if (stat(path, &status) == 0 && status.st_size > LOG_BYTES_MAX)
+            (void)rename(path, older);
+        const int file = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+        if (file < 0 || dup2(file, STDERR_FILENO) < 0)
+            return path_error(error, path);
+        close(file);
+    }
+    path_join(path, settings->run_dir, "pid");
+    snprintf(text, sizeof text, "%d\n", (int)getpid());
+    return file_make(path, span_text(text), 0644, true, error);
+}
+
+/** Keepers inherit them. */
+static void export_values(const struct edge_settings *settings)
+{
+    char name[sizeof ARTIFACT_VALUE + 1024];
+    for (size_t i = 0; i < settings->value_count; i++) {
+        snprintf(name, sizeof name, ARTIFACT_VALUE "%s", settings->values[i].key);
+        const int failed = setenv(name, settings->values[i].value, 1);
+        CHECK(failed == 0, "out of memory");
+    }
+}
+
+static void catch_signals(void)
+{
+    const struct sigaction stop = {.sa_handler = take_signal}, ignore = {.sa_handler = SIG_IGN};
+    (void)sigaction(SIGTERM, &stop, NULL);
+    (void)sigaction(SIGINT, &stop, NULL);
+    (void)sigaction(SIGPIPE, &ignore, NULL);
+}
+
+/** What keeps the relay from starting concerns no worker of this host. */
+static void open_relay(const struct edge_settings *settings, struct control_relay *out)
+{
+    struct error error = {0};
+    if (!relay_settings_wanted(&settings->relay) ||
+        relay_open(&settings->relay, agent_note_change, running, &out->relay, &error) == ERROR_OK)
+        return;
+    log_error("relay", "not started", "why=\"%s\"", error.message);
+    memcpy(out->why, error.message, sizeof out->why);
+}
+
+/** Serves TCP clients: up to half of the descriptors that a process has, as a rule. @param address  NULL: nothing */
+static enum error_code open_port(const char *setting, const char *address, struct serve_table table,
+                                 struct serve **out, struct error *error)
+{
+    const struct serve_options options = {.setting = setting,
+                                          .address = address,
+                                          .tables = {table},
+                                          .connections_max = 500,
+                                          .silence_s = 10,
+                                          .body_bytes_max = 1024 * 1024};
+    return address ? serve_open(&options, out, error) : ERROR_OK;
+}
+
+static void log_exposed(void *context, const char *warning)
+{
+    (void)context;
+    log_warn("agent", "a secret isn't private", "why=\"%s\"", warning);
+}
+
+static int run(const struct edge_settings *settings, struct error *error)
+{
+    char pid[PATH_TEXT_BYTES];
+    struct control *control = NULL;
+    struct control_relay relay = {0};
+    struct serve *metrics = NULL, *flags = NULL;
+    export_values(settings); /* before there are other threads */
+    keeper_log_export(settings->limits.log_bytes, settings->journal);
+    (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
+    reaper_start();
+    if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
+        return EXIT_ENVIRONMENT;
+    if (agent_open(settings, &running, error) != ERROR_OK)
+        return exit_code_of(error->code);
+    catch_signals();
+    edge_settings_exposed(settings, log_exposed, NULL);
+    if (prepare_run_dir(settings, error) == ERROR_OK)
+        open_relay(settings, &relay);
+    agent_set_relay(running, relay.relay);
+    if (error->code == ERROR_OK &&
+        open_port("metrics", settings->metrics, (struct serve_table){metrics_routes, running}, &metrics,
+                  error) == ERROR_OK &&
+        open_port("flags.listen", settings->flags.listen,
+                  (struct serve_table){flags_routes, agent_flags(running)}, &flags, error) == ERROR_OK &&
+        control_open(running, &relay, &control, error) == ERROR_OK) {
+        log_info("agent", "started", "name=%s version=%s state_dir=%s", settings->name, AUTONOMY_VERSION,
+                 settings->state_dir);
+        if (settings->journal && !disk_exists(KEEPER_JOURNAL))
+            log_warn("agent", "there is no journal; workers' output goes only to worker/log", "socket=%s",
+                     KEEPER_JOURNAL);
+        sync_run(running);
+        path_join(pid, settings->run_dir, "pid");
+        (void)unlink(pid);
+        log_info("agent", "stopped; workers go on", "name=%s", settings->name);
+    }
+    control_close(control);
+    serve_close(flags);
+    serve_close(metrics);
+    relay_close(relay.relay);
+    agent_close(running);
+    group_limits_release();
+    curl_global_cleanup();
+    return error->code == ERROR_OK ? EXIT_CLEAN : exit_code_of(error->code);
+}
+
+int main(int argc, char **argv)
+{
+    struct edge_settings settings;
+    struct error error = {0};
+    struct arena arena;
+    const char *config = NULL;
+    bool check = false;
+    logger_open();
+    if (argc > 1 && strcmp(argv[1], "keep") == 0)
+        return keeper_main(argc - 1, argv + 1);
+    if (argc == 2 && strcmp(argv[1], "release") == 0) { /* the service does it for an agent that was killed */
+        group_limits_release();
+        return EXIT_CLEAN;
+    }
+    int code = read_arguments(argc, argv, &config, &check);
+    if (code >= 0)
+        return code;
+    arena_init(&arena, SETTINGS_MEMORY);
+    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK)
+        code = exit_code_of(error.code);
+    else if (check)
+        code = printf("%s is valid: host %s, %zu URLs, state in %s\n", config, settings.name,
+                      settings.url_count, settings.state_dir) > 0
+                   ? EXIT_CLEAN
+                   : EXIT_ENVIRONMENT;
+    else
+        code = run(&settings, &error);
+    if (error.code != ERROR_OK)
+        fprintf(stderr, "%sedged: %s\n", logger_prefix(LOGGER_ERROR), error.message);
+    arena_done(&arena);
+    return code;
+}

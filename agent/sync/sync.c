@@ -1,0 +1,495 @@
+#include "agent/sync/sync.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/flags/flags.h"
+#include "agent/sync/sync_text.h"
+#include "agent/sync/token_renewal.h"
+#include "base/backoff.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crypto/authority.h"
+#include "base/disk/disk.h"
+#include "base/disk/file.h"
+#include "base/evaluation/flag_file.h"
+#include "base/hash.h"
+#include "base/logger.h"
+#include "base/net/http_call.h"
+
+#define WAIT_S           30u
+#define OFFERED_WAIT_S   1u
+#define MARGIN_MS        10000u /* a control plane that answers nothing so long after the wait is gone */
+#define CONNECT_MS       5000u
+#define CONNECTION_S     600L /* a new one shows who the authority is by now */
+#define AFTER_MIN_MS     50u  /* between two requests, whatever the answer says */
+#define BACKOFF_MIN_MS   1000u
+#define BACKOFF_MAX_MS   30000u
+#define FIRST_LOOK_MS    5000u /* for the workers that ran before this start */
+#define TURN_MS          1000u /* between two looks at a token that has to be renewed */
+#define ANSWER_BYTES_MAX (1024u * 1024u + 2 * FLAG_FILE_BYTES_MAX) /* a text in JSON has more quotes */
+#define MEMORY           (8u * 1024u * 1024u + FLAG_FILE_BYTES_MAX)
+
+/** Where only a pin is known. An authority that takes over has another one, and a bridge from the one before; so the
+ * authority that was shown last is kept, behind the pin by which the first was believed. */
+struct pinned {
+    CURL *curl;
+    const char *pin, *path;
+    /* The pin of the one that is kept; "": there is none. libcurl believes it and its successor. */
+    char kept[AUTHORITY_PIN_BYTES];
+};
+
+struct sync {
+    struct agent *agent;
+    const struct edge_settings *settings;
+    CURLM *multi;
+    struct arena arena; /* of one turn */
+    char seen_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES], incarnation[17], cluster_id[65];
+    struct seen seen;
+    uint64_t seq, failures; /* in a row */
+    size_t url;
+    struct contact contact; /* the exchange under way */
+    bool in_touch;          /* the last request was answered: the next one may wait */
+    struct host_token token;
+    struct token_renewal renewal;
+    struct pinned renewal_pinned;
+    struct sync_answer answer;
+    char said[ERROR_MESSAGE_BYTES];   /* what was last complained about: it is said once */
+    char unread[ERROR_MESSAGE_BYTES]; /* the same of answers that were read in part */
+};
+
+/* --- whom to believe --- */
+
+static void keep_authority(const struct pinned *pinned, struct span certificate)
+{
+    struct error error = {0};
+    struct bytes text;
+    bytes_init(&text, 0);
+    bytes_printf(&text, "%s\n", pinned->pin);
+    bytes_append(&text, certificate.data, certificate.bytes);
+    if (file_make(pinned->path, bytes_span(&text), 0644, true, &error) != ERROR_OK)
+        log_error("sync", "the authority can't be kept", "why=\"%s\"", error.message);
+    bytes_done(&text);
+}
+
+static void recall_authority(struct pinned *pinned)
+{
+    struct error error = {0};
+    struct bytes text;
+    const size_t length = strlen(pinned->pin);
+    bytes_init(&text, 0);
+    if (file_read(pinned->path, &text, &error) != ERROR_OK || text.length <= length ||
+        memcmp(text.data, pinned->pin, length) != 0 || text.data[length] != '\n' ||
+        !authority_pin_read(bytes_span(&text), pinned->kept))
+        pinned->kept[0] = '\0';
+    bytes_done(&text);
+}
+
+/** The other end must show the authority that has signed it. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
+static int check_authority(void *context, char *remote, char *local, int remote_port, int local_port)
+{
+    const struct pinned *pinned = context;
+    struct bytes shown;
+    char pin[AUTHORITY_PIN_BYTES] = "";
+    struct error error = {0};
+    long connects = 0;
+    (void)remote, (void)local, (void)remote_port, (void)local_port;
+    bytes_init(&shown, 0);
+    (void)curl_easy_getinfo(pinned->curl, CURLINFO_NUM_CONNECTS, &connects);
+    const bool good = http_call_authority(pinned->curl, &shown, pin, &error) == ERROR_OK &&
+                      (pinned->kept[0] || strcmp(pin, pinned->pin) == 0);
+    /* An older connection may show an older one. */
+    if (good && connects > 0 && strcmp(pin, pinned->kept) != 0)
+        keep_authority(pinned, bytes_span(&shown));
+    bytes_done(&shown);
+    return good ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
+}
+
+static bool is_encrypted(const struct sync *self)
+{
+    return strncmp(self->settings->urls[self->url], "https://", 8) == 0;
+}
+
+/** A proof never goes where others can read it. */
+static bool shows_token(const struct sync *self)
+{
+    return host_token_text(&self->token) && is_encrypted(self);
+}
+
+static void set_trust(const struct sync *self, struct pinned *pinned, struct http_call *call)
+{
+    call->ca_file = self->settings->ca_file;
+    if (call->ca_file || !self->token.configured.pin || !is_encrypted(self))
+        return;
+    pinned->pin = self->token.configured.pin;
+    pinned->path = self->authority_path;
+    recall_authority(pinned);
+    call->trust = TRUST_KEY;
+    call->ca_file = pinned->kept[0] ? pinned->path : NULL;
+    call->check = check_authority;
+    call->check_context = pinned;
+}
+
+/* --- one request --- */
+
+static void forget_wakes(const struct sync *self)
+{
+    uint64_t count;
+    (void)!read(agent_wake_fd(self->agent), &count, sizeof count);
+}
+
+/** How long this thread may sleep, but for what libcurl waits for. */
+static int sleep_ms(const struct sync *self, uint64_t max_ms)
+{
+    const uint64_t flags_ms = edge_flags_next_turn_ms(agent_flags(self->agent));
+    return (int)(flags_ms < max_ms ? flags_ms : max_ms);
+}
+
+enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED, OUTCOME_UNPROVEN /* 401 */ };
+
+static void renew_if_due(struct sync *self)
+{
+    if (!token_renewal_is_due(&self->renewal) || !self->in_touch || !shows_token(self))
+        return;
+    struct http_call call = {.url =
+                                 arena_printf(&self->arena, "%s/v1/renewal", self->settings->urls[self->url]),
+                             .agent = "edged/" AUTONOMY_VERSION,
+                             .proxy = true};
+    set_trust(self, &self->renewal_pinned, &call);
+    token_renewal_begin(&self->renewal, call);
+    self->renewal_pinned.curl = self->renewal.curl;
+}
+
+/** Lets libcurl work on the sync and on a renewal beside it. @return whether the sync is over */
+static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *result)
+{
+    int running, left;
+    bool over = false;
+    renew_if_due(self);
+    CHECK(curl_multi_perform(self->multi, &running) == CURLM_OK, "libcurl fails");
+    for (const CURLMsg *message; (message = curl_multi_info_read(self->multi, &left));)
+        if (message->easy_handle == curl) {
+            *result = message->data.result;
+            over = true;
+        } else {
+            token_renewal_finish(&self->renewal, message->data.result);
+        }
+    return over;
+}
+
+/** Until it is answered, its report isn't true any more, or its token is renewed. */
+static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CURLcode *result)
+{
+    struct curl_waitfd wake = {.fd = agent_wake_fd(self->agent), .events = CURL_WAIT_POLLIN};
+    const uint64_t token_changes = self->token.changes;
+    bool over;
+    CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
+    while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
+           !agent_is_stopping(self->agent) && agent_changes(self->agent) == changes) {
+        const uint64_t max_ms = self->renewal.report.ends_ms != 0 ? TURN_MS : WAIT_S * 1000 + MARGIN_MS;
+        (void)curl_multi_poll(self->multi, &wake, 1, sleep_ms(self, max_ms), NULL);
+        edge_flags_turn(agent_flags(self->agent));
+        forget_wakes(self);
+    }
+    (void)curl_multi_remove_handle(self->multi, curl);
+    if (!over || self->token.changes != token_changes)
+        return OUTCOME_GIVEN_UP;
+    return *result == CURLE_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
+}
+
+/** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
+static uint32_t wait_s(const struct sync *self)
+{
+    return !self->in_touch ? 0 : sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
+}
+
+/** A request that got no answer. */
+static void note_failure(struct contact *contact, CURLcode result, struct error *error)
+{
+    const char *why = curl_easy_strerror(result);
+    if (result == CURLE_ABORTED_BY_CALLBACK) { /* our own check */
+        contact->fault = CONTACT_TOKEN;
+        why = "its authority isn't the one that this host believes";
+    } else if (result == CURLE_PEER_FAILED_VERIFICATION) {
+        contact->fault = CONTACT_CERTIFICATE;
+        why = "its certificate has another authority or another name, or this host's clock is wrong";
+    }
+    (void)error_set(error, ERROR_UNAVAILABLE, "%s: %s", contact->url, why);
+}
+
+static enum outcome ask(struct sync *self, struct bytes *answer, struct error *error)
+{
+    const char *base = self->settings->urls[self->url];
+    struct pinned pinned = {0};
+    struct bytes body;
+    CURLcode result = CURLE_OK;
+    long status = 0;
+    const uint64_t changes = agent_changes(self->agent);
+    self->contact = (struct contact){0};
+    http_call_show(base, self->contact.url);
+    bytes_init(&body, 0);
+    (void)sync_write(self->agent, &self->answer, &self->seen, self->incarnation, ++self->seq, &body);
+    struct curl_slist *headers = NULL;
+    http_call_header(&headers, "Content-Type: application/json");
+    if (shows_token(self))
+        http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
+    struct http_call call = {
+        .url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us", base, self->settings->name,
+                            wait_s(self)),
+        .agent = "edged/" AUTONOMY_VERSION,
+        .headers = headers,
+        .body = bytes_span(&body),
+        .proxy = true,
+        /* Grows with each failure: a fleet that comes back at once, and gives up at once, would never get in. */
+        .connect_ms = CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
+        .timeout_ms = WAIT_S * 1000 + MARGIN_MS,
+        .answer = answer};
+    set_trust(self, &pinned, &call);
+    CURL *curl = pinned.curl = http_call_prepare(NULL, &call);
+    curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
+    curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 0L); /* else libcurl wakes up every second to measure */
+    enum outcome outcome = perform(self, curl, changes, &result);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    if (outcome == OUTCOME_ANSWERED)
+        token_renewal_hear(&self->renewal, curl);
+    if (outcome == OUTCOME_FAILED) {
+        note_failure(&self->contact, result, error);
+    } else if (outcome == OUTCOME_ANSWERED && status != 200) {
+        (void)error_set(error, ERROR_UNAVAILABLE, "%s answered %ld: %.*s", self->contact.url, status,
+                        (int)(answer->length < 300 ? answer->length : 300),
+                        answer->data ? (const char *)answer->data : "");
+        outcome = status == 401 ? OUTCOME_UNPROVEN : OUTCOME_FAILED;
+        if (status == 422) /* it may be older than the node that answered last */
+            self->answer.node_level = 0;
+        self->contact.fault = status == 401 || status == 403 ? CONTACT_TOKEN
+                              : status == 409                ? CONTACT_NAME
+                                                             : CONTACT_GOOD;
+    }
+    curl_easy_cleanup(curl);
+    curl_slist_free_all(headers);
+    bytes_done(&body);
+    return outcome;
+}
+
+/** A 401 counts only if all tokens of this host get one, and none was written into `token_file` meanwhile.
+ * @param error  of the token that was tried first */
+static enum outcome ask_with_each_token(struct sync *self, struct bytes *answer, struct error *error)
+{
+    host_token_reload(&self->token);
+    enum outcome outcome = ask(self, answer, error);
+    if (outcome != OUTCOME_UNPROVEN)
+        return outcome;
+    const uint64_t token_changes = self->token.changes;
+    const struct error first = *error;
+    self->in_touch = false;
+    host_token_reload(&self->token);
+    if (self->token.changes != token_changes)
+        return OUTCOME_GIVEN_UP;
+    for (uint32_t i = 0; i < self->token.renewed_count && outcome == OUTCOME_UNPROVEN; i++) {
+        host_token_rotate(&self->token);
+        bytes_done(answer);
+        bytes_init(answer, ANSWER_BYTES_MAX);
+        outcome = ask(self, answer, error);
+    }
+    if (outcome != OUTCOME_UNPROVEN)
+        return outcome;
+    host_token_rotate(&self->token); /* back to the first */
+    *error = first;
+    return OUTCOME_FAILED;
+}
+
+/* --- what comes of it --- */
+
+static void keep_seen(struct sync *self, const struct seen *seen)
+{
+    struct error error = {0};
+    struct bytes packed;
+    if (self->seen.cluster_id && strcmp(seen->cluster_id, self->cluster_id) == 0 &&
+        seen->generation == self->seen.generation && seen->index == self->seen.index)
+        return;
+    snprintf(self->cluster_id, sizeof self->cluster_id, "%s", seen->cluster_id);
+    self->seen = (struct seen){self->cluster_id, seen->generation, seen->index};
+    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    seen_pack(&self->seen, &packed);
+    if (disk_small_write(self->seen_path, bytes_span(&packed), &error) != ERROR_OK)
+        log_error("sync", "what was seen can't be kept", "why=\"%s\"", error.message);
+    bytes_done(&packed);
+}
+
+static void recall_seen(struct sync *self)
+{
+    struct error error = {0};
+    struct bytes packed;
+    struct seen seen;
+    bytes_init(&packed, 0);
+    if (disk_exists(self->seen_path)) {
+        if (disk_small_read(self->seen_path, &packed, &error) == ERROR_OK &&
+            seen_unpack(bytes_span(&packed), &self->arena, &seen, &error) == ERROR_OK) {
+            snprintf(self->cluster_id, sizeof self->cluster_id, "%s", seen.cluster_id);
+            self->seen = (struct seen){self->cluster_id, seen.generation, seen.index};
+        } else {
+            log_error("sync", "what was seen is lost", "why=\"%s\"", error.message);
+        }
+    }
+    bytes_done(&packed);
+}
+
+/** Between two requests; what changes here ends it. */
+static void pause_for(struct sync *self, uint64_t ms, uint64_t changes)
+{
+    const uint64_t end_ms = clock_monotonic_ms() + ms;
+    for (uint64_t now; (now = clock_monotonic_ms()) < end_ms;) {
+        struct pollfd wake = {.fd = agent_wake_fd(self->agent), .events = POLLIN};
+        if (agent_is_stopping(self->agent) || agent_changes(self->agent) != changes)
+            return;
+        (void)poll(&wake, 1, sleep_ms(self, end_ms - now));
+        edge_flags_turn(agent_flags(self->agent));
+        forget_wakes(self);
+    }
+}
+
+/** Somebody else is asked next, and nobody at the same time as all other hosts. */
+static void back_off(struct sync *self, const struct error *error)
+{
+    uint32_t random;
+    if (strcmp(self->said, error->message) != 0)
+        log_warn("sync", "no answer", "why=\"%s\"", error->message);
+    memcpy(self->said, error->message, sizeof self->said);
+    memcpy(self->contact.note, error->message, sizeof self->contact.note);
+    agent_note_contact(self->agent, &self->contact);
+    random_bytes(&random, sizeof random);
+    self->url = (self->url + 1) % self->settings->url_count;
+    const uint64_t ms = backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures++);
+    pause_for(self, backoff_spread(ms, random), agent_changes(self->agent));
+}
+
+/** Whether the answer is another cluster's, which this host doesn't follow. */
+static bool is_foreign(const struct sync *self)
+{
+    return self->answer.hold && self->seen.cluster_id &&
+           strcmp(self->answer.seen.cluster_id, self->seen.cluster_id) != 0;
+}
+
+static void take_flags(struct sync *self)
+{
+    const struct sync_answer *answer = &self->answer;
+    struct edge_flags *flags = agent_flags(self->agent);
+    if (!is_foreign(self)) /* which can't turn anything off here, either */
+        edge_flags_heard(flags);
+    if (answer->flags.bytes > 0)
+        edge_flags_take(flags, answer->flags, answer->flags_killed_only);
+}
+
+static void take_orders(struct sync *self)
+{
+    const struct sync_answer *answer = &self->answer;
+    if (!answer->hold) /* a restart that waits goes on waiting */
+        agent_order_restarts(self->agent, answer->restarts, answer->restart_count);
+    agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
+}
+
+static void tell_unread(struct sync *self)
+{
+    const char *unread = self->answer.unread;
+    if (unread[0] && strcmp(self->unread, unread) != 0)
+        log_error("sync", "part of an answer is passed over", "why=\"%s\"", unread);
+    memcpy(self->unread, unread, sizeof self->unread);
+}
+
+static void note_answer(struct sync *self)
+{
+    const struct sync_answer *answer = &self->answer;
+    struct contact *contact = &self->contact;
+    contact->answered = true;
+    snprintf(contact->note, sizeof contact->note, "%s", answer->hold ? answer->hold : "");
+    if (is_foreign(self)) {
+        contact->fault = CONTACT_CLUSTER;
+        snprintf(contact->followed, sizeof contact->followed, "%s", self->seen.cluster_id);
+    }
+    agent_note_contact(self->agent, contact);
+}
+
+static void turn(struct sync *self)
+{
+    struct error error = {0};
+    struct bytes text;
+    bytes_init(&text, ANSWER_BYTES_MAX);
+    const uint64_t changes = agent_changes(self->agent);
+    enum outcome outcome = ask_with_each_token(self, &text, &error);
+    if (outcome == OUTCOME_ANSWERED &&
+        sync_read(bytes_span(&text), &self->arena, &self->answer, &error) != ERROR_OK)
+        outcome = OUTCOME_FAILED;
+    bytes_done(&text);
+    if (outcome != OUTCOME_GIVEN_UP)
+        self->in_touch = outcome == OUTCOME_ANSWERED;
+    if (outcome == OUTCOME_FAILED)
+        back_off(self, &error);
+    if (outcome != OUTCOME_ANSWERED)
+        return;
+    if (self->said[0])
+        log_info("sync", "answered again", "url=%s", self->contact.url);
+    self->said[0] = '\0';
+    self->failures = 0;
+    tell_unread(self);
+    for (uint32_t i = 0; i < self->answer.relay_order_count && agent_relay(self->agent); i++)
+        relay_fleet_do(agent_relay(self->agent), &self->answer.relay_orders[i]);
+    take_flags(self);
+    if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
+        take_orders(self);
+    note_answer(self); /* after the orders, so that the agent never looks idle before it has taken them */
+    if (!self->answer.hold)
+        keep_seen(self, &self->answer.seen);
+    else /* another node may know more */
+        self->url = (self->url + 1) % self->settings->url_count;
+    pause_for(self, self->answer.sync_after_ms > AFTER_MIN_MS ? self->answer.sync_after_ms : AFTER_MIN_MS,
+              changes);
+}
+
+static void ignore(void *context, const struct unit_report *report)
+{
+    (void)context, (void)report;
+}
+
+/** A worker that ran before this start is well until somebody has looked: nobody hears of it before. */
+static void wait_for_first_look(struct sync *self)
+{
+    const uint64_t end_ms = clock_monotonic_ms() + FIRST_LOOK_MS;
+    while (!agent_each(self->agent, ignore, NULL) && clock_monotonic_ms() < end_ms &&
+           !agent_is_stopping(self->agent))
+        pause_for(self, 100, agent_changes(self->agent));
+}
+
+void sync_run(struct agent *agent)
+{
+    struct sync *self = memory_zero(1, sizeof *self);
+    uint8_t raw[8];
+    self->agent = agent;
+    self->settings = agent_settings(agent);
+    random_bytes(raw, sizeof raw);
+    hex_encode(raw, sizeof raw, self->incarnation);
+    path_join(self->seen_path, self->settings->state_dir, "seen");
+    path_join(self->authority_path, self->settings->state_dir, "authority");
+    arena_init(&self->arena, MEMORY);
+    recall_seen(self);
+    self->multi = curl_multi_init();
+    CHECK(self->multi, "libcurl doesn't start");
+    host_token_init(&self->token, self->settings);
+    self->renewal = (struct token_renewal){.agent = agent, .token = &self->token, .multi = self->multi};
+    wait_for_first_look(self);
+    while (!agent_is_stopping(agent)) {
+        arena_clear(&self->arena);
+        if (self->settings->url_count > 0)
+            turn(self);
+        else
+            pause_for(self, 3600000, agent_changes(agent));
+    }
+    token_renewal_done(&self->renewal);
+    curl_multi_cleanup(self->multi);
+    host_token_done(&self->token);
+    arena_done(&self->arena);
+    free(self);
+}

@@ -1,0 +1,400 @@
+#include "agent/sync/sync_text.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/flags/flags.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/evaluation/flag_file.h"
+#include "base/schema/json_text.h"
+#include "base/schema/schema.h"
+
+#define AFTER_MS_MAX      3600000u
+#define ELEMENT_BYTES_MAX (64u * 1024u) /* an offer or an order */
+
+/* --- the request --- */
+
+static void put(json_t *object, const char *name, json_t *value)
+{
+    const int failed = json_object_set_new(object, name, value);
+    CHECK(failed == 0, "%s has no JSON form", name);
+}
+
+/** What a health monitor judges by; the process is known by when it started. */
+static json_t *sample_json(const struct unit_report *report)
+{
+    const struct worker_sample *sample = &report->sample;
+    char process[24], why[NAME_BYTES_MAX + 1];
+    snprintf(process, sizeof process, "%" PRIu64, report->worker.started_ms);
+    snprintf(why, sizeof why, "%.100s", report->well ? "" : report->why);
+    utf8_mend(why);
+    json_t *json =
+        json_pack("{s:s, s:I, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:I}", "process", process, "seq",
+                  (json_int_t)(clock_monotonic_ms()), "errors", (json_int_t)sample->counted.errors,
+                  "requests", (json_int_t)sample->counted.requests, "probe_ok", report->well, "probe_reason",
+                  why, "memory_mb", (json_int_t)sample->memory_mb, "fd_used", (json_int_t)sample->fd_used,
+                  "fd_limit", (json_int_t)sample->fd_limit, "exits", (json_int_t)report->worker.exits);
+    CHECK(json, "out of memory");
+    put(json, "version", json_string(report->now.version));
+    if (sample->counts)
+        put(json, "counts", json_true());
+    if (sample->counted.slow > 0)
+        put(json, "slow", json_integer((json_int_t)sample->counted.slow));
+    if (sample->unmeasured[0])
+        put(json, "unmeasured", json_string(sample->unmeasured));
+    return json;
+}
+
+static void put_time(json_t *object, const char *name, uint64_t wall_ms)
+{
+    char text[TIME_TEXT_BYTES];
+    time_format(wall_ms, text);
+    put(object, name, json_string(text));
+}
+
+static void add_restarts(json_t *artifact, const struct keeper_status *worker)
+{
+    if (worker->restarts == 0)
+        return;
+    put(artifact, "restarts", json_integer(worker->restarts));
+    put_time(artifact, "restarts_since", worker->restarts_since_ms);
+}
+
+static void add_waits_and_restart(json_t *artifact, const struct unit_report *report)
+{
+    const struct restart_record *restart = &report->restart;
+    if (report->hold.told[0]) {
+        put(artifact, "waiting_id", json_string(report->hold.id));
+        put(artifact, "waits", json_string(report->hold.told));
+    }
+    if (restart->order.id[0] && restart->step != RESTART_BEGUN)
+        put(artifact, "restart",
+            json_pack("{s:s, s:s, s:s}", "restart_id", restart->order.id, "outcome",
+                      restart_step_names[restart->step], "detail", restart->detail));
+}
+
+struct listing {
+    json_t *artifacts;
+    uint64_t node_level;
+};
+
+static void add_artifact(void *context, const struct unit_report *report)
+{
+    const struct listing *listing = context;
+    json_t *artifact = json_object();
+    put(artifact, "name", json_string(report->name));
+    if (report->well)
+        put(artifact, "version", json_string(report->now.version));
+    if (report->offer_id[0])
+        put(artifact, "offer_id", json_string(report->offer_id));
+    put(artifact, "failed", json_boolean(report->failed));
+    put(artifact, "detail", json_string(report->detail));
+    if (report->changed_ms != 0)
+        put_time(artifact, "changed_at", report->changed_ms);
+    if (report->by_hand)
+        put(artifact, "by_hand", json_true());
+    if (report->by_hand && !report->well && report->now.version[0])
+        put(artifact, "on", json_string(report->now.version));
+    if (report->worker.started_ms != 0 &&
+        report->doing == UNIT_RESTING) { /* else it is about neither version */
+        put(artifact, "sample", sample_json(report));
+        add_restarts(artifact, &report->worker);
+    }
+    if (listing->node_level >= LEVEL_WAITS)
+        add_waits_and_restart(artifact, report);
+    const int failed = json_array_append_new(listing->artifacts, artifact);
+    CHECK(failed == 0, "out of memory");
+}
+
+static json_t *labels_json(const struct edge_settings *settings)
+{
+    json_t *labels = json_object();
+    for (size_t i = 0; i < settings->label_count && i < LABELS_MAX; i++)
+        put(labels, settings->labels[i].key, json_string(settings->labels[i].value));
+    return labels;
+}
+
+/** Nobody here can do them. */
+static json_t *refused_orders(const struct sync_answer *answer)
+{
+    json_t *ends = json_array();
+    for (uint32_t i = 0; i < answer->relay_order_count; i++)
+        (void)json_array_append_new(
+            ends, json_pack("{s:s, s:b, s:s}", "order_id", answer->relay_orders[i].order_id, "failed", 1,
+                            "detail", "no relay runs on this host; see `edgectl relay status` there"));
+    return json_pack("{s:o}", "ends", ends);
+}
+
+static void add_flags(struct agent *agent, json_t *json)
+{
+    char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES];
+    const bool written = edge_flags_tags(agent_flags(agent), tag, seen);
+    put(json, "flags", json_string(tag));
+    put(json, "flags_seen", json_string(seen));
+    put(json, "flags_unwritten", json_boolean(!written));
+}
+
+bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
+                const char *incarnation, uint64_t seq, struct bytes *out)
+{
+    json_t *json = json_object(), *artifacts = json_array();
+    const bool looked = agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level});
+    put(json, "incarnation", json_string(incarnation));
+    put(json, "seq", json_integer((json_int_t)seq));
+    put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    put(json, "labels", labels_json(agent_settings(agent)));
+    if (seen->cluster_id)
+        put(json, "seen",
+            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
+                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    put(json, "artifacts", artifacts);
+    add_flags(agent, json);
+    if (agent_relay(agent))
+        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_WAITS));
+    else if (last->relay_order_count > 0)
+        put(json, "relay", refused_orders(last));
+    const bool written = json_text(json, JSON_COMPACT, out);
+    CHECK(written, "a report has bounds");
+    json_decref(json);
+    return looked;
+}
+
+struct waiting {
+    const struct sync_answer *answer;
+    uint32_t count;
+};
+
+static void count_waiting(void *context, const struct unit_report *report)
+{
+    struct waiting *self = context;
+    const struct sync_answer *answer = self->answer;
+    if (!report->hold.told[0])
+        return;
+    for (uint32_t i = 0; i < answer->offer_count; i++)
+        self->count += strcmp(answer->offers[i].name, report->name) == 0 &&
+                       strcmp(answer->offers[i].offer_id, report->hold.id) == 0;
+    for (uint32_t i = 0; i < answer->restart_count; i++)
+        self->count += strcmp(answer->restarts[i].name, report->name) == 0 &&
+                       strcmp(answer->restarts[i].order.id, report->hold.id) == 0;
+}
+
+bool sync_is_at_work(struct agent *agent, const struct sync_answer *last)
+{
+    struct waiting waiting = {.answer = last};
+    if (last->node_level >=
+        LEVEL_WAITS) /* else its node wouldn't end a long wait when an offer is withdrawn */
+        (void)agent_each(agent, count_waiting, &waiting);
+    return last->offer_count + last->restart_count > waiting.count;
+}
+
+/* --- the answer --- */
+
+struct offer_record {
+    const char *offer_id, *name, *version, *url, *signature;
+    struct span sha256;
+    uint32_t action;
+    bool at_once;
+};
+struct restart_order_record {
+    const char *restart_id, *name;
+    uint64_t healthy_seconds;
+};
+struct relay_order_record {
+    const char *order_id, *segment_id, *peer_id, *strategy, *stream;
+    uint64_t until_ms;
+    bool every_peer;
+};
+struct answer_record {
+    struct seen seen;
+    const char *hold;
+    uint64_t sync_after_ms;
+    struct offer_record *offers;
+    size_t offer_count;
+    struct restart_order_record *restarts;
+    size_t restart_count;
+    uint64_t node_level;
+    struct relay_order_record *relay_orders;
+    size_t relay_order_count;
+    const char *flags;
+    bool flags_killed_only;
+};
+
+static const char *const actions[] = {"activate", "revert"};
+
+static const struct field offer_fields[] = {
+    ROW(offer_record, offer_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
+    ROW(offer_record, name, FIELD_NAME, .required = true),
+    ROW(offer_record, version, FIELD_TEXT, .required = true, .max = ARTIFACT_VERSION_BYTES_MAX),
+    ROW(offer_record, url, FIELD_TEXT, .max = OFFER_URL_BYTES - 1),
+    ROW(offer_record, sha256, FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
+    ROW(offer_record, signature, FIELD_TEXT, .max = SIGNATURE_TEXT_BYTES - 1),
+    ROW(offer_record, action, FIELD_ENUM, .required = true, .names = actions, .names_count = 2),
+    ROW(offer_record, at_once, FIELD_BOOL),
+};
+static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
+
+static const struct field restart_fields[] = {
+    ROW(restart_order_record, restart_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
+    ROW(restart_order_record, name, FIELD_NAME, .required = true),
+    ROW(restart_order_record, healthy_seconds, FIELD_U64, .max = UINT32_MAX),
+};
+static const struct schema restart_schema =
+    SCHEMA("restart order", struct restart_order_record, restart_fields);
+
+static const struct field relay_order_fields[] = {
+    ROW(relay_order_record, order_id, FIELD_TEXT, .required = true, .max = RELAY_ORDER_BYTES - 1),
+    ROW(relay_order_record, segment_id, FIELD_NAME, .required = true),
+    ROW(relay_order_record, peer_id, FIELD_NAME, .required = true),
+    ROW(relay_order_record, strategy, FIELD_TEXT, .required = true, .max = 15),
+    ROW_AS(relay_order_record, until_ms, "until", FIELD_TIME),
+    ROW(relay_order_record, stream, FIELD_NAME),
+    ROW(relay_order_record, every_peer, FIELD_BOOL),
+};
+static const struct schema relay_order_schema =
+    SCHEMA("relay order", struct relay_order_record, relay_order_fields);
+
+static const struct field seen_fields[] = {
+    ROW(seen, cluster_id, FIELD_TEXT, .required = true, .max = 64),
+    ROW(seen, generation, FIELD_U64),
+    ROW(seen, index, FIELD_U64),
+};
+static const struct schema seen_schema = SCHEMA("seen", struct seen, seen_fields);
+
+static const struct field answer_fields[] = {
+    ROW_AS(answer_record, seen.cluster_id, "cluster_id", FIELD_TEXT, .required = true, .max = 64),
+    ROW_AS(answer_record, seen.generation, "generation", FIELD_U64),
+    ROW_AS(answer_record, seen.index, "index", FIELD_U64),
+    ROW(answer_record, hold, FIELD_TEXT, .max = 4096),
+    ROW(answer_record, sync_after_ms, FIELD_U64, .max = AFTER_MS_MAX),
+    ROW(answer_record, offers, FIELD_LIST, .schema = &offer_schema,
+        .count_offset = offsetof(struct answer_record, offer_count), .max = OFFERS_MAX),
+    ROW(answer_record, relay_orders, FIELD_LIST, .schema = &relay_order_schema,
+        .count_offset = offsetof(struct answer_record, relay_order_count), .max = RELAY_ORDERS_MAX),
+    ROW(answer_record, flags, FIELD_TEXT, .max = FLAG_FILE_BYTES_MAX),
+    ROW(answer_record, flags_killed_only, FIELD_BOOL),
+    ROW(answer_record, restarts, FIELD_LIST, .schema = &restart_schema,
+        .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
+    ROW(answer_record, node_level, FIELD_U64),
+};
+static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
+
+static void leave_known(json_t *json, const struct schema *schema, struct error *unread);
+
+/** One offer or order that can't be read keeps the others from nobody. */
+static void leave_readable(json_t *list, const struct field *field, struct error *unread)
+{
+    union {
+        struct offer_record offer;
+        struct restart_order_record restart;
+        struct relay_order_record order;
+    } record;
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        json_t *element = json_array_get(list, i);
+        struct error error = {0};
+        struct arena arena;
+        arena_init(&arena, ELEMENT_BYTES_MAX);
+        leave_known(element, field->schema, unread);
+        if (i >= field->max)
+            (void)error_set(&error, ERROR_TOO_BIG, "there are more than %" PRIu64, (uint64_t)field->max);
+        else
+            (void)!schema_from_json(field->schema, element, &arena, &record, &error);
+        if (error.code != ERROR_OK) {
+            *unread = error;
+            (void)error_prefix(unread, "%s %zu", field->schema->name, i + 1);
+            json_array_remove(list, i);
+        }
+        arena_done(&arena);
+    }
+}
+
+/** Takes away what a newer control plane says besides, and what nobody here can read. @param unread  gets the reason */
+static void leave_known(json_t *json, const struct schema *schema, struct error *unread)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(json, next, key, value)
+    {
+        const struct field *field = schema_field(schema, key);
+        if (!field)
+            (void)json_object_del(json, key);
+        else if (field->type == FIELD_LIST)
+            leave_readable(value, field, unread);
+    }
+}
+
+#define COPY(place, text) ((void)snprintf(place, sizeof(place), "%s", (text) ? (text) : ""))
+
+static void offer_of(const struct offer_record *record, struct offer *out)
+{
+    *out = (struct offer){.revert = record->action == 1, .at_once = record->at_once};
+    COPY(out->offer_id, record->offer_id);
+    COPY(out->name, record->name);
+    COPY(out->url, record->url);
+    COPY(out->release.version, record->version);
+    COPY(out->release.signature, record->signature);
+    if (record->sha256.bytes > 0)
+        hex_encode(record->sha256.data, record->sha256.bytes, out->release.sha256);
+}
+
+static void take_restarts(const struct answer_record *record, struct sync_answer *out)
+{
+    out->restart_count = record->hold ? 0 : (uint32_t)record->restart_count;
+    for (uint32_t i = 0; i < out->restart_count; i++) {
+        COPY(out->restarts[i].name, record->restarts[i].name);
+        COPY(out->restarts[i].order.id, record->restarts[i].restart_id);
+        out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
+    }
+}
+
+enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out, struct error *error)
+{
+    struct answer_record record = {0};
+    struct error unread = {0};
+    json_t *json = NULL;
+    if (json_parse(text, &json, error) != ERROR_OK)
+        return error->code;
+    leave_known(json, &answer_schema, &unread);
+    const enum error_code code = schema_from_json(&answer_schema, json, arena, &record, error);
+    json_decref(json);
+    if (code != ERROR_OK)
+        return code;
+    COPY(out->unread, unread.message);
+    out->seen = record.seen;
+    out->hold = record.hold;
+    out->sync_after_ms = record.sync_after_ms;
+    out->flags = span_text(record.flags ? record.flags : "");
+    out->flags_killed_only = record.flags_killed_only;
+    out->offer_count = 0;
+    for (size_t i = 0; i < record.offer_count; i++)
+        if (!record.hold || record.offers[i].action == 1) /* the way back is always open */
+            offer_of(&record.offers[i], &out->offers[out->offer_count++]);
+    take_restarts(&record, out);
+    out->node_level = record.node_level;
+    out->relay_order_count = (uint32_t)record.relay_order_count;
+    for (size_t i = 0; i < record.relay_order_count; i++) {
+        COPY(out->relay_orders[i].order_id, record.relay_orders[i].order_id);
+        COPY(out->relay_orders[i].segment_id, record.relay_orders[i].segment_id);
+        COPY(out->relay_orders[i].peer_id,
+             record.relay_orders[i].every_peer ? NULL : record.relay_orders[i].peer_id);
+        COPY(out->relay_orders[i].stream, record.relay_orders[i].stream);
+        out->relay_orders[i].until_ms = record.relay_orders[i].until_ms;
+        COPY(out->relay_orders[i].strategy, record.relay_orders[i].strategy);
+    }
+    return ERROR_OK;
+}
+
+/* --- what was seen --- */
+
+void seen_pack(const struct seen *seen, struct bytes *out)
+{
+    schema_pack(&seen_schema, seen, out);
+}
+
+enum error_code seen_unpack(struct span packed, struct arena *arena, struct seen *out, struct error *error)
+{
+    return schema_unpack(&seen_schema, packed, arena, out, error);
+}

@@ -1,0 +1,56 @@
+/* What the agent and the control plane write to each other, as JSON.
+ *
+ * Threads: any. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/agent.h"
+#include "agent/relay/relay_fleet.h"
+#include "base/arena.h"
+#include "base/bytes.h"
+#include "base/error.h"
+
+#define LEVEL_WAITS                                                                                          \
+    3u /* nodes that understand it take word of waits and restarts; others refuse the report */
+#define OFFERS_MAX       AGENT_ARTIFACTS_MAX
+#define RELAY_ORDERS_MAX 16u
+#define LABELS_MAX       32u /* that the control plane takes, of a host's */
+
+/** The last answer that this host followed: whoever answers tells by it whether he is behind. */
+struct seen {
+    const char *cluster_id; /* NULL: none so far */
+    uint64_t generation, index;
+};
+
+struct sync_answer {
+    struct seen seen;
+    const char *hold; /* why nothing new may be activated now; NULL: it may */
+    uint64_t sync_after_ms;
+    struct offer offers[OFFERS_MAX];
+    uint32_t offer_count;
+    struct agent_restart restarts[OFFERS_MAX];
+    uint32_t restart_count;
+    uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */
+    struct relay_remote relay_orders[RELAY_ORDERS_MAX];
+    uint32_t relay_order_count;
+    struct span flags; /* a file, whole; bytes 0: this host has it */
+    bool flags_killed_only;
+    char unread[ERROR_MESSAGE_BYTES]; /* what was passed over, and why; "": nothing */
+};
+
+/** The request's body. @param out  appended to @return whether all artifacts were looked at since the start */
+bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
+                const char *incarnation, uint64_t seq, struct bytes *out);
+/** Whether the host is at work on something that this answer asks for; what waits is no work. */
+bool sync_is_at_work(struct agent *agent, const struct sync_answer *last);
+/** Members that this version doesn't know are left aside; what it knows must be as it should.
+ * @param arena  gets the texts of `seen` and `hold` */
+enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
+                          struct error *error) MUST_USE;
+
+/** What is kept of `seen` over a restart. */
+void seen_pack(const struct seen *seen, struct bytes *out);
+enum error_code seen_unpack(struct span packed, struct arena *arena, struct seen *out,
+                            struct error *error) MUST_USE;

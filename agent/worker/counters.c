@@ -1,0 +1,240 @@
+#include "agent/worker/counters.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/install/fetch.h"
+#include "agent/worker/series.h"
+
+#define METRICS_BYTES_MAX (4u * 1024u * 1024u)
+#define MB                (1024u * 1024u)
+#define COUNT_MAX         9e15 /* a double holds larger counts only roughly */
+#define NAME_BYTES        (SELECTOR_BYTES_MAX + sizeof "_bucket")
+#define LIST_BYTES        (COUNTERS_MATCHED_BYTES - NAME_BYTES - 80) /* leaves room for the words around the list */
+#define LIMIT_TOLERANCE   1e-9 /* computed bucket limits look like 0.7999999999999999 */
+
+/* --- the series that match --- */
+
+struct total {
+    double sum;
+    size_t count, listed;
+    char list[LIST_BYTES];
+};
+
+static void add_series(void *context, const struct series *series)
+{
+    struct total *self = context;
+    const size_t used = strlen(self->list);
+    self->sum += series->value;
+    self->count++;
+    if (series->labels.bytes == 0 || used + 1 + series->labels.bytes >= sizeof self->list)
+        return;
+    snprintf(self->list + used, sizeof self->list - used, " %.*s", (int)series->labels.bytes,
+             (const char *)series->labels.data);
+    self->listed++;
+}
+
+static void describe_total(const struct total *total, const char *name, size_t existing,
+                           char out[COUNTERS_MATCHED_BYTES])
+{
+    const size_t length = text_print(out, COUNTERS_MATCHED_BYTES, "%zu of %zu series of %s%s%s", total->count,
+                                     existing, name, total->listed > 0 ? ":" : "", total->list);
+    if (total->listed > 0 && total->listed < total->count)
+        snprintf(out + length, COUNTERS_MATCHED_BYTES - length, " and %zu more",
+                 total->count - total->listed);
+    text_disarm(out);
+}
+
+static enum error_code convert_count(double count, const char *name, uint64_t *out, struct error *error)
+{
+    if (!(count < COUNT_MAX))
+        return error_set(error, ERROR_INVALID, "%s is too large to be a count", name);
+    *out = count > 0 ? (uint64_t)count : 0;
+    return ERROR_OK;
+}
+
+/* --- counters --- */
+
+static bool is_distribution(const char *type)
+{
+    return strcmp(type, "histogram") == 0 || strcmp(type, "summary") == 0;
+}
+
+/* Finds the type that the page declares for `name` without `suffix`. @return false if the name has no such suffix */
+static bool find_family(const char *page, const char *name, const char *suffix, char family[NAME_BYTES],
+                        char type[SERIES_TYPE_BYTES])
+{
+    const size_t length = strlen(name), cut = strlen(suffix);
+    if (length <= cut || strcmp(name + length - cut, suffix) != 0)
+        return false;
+    snprintf(family, NAME_BYTES, "%.*s", (int)(length - cut), name);
+    series_find_type(page, family, type);
+    return true;
+}
+
+/* A counter without series is 0 only if the page declares it; otherwise its name may be misspelled. OpenMetrics declares
+ * x_total as x, so series under the other spelling prove that the name is wrong. */
+static bool is_declared(const char *page, const char *name, const char *own_type)
+{
+    char other[NAME_BYTES], type[SERIES_TYPE_BYTES];
+    if (own_type[0] != '\0') {
+        snprintf(other, sizeof other, "%s_total", name);
+        return !series_exist(page, other);
+    }
+    if (find_family(page, name, "_total", other, type))
+        return strcmp(type, "counter") == 0 && !series_exist(page, other);
+    return find_family(page, name, "_count", other, type) && is_distribution(type);
+}
+
+static enum error_code sum_counter(const char *page, const struct selector *selector, uint64_t *out,
+                                   char matched[COUNTERS_MATCHED_BYTES], struct error *error)
+{
+    const char *name = selector->name;
+    char type[SERIES_TYPE_BYTES];
+    struct total total = {0};
+    size_t existing = 0;
+    series_find_type(page, name, type);
+    if (is_distribution(type))
+        return error_set(error, ERROR_INVALID, "%.64s is a %s; add _count to its name", name, type);
+    if (series_select(page, name, selector, add_series, &total, &existing, error) != ERROR_OK)
+        return error->code;
+    if (existing == 0 && !is_declared(page, name, type))
+        return error_set(error, ERROR_INVALID, "no number for %s", name);
+    describe_total(&total, name, existing, matched);
+    return convert_count(total.sum, name, out, error);
+}
+
+/* --- histograms --- */
+
+struct buckets {
+    double seconds;      /* slow_after */
+    double limit;        /* the lowest bucket limit from `seconds` on */
+    size_t count;        /* of all matching buckets */
+    struct total within; /* the buckets with that limit */
+    struct total all;    /* the buckets +Inf */
+};
+
+static void add_bucket(void *context, const struct series *series)
+{
+    struct buckets *self = context;
+    self->count++;
+    if (series->le >= INFINITY) {
+        add_series(&self->all, series);
+    } else if (series->le >= self->seconds - LIMIT_TOLERANCE && series->le <= self->limit) {
+        if (series->le < self->limit)
+            self->within = (struct total){0};
+        self->limit = series->le;
+        add_series(&self->within, series);
+    }
+}
+
+static enum error_code count_slow(const char *page, const struct selector *selector, uint64_t slow_after_ms,
+                                  uint64_t *out, char matched[COUNTERS_MATCHED_BYTES], struct error *error)
+{
+    const char *name = selector->name;
+    char bucket[NAME_BYTES], type[SERIES_TYPE_BYTES];
+    struct buckets buckets = {.seconds = (double)slow_after_ms / 1000, .limit = INFINITY};
+    size_t existing = 0;
+    snprintf(bucket, sizeof bucket, "%s_bucket", name);
+    series_find_type(page, name, type);
+    if (series_select(page, bucket, selector, add_bucket, &buckets, &existing, error) != ERROR_OK)
+        return error->code;
+    if (existing == 0 && type[0] == '\0')
+        return error_set(error, ERROR_INVALID, "no number for %s", bucket);
+    if (existing == 0 && strcmp(type, "histogram") != 0)
+        return error_set(error, ERROR_INVALID, "%.64s has the type %s; use a histogram", name, type);
+    if (buckets.count > 0 && buckets.within.count == 0)
+        return error_set(error, ERROR_INVALID, "slow_after is above the highest bucket of %s", name);
+    if (buckets.within.count != buckets.all.count)
+        return error_set(error, ERROR_INVALID, "only some series of %.48s have both the buckets %g and +Inf",
+                         name, buckets.limit);
+    describe_total(&buckets.within, bucket, existing, matched);
+    return convert_count(buckets.all.sum - buckets.within.sum, name, out, error);
+}
+
+/* --- the page --- */
+
+static enum error_code measure_counter(const struct artifact_metrics *metrics, enum counter counter,
+                                       const char *page, uint64_t *out, char matched[COUNTERS_MATCHED_BYTES],
+                                       struct error *error)
+{
+    struct selector selector;
+    if (artifact_counter(metrics, counter) == NULL)
+        return ERROR_OK;
+    if (artifact_selector_init(metrics, counter, &selector, error) != ERROR_OK)
+        return error->code;
+    const enum error_code code =
+        counter == COUNTER_DURATION ? count_slow(page, &selector, metrics->slow_after_ms, out, matched, error)
+                                    : sum_counter(page, &selector, out, matched, error);
+    selector_done(&selector);
+    return code;
+}
+
+/* Label values may come from requests, so any byte can occur. A NUL must not hide the rest of the page. */
+static const char *clean_page(struct bytes *page)
+{
+    const bool only_returns = page->length > 0 && memchr(page->data, '\n', page->length) == NULL;
+    for (size_t i = 0; i < page->length; i++) {
+        if (page->data[i] == '\0')
+            page->data[i] = '?';
+        else if (page->data[i] == '\r' && only_returns)
+            page->data[i] = '\n';
+    }
+    bytes_append(page, "", 1);
+    if (page->overflow)
+        return NULL;
+    char *text = (char *)page->data;
+    utf8_mend(text);
+    return strncmp(text, "\xef\xbb\xbf", 3) == 0 ? text + 3 : text;
+}
+
+enum error_code counters_parse(const struct artifact_metrics *metrics, struct bytes *page,
+                               struct worker_counts *out, struct matched_series *matched, struct error *error)
+{
+    uint64_t counts[COUNTERS] = {0};
+    const char *text = clean_page(page);
+    *matched = (struct matched_series){0};
+    if (text == NULL)
+        return error_set(error, ERROR_TOO_BIG, "the metrics page has more than %u MiB",
+                         METRICS_BYTES_MAX / MB);
+    for (enum counter i = 0; i < COUNTERS; i++)
+        if (measure_counter(metrics, i, text, &counts[i], matched->text[i], error) != ERROR_OK)
+            return error_prefix(error, "%s", artifact_counter_names[i]);
+    *out = (struct worker_counts){counts[COUNTER_ERRORS], counts[COUNTER_REQUESTS], counts[COUNTER_DURATION]};
+    return ERROR_OK;
+}
+
+enum error_code counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
+                              struct matched_series *matched, struct error *error)
+{
+    struct bytes page;
+    char why[KEEPER_REASON_BYTES];
+    bytes_init(&page, METRICS_BYTES_MAX);
+    const enum error_code code = fetch_text(metrics->url, &page, why) || page.overflow
+                                     ? counters_parse(metrics, &page, out, matched, error)
+                                     : error_set(error, ERROR_UNAVAILABLE, "%.60s: %s", metrics->url, why);
+    bytes_done(&page);
+    return code;
+}
+
+static uint64_t since(uint64_t now, uint64_t before)
+{
+    return now > before ? now - before : 0;
+}
+
+void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,
+                   uint64_t now_ms, struct worker_counts *counts)
+{
+    if (metrics->warm_up_ms == 0)
+        return;
+    if (self->began_ms != began_ms)
+        *self = (struct warm_up){.began_ms = began_ms};
+    if (!self->over) {
+        self->before = *counts;
+        self->over = now_ms >= began_ms + metrics->warm_up_ms;
+    }
+    *counts = (struct worker_counts){.errors = since(counts->errors, self->before.errors),
+                                     .requests = since(counts->requests, self->before.requests),
+                                     .slow = since(counts->slow, self->before.slow)};
+}

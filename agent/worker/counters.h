@@ -1,0 +1,45 @@
+/* What a worker has counted, as its page for Prometheus says: what a health monitor judges its version by.
+ *
+ * Threads: any. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "agent/worker/keeper.h"
+#include "base/archive/artifact.h"
+
+#define COUNTERS_MATCHED_BYTES 1024u
+
+struct worker_counts { /* since the worker started */
+    uint64_t errors, requests, slow;
+};
+
+/** What was counted before the worker was warm counts for nobody. Zeros before its first use. */
+struct warm_up {
+    uint64_t began_ms; /* which worker */
+    bool over;
+    struct worker_counts before;
+};
+
+/** The series behind each count, in words for `edgectl doctor`; "" for a counter that wasn't read. */
+struct matched_series {
+    char text[COUNTERS][COUNTERS_MATCHED_BYTES];
+};
+
+/** Measures the artifact's counters on a metrics page. Any error means that the worker is unmeasured.
+ *
+ * Slow requests are those above the first bucket limit from `slow_after` on.
+ *
+ * @param page     is changed in place
+ * @param matched  is also written on failure, up to the counter that failed */
+enum error_code counters_parse(const struct artifact_metrics *metrics, struct bytes *page,
+                               struct worker_counts *out, struct matched_series *matched,
+                               struct error *error) MUST_USE;
+/** Fetches the worker's page, for two seconds at most, and parses it. */
+enum error_code counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
+                              struct matched_series *matched, struct error *error) MUST_USE;
+/** Leaves out what the worker counted in its first `warm_up`.
+ * @param began_ms  when it began, by the steady clock */
+void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,
+                   uint64_t now_ms, struct worker_counts *counts);

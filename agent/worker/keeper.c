@@ -1,0 +1,650 @@
+#include "agent/worker/keeper.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "agent/worker/after_stop.h"
+#include "agent/worker/group_limits.h"
+#include "agent/worker/keeper_log.h"
+#include "agent/worker/keeper_probe.h"
+#include "agent/worker/processes.h"
+#include "agent/worker/sockets.h"
+#include "base/archive/artifact.h"
+#include "base/arena.h"
+#include "base/backoff.h"
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/disk/file.h"
+#include "base/logger.h"
+#include "base/process/exit_code.h"
+#include "base/schema/schema.h"
+
+#define PAUSE_MIN_MS  1000u /* before a worker is started again; twice as long each time */
+#define PAUSE_MAX_MS  30000u
+#define CALM_MS       60000u /* who ran so long begins at the shortest pause again */
+#define LOOK_MS       20     /* whether after_stop has ended */
+#define VARIABLES_MAX 1024u
+#define KEEPER_MEMORY (64u * ARTIFACT_MEMORY)
+#define CHECK_EXIT    1 /* of a check that didn't pass */
+
+struct keeper {
+    struct arena arena;
+    struct artifact artifact;
+    struct keeper_status status, told; /* how it is, and what others were last given to read */
+    char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    const char *variables[VARIABLES_MAX + 1]; /* as exec takes them; made for each start, after the fork */
+    size_t variable_count;
+    struct sockets sockets; /* of the worker */
+    struct error deaf;      /* why one of them can't be had */
+    struct group group;
+    struct group_memory memory;
+    struct keeper_log log;
+    struct keeper_probe probe;
+    struct after_stop after_stop;
+    sigset_t signals;
+    int lock, signal_fd, output, output_end; /* the pipe's: read here, written by the worker */
+    uint64_t pauses;                         /* since it last ran for long */
+    uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
+    bool once, stopping, over;
+    bool is_hold; /* it runs in the place of the check */
+    bool alone;   /* nothing descends from this process */
+    int result;
+};
+
+/* --- files --- */
+
+static bool write_over(const char *path, int flags, const char *text, size_t length)
+{
+    const int file = open(path, O_WRONLY | O_CLOEXEC | flags, 0640);
+    const bool written = file >= 0 && pwrite(file, text, length, 0) == (ssize_t)length;
+    if (file >= 0)
+        close(file);
+    return written;
+}
+
+/** Each word is a file of its own, so nobody reads half of one. */
+static void hold_status(struct keeper *self, char text[KEEPER_STATUS_BYTES])
+{
+    const struct keeper_status *status = &self->status;
+    self->told = *status;
+    memset(text, 0, KEEPER_STATUS_BYTES);
+    const int length = snprintf(
+        text, KEEPER_STATUS_BYTES,
+        "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n" /* earlier releases read one line */
+        "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n"
+        "%" PRIu64 " %d %" PRIu32 " %s\n",
+        status->sha256, (int)status->worker, status->exits, status->started_ms, status->third_exit_ms,
+        status->last, status->began_ms, status->restarts, status->restarts_since_ms, status->memory_bytes,
+        status->probe.passed, status->probe.failures, status->probe.why);
+    CHECK(length > 0 && (size_t)length < KEEPER_STATUS_BYTES, "a status of %d bytes", length);
+    const int word = memfd_create("edged-status", MFD_CLOEXEC);
+    if (word >= 0 && write(word, text, KEEPER_STATUS_BYTES) == KEEPER_STATUS_BYTES)
+        (void)dup3(word, KEEPER_STATUS_FD, O_CLOEXEC);
+    if (word >= 0)
+        close(word);
+}
+
+/** Two files take turns, and neither is ever cut: so a word needs no room that isn't there already. */
+static void write_status(struct keeper *self)
+{
+    char path[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES], text[KEEPER_STATUS_BYTES];
+    path_join(path, self->run, "status");
+    path_join(fresh, self->run, "status.new");
+    hold_status(self, text);
+    if (!write_over(fresh, O_CREAT, text, sizeof text) ||
+        (renameat2(AT_FDCWD, fresh, AT_FDCWD, path, RENAME_EXCHANGE) != 0 && rename(fresh, path) != 0))
+        (void)write_over(path, 0, text, sizeof text); /* there was no room for the second one yet */
+}
+
+/** What changes often isn't worth a write to the disk. */
+static void tell_changes(struct keeper *self)
+{
+    const struct probe_result *now = &self->status.probe, *told = &self->told.probe;
+    char text[KEEPER_STATUS_BYTES];
+    if (now->passed != told->passed || now->failures != told->failures)
+        write_status(self);
+    else if (strcmp(now->why, told->why) != 0 || self->status.memory_bytes != self->told.memory_bytes)
+        hold_status(self, text);
+}
+
+static void drain_output(struct keeper *self)
+{
+    char block[16384];
+    ssize_t got;
+    for (int round = 0; round < 16 && (got = read(self->output, block, sizeof block)) > 0; round++)
+        keeper_log_write(&self->log, block, (size_t)got);
+}
+
+static enum error_code load_version(struct keeper *self, const char *sha256, struct error *error)
+{
+    char versions[PATH_TEXT_BYTES];
+    path_join(versions, self->folder, "versions");
+    path_join(self->version, versions, sha256);
+    if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK)
+        return error->code;
+    return artifact_fill(&self->artifact, &self->arena, error);
+}
+
+/* --- the worker --- */
+
+/** The last one of a name counts. */
+static void set_variable(struct keeper *self, const char *name, const char *value)
+{
+    const char *text = arena_printf(&self->arena, "%s=%s", name, value);
+    const size_t head = strlen(name) + 1;
+    size_t place = 0;
+    while (place < self->variable_count && strncmp(self->variables[place], text, head) != 0)
+        place++;
+    if (place == VARIABLES_MAX)
+        return;
+    self->variables[place] = text;
+    if (place == self->variable_count)
+        self->variable_count++;
+}
+
+/** NAME=VALUE, as systemd reads it: one pair of quotes around the value goes. @return false: it isn't that */
+static bool take_line(struct keeper *self, char *line)
+{
+    line += strspn(line, " \t");
+    char *value = strchr(line, '=');
+    if (line[0] == '#' || line[0] == '\0')
+        return true;
+    if (!value)
+        return false;
+    *value++ = '\0';
+    const size_t length = strlen(value);
+    if (length > 1 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0]) {
+        value[length - 1] = '\0';
+        value++;
+    }
+    if (!artifact_variable_valid(line))
+        return false;
+    set_variable(self, line, value);
+    return true;
+}
+
+static enum error_code read_variables(struct keeper *self, const char *path, struct error *error)
+{
+    struct bytes text;
+    char *rest;
+    bytes_init(&text, 0);
+    enum error_code code = file_read(path, &text, error);
+    bytes_append(&text, "", 1);
+    uint32_t number = 1;
+    for (char *line = (char *)text.data; code == ERROR_OK && line; line = rest, number++) {
+        rest = strchr(line, '\n');
+        if (rest)
+            *rest++ = '\0';
+        if (!take_line(self, line)) /* it may be a password: only its number is told */
+            code = error_set(error, ERROR_INVALID, "%s: line %" PRIu32 " isn't NAME=VALUE", path, number);
+    }
+    bytes_done(&text);
+    return code;
+}
+
+static enum error_code make_environment(struct keeper *self, struct error *error)
+{
+    static const char *const passed[] = {"PATH", "HOME", "USER", "LOGNAME", "LANG", "TZ", "TMPDIR"};
+    const struct artifact_worker *worker = &self->artifact.worker;
+    for (size_t i = 0; i < sizeof passed / sizeof passed[0]; i++)
+        if (getenv(passed[i]))
+            set_variable(self, passed[i], getenv(passed[i]));
+    set_variable(self, PROCESSES_MARK, self->run);
+    set_variable(self, "EDGED_ARTIFACT", self->artifact.name);
+    set_variable(self, "EDGED_VERSION", self->artifact.version);
+    set_variable(self, "EDGED_DATA", arena_printf(&self->arena, "%s/data", self->folder));
+    if (self->sockets.count > 0) {
+        set_variable(self, "LISTEN_PID", arena_printf(&self->arena, "%d", (int)getpid()));
+        set_variable(self, "LISTEN_FDS", arena_printf(&self->arena, "%" PRIu32, self->sockets.count));
+    }
+    if (self->probe.socket.address[0])
+        set_variable(self, "NOTIFY_SOCKET", self->probe.socket.address);
+    if (self->probe.socket.address[0] && worker->probe.watchdog_ms > 0)
+        set_variable(self, "WATCHDOG_USEC",
+                     arena_printf(&self->arena, "%" PRIu64, worker->probe.watchdog_ms * 1000));
+    for (size_t i = 0; i < worker->environment_count; i++)
+        set_variable(self, worker->environment[i].key, worker->environment[i].value);
+    return worker->environment_file ? read_variables(self, worker->environment_file, error) : ERROR_OK;
+}
+
+/** In a child, between fork and exec. */
+static void leave_parent(const struct keeper *self, int output, pid_t parent)
+{
+    const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    (void)setsid();
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
+    if (getppid() != parent) /* it died before the line above */
+        _exit(EXIT_FATAL);
+    (void)signal(SIGPIPE, SIG_DFL);
+    (void)sigprocmask(SIG_UNBLOCK, &self->signals, NULL);
+    if (dup2(nothing, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
+        dup2(output, STDERR_FILENO) < 0 || chdir(self->version) != 0) {
+        dprintf(output, "edged: %s: %s\n", self->version, strerror(errno));
+        _exit(127);
+    }
+}
+
+_Noreturn static void execute_command(struct keeper *self, const char *const *words, size_t count)
+{
+    struct error error = {0};
+    const char **command = arena_new(&self->arena, (count + 1) * sizeof *command); /* NULL at its end */
+    memcpy(command, words, count * sizeof *words);
+    if (make_environment(self, &error) != ERROR_OK) {
+        dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
+        _exit(127);
+    }
+    execvpe(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
+    dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", command[0], strerror(errno));
+    _exit(127);
+}
+
+_Noreturn static void become_worker(struct keeper *self, pid_t keeper)
+{
+    const struct artifact *artifact = &self->artifact;
+    (void)group_take(&self->group, 0);
+    leave_parent(self, self->output_end, keeper);
+    if (self->once)
+        execute_command(self, artifact->check, artifact->check_count);
+    if (self->deaf.code != ERROR_OK) {
+        dprintf(STDERR_FILENO, "edged: %s\n", self->deaf.message);
+        _exit(127);
+    }
+    sockets_place(&self->sockets);
+    execute_command(self, artifact->worker.command, artifact->worker.command_count);
+}
+
+static void become_probe(void *context, int output, pid_t runner)
+{
+    struct keeper *self = context;
+    leave_parent(self, output, runner);
+    sockets_close(&self->sockets);
+    execute_command(self, self->probe.wanted->command, self->probe.wanted->command_count);
+}
+
+/** @return false: some can't be killed */
+static bool kill_processes(const struct keeper *self)
+{
+    const uint32_t left = processes_end(self->run, getpid());
+    if (left > 0)
+        log_error("keeper", "processes of a worker can't be killed", "count=%u folder=%s", left, self->run);
+    return left == 0;
+}
+
+/** What a worker has and a check hasn't. Limits that can't be set are the agent's to report: it looks at them. */
+static void equip_worker(struct keeper *self)
+{
+    const struct artifact_worker *worker = &self->artifact.worker;
+    struct error unlimited = {0};
+    self->deaf = (struct error){0};
+    (void)!sockets_listen(&self->sockets, worker, &self->deaf);
+    (void)!group_limits_set(&self->group, &worker->limits, &unlimited);
+    group_memory_begin(&self->memory, &self->group, worker->limits.memory_bytes);
+    keeper_probe_begin(&self->probe);
+}
+
+/** A version without the command forgets how that of an earlier one has failed. */
+static void owe_after_stop(struct keeper *self)
+{
+    if (self->artifact.worker.after_stop_count > 0)
+        memcpy(self->after_stop.owed, self->status.sha256, SHA256_TEXT_BYTES);
+    else if (self->after_stop.failure[0])
+        self->after_stop.failure[0] = '\0';
+    else
+        return;
+    after_stop_write(self->run, &self->after_stop);
+}
+
+static void start_worker(struct keeper *self)
+{
+    const bool alone = kill_processes(self); /* one of them may have had an address that it listens on */
+    keeper_log_end_line(&self->log);
+    group_make(&self->group);
+    if (!self->once)
+        equip_worker(self);
+    if (!self->once && alone)
+        owe_after_stop(self);
+    const pid_t keeper = getpid(), worker = alone ? fork() : -1;
+    self->start_at_ms = 0;
+    if (worker == 0)
+        become_worker(self, keeper);
+    if (worker < 0) {
+        self->start_at_ms = clock_monotonic_ms() + PAUSE_MAX_MS;
+        return;
+    }
+    self->alone = false;
+    self->status.worker = worker;
+    self->status.started_ms = clock_utc_ms();
+    self->status.began_ms = clock_monotonic_ms();
+    write_status(self);
+}
+
+static void describe_end(int status, char out[KEEPER_REASON_BYTES])
+{
+    if (WIFSIGNALED(status))
+        snprintf(out, KEEPER_REASON_BYTES, "signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
+    else if (WEXITSTATUS(status) == 0)
+        snprintf(out, KEEPER_REASON_BYTES, "exit code 0; a worker has to stay in the foreground");
+    else
+        snprintf(out, KEEPER_REASON_BYTES, "exit code %d", WEXITSTATUS(status));
+}
+
+static void plan_restart(struct keeper *self)
+{
+    struct keeper_status *status = &self->status;
+    const uint64_t now = clock_monotonic_ms(), wall_ms = clock_utc_ms(), ran_ms = now - status->began_ms;
+    if (ran_ms > CALM_MS)
+        self->pauses = 0;
+    self->start_at_ms = now + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->pauses++);
+    if (++status->exits == 3)
+        status->third_exit_ms = wall_ms;
+    if (status->restarts == 0 || ran_ms >= KEEPER_QUIET_MS) {
+        status->restarts = 0;
+        status->restarts_since_ms = wall_ms;
+    }
+    status->restarts++;
+}
+
+static void worker_ended(struct keeper *self, int how)
+{
+    const bool in_time = self->kill_at_ms == 0 || clock_monotonic_ms() < self->kill_at_ms;
+    self->status.worker = 0;
+    self->status.memory_bytes = 0;
+    keeper_probe_end(&self->probe);
+    drain_output(self);
+    if (self->once) {
+        self->over = true;
+        self->result = WIFEXITED(how) && WEXITSTATUS(how) == 0 && in_time ? EXIT_CLEAN : CHECK_EXIT;
+        if (in_time)
+            describe_end(how, self->status.last);
+    } else if (!self->stopping) {
+        if (!group_memory_blame(&self->memory, self->status.last))
+            describe_end(how, self->status.last);
+        plan_restart(self);
+    }
+    write_status(self);
+}
+
+/* --- after the worker --- */
+
+/** Signals wait meanwhile. @param ended  the keeper as it was for the worker that has ended */
+static void await_after_stop(struct keeper *self, struct keeper *ended, char failure[KEEPER_REASON_BYTES])
+{
+    const struct artifact_worker *worker = &ended->artifact.worker;
+    const uint64_t end_ms = clock_monotonic_ms() + worker->stop_after_ms;
+    const pid_t keeper = getpid(), command = fork();
+    int how = 0;
+    if (command == 0) {
+        leave_parent(ended, self->output_end, keeper);
+        sockets_close(&ended->sockets);
+        ended->probe.socket.address[0] = '\0';
+        execute_command(ended, worker->after_stop, worker->after_stop_count);
+    }
+    if (command < 0) {
+        snprintf(failure, KEEPER_REASON_BYTES, "it can't be started: %s", strerror(errno));
+        return;
+    }
+    while (waitpid(command, &how, WNOHANG) != command) {
+        if (clock_monotonic_ms() >= end_ms) {
+            snprintf(failure, KEEPER_REASON_BYTES, "it took longer than stop_after");
+            return;
+        }
+        (void)poll(&(struct pollfd){.fd = self->output, .events = POLLIN}, 1, LOOK_MS);
+        drain_output(self);
+    }
+    if (how != 0)
+        describe_end(how, failure);
+}
+
+/** The command is that of the version which owes it: a keeper that was killed may have had another one. */
+static void run_after_stop(struct keeper *self)
+{
+    struct keeper ended = *self;
+    struct after_stop result = {0};
+    struct error error = {0};
+    char line[KEEPER_REASON_BYTES + 32];
+    (void)kill_processes(self);
+    keeper_log_end_line(&self->log);
+    arena_init(&ended.arena, KEEPER_MEMORY);
+    if (load_version(&ended, self->after_stop.owed, &error) != ERROR_OK)
+        (void)text_print(result.failure, sizeof result.failure, "%s", error.message);
+    else if (ended.artifact.worker.after_stop_count > 0)
+        await_after_stop(self, &ended, result.failure);
+    arena_done(&ended.arena);
+    (void)kill_processes(self);
+    drain_output(self);
+    keeper_log_end_line(&self->log);
+    self->after_stop = result;
+    after_stop_write(self->run, &result);
+    if (!result.failure[0])
+        return;
+    log_warn("keeper", "after_stop failed", "artifact=%s why=\"%s\"", self->artifact.name, result.failure);
+    snprintf(line, sizeof line, "edged: after_stop failed: %s\n", result.failure);
+    keeper_log_write(&self->log, line, strlen(line));
+}
+
+/* --- the loop --- */
+
+static void ask_to_end(struct keeper *self)
+{
+    self->kill_at_ms = clock_monotonic_ms() + (self->once ? 1 : self->artifact.worker.stop_after_ms);
+    (void)processes_signal(self->run, getpid(), SIGTERM);
+}
+
+static void stop(struct keeper *self)
+{
+    if (self->stopping)
+        return;
+    self->stopping = true;
+    self->result = self->once ? CHECK_EXIT : EXIT_CLEAN;
+    self->start_at_ms = 0;
+    keeper_probe_end(&self->probe);
+    if (self->status.worker > 0)
+        ask_to_end(self);
+}
+
+/** What the worker had forked may take its time, too. */
+static void look_at_rest(struct keeper *self)
+{
+    if (self->status.worker > 0 || self->once)
+        return;
+    if (self->alone) {
+        self->kill_at_ms = 0;
+        self->over = self->stopping;
+    } else if (self->kill_at_ms == 0) {
+        ask_to_end(self);
+    }
+}
+
+static void take_signals(struct keeper *self)
+{
+    struct signalfd_siginfo info;
+    pid_t ended;
+    int how;
+    while (read(self->signal_fd, &info, sizeof info) == (ssize_t)sizeof info)
+        if (info.ssi_signo != SIGCHLD)
+            stop(self);
+    while ((ended = waitpid(-1, &how, WNOHANG)) > 0)
+        if (ended == self->status.worker)
+            worker_ended(self, how);
+        else if (ended == self->probe.runner)
+            keeper_probe_reap(&self->probe, how);
+    self->alone = ended < 0;
+    look_at_rest(self);
+}
+
+/** @return 0: never */
+static uint64_t memory_due_ms(const struct keeper *self)
+{
+    return self->status.worker > 0 ? self->memory.look_at_ms : 0;
+}
+
+static void take_time(struct keeper *self)
+{
+    const uint64_t now = clock_monotonic_ms();
+    if (self->status.worker > 0)
+        keeper_probe_tick(&self->probe);
+    if (memory_due_ms(self) > 0 && now >= memory_due_ms(self))
+        self->status.memory_bytes = group_memory_look(&self->memory);
+    if (self->start_at_ms > 0 && now >= self->start_at_ms && self->alone)
+        start_worker(self);
+    if (self->kill_at_ms == 0 || now < self->kill_at_ms)
+        return;
+    if (self->once && !self->stopping)
+        snprintf(self->status.last, sizeof self->status.last, "took longer than limits.check_seconds");
+    if (!kill_processes(self))
+        self->kill_at_ms = now + PAUSE_MAX_MS;
+}
+
+static int wait_ms(const struct keeper *self)
+{
+    const uint64_t now = clock_monotonic_ms();
+    const uint64_t times[] = {self->alone ? self->start_at_ms : 0, self->kill_at_ms,
+                              self->status.worker > 0 ? self->probe.due_ms : 0, memory_due_ms(self)};
+    uint64_t next = 0;
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
+        if (times[i] > 0 && (next == 0 || times[i] < next))
+            next = times[i];
+    return next == 0 ? -1 : next <= now ? 10 : (int)(next - now);
+}
+
+static void run(struct keeper *self)
+{
+    self->alone = true;
+    write_status(self);
+    if (self->after_stop.owed[0] || self->stopping)
+        self->start_at_ms = clock_monotonic_ms(); /* the loop sees to what comes first */
+    else
+        start_worker(self);
+    while (!self->over) {
+        struct pollfd ready[] = {{.fd = self->signal_fd, .events = POLLIN},
+                                 {.fd = self->output, .events = POLLIN},
+                                 {.fd = self->probe.fd, .events = POLLIN}};
+        (void)poll(ready, 3, wait_ms(self));
+        if (ready[1].revents)
+            drain_output(self);
+        if (ready[2].revents)
+            keeper_probe_read(&self->probe);
+        take_signals(self);
+        if (self->alone && self->after_stop.owed[0]) {
+            run_after_stop(self);
+            take_signals(self);
+        }
+        if (!self->over)
+            take_time(self);
+        tell_changes(self);
+    }
+    (void)kill_processes(self);
+    keeper_probe_done(&self->probe);
+    write_status(self);
+    sockets_send(&self->sockets, self->run);
+}
+
+/* --- the beginning --- */
+
+/** @return false: another keeper is there */
+static bool take_lock(struct keeper *self)
+{
+    char path[PATH_TEXT_BYTES];
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    path_join(path, self->run, "lock");
+    self->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+    return self->lock >= 0 && fcntl(self->lock, F_SETLK, &lock) == 0;
+}
+
+static bool open_descriptors(struct keeper *self)
+{
+    int ends[2];
+    (void)sigemptyset(&self->signals);
+    (void)sigaddset(&self->signals, SIGTERM);
+    (void)sigaddset(&self->signals, SIGINT);
+    (void)sigaddset(&self->signals, SIGCHLD);
+    (void)sigprocmask(SIG_BLOCK, &self->signals, NULL);
+    (void)signal(SIGPIPE, SIG_IGN);
+    self->signal_fd = signalfd(-1, &self->signals, SFD_NONBLOCK | SFD_CLOEXEC);
+    if (self->signal_fd < 0 || pipe2(ends, O_CLOEXEC) != 0)
+        return false;
+    self->output = ends[0];
+    self->output_end = ends[1];
+    return fcntl(self->output, F_SETFL, O_NONBLOCK) == 0;
+}
+
+static int keep(struct keeper *self, const char *limit, struct error *error)
+{
+    uint64_t seconds = 0;
+    if (load_version(self, self->status.sha256, error) != ERROR_OK)
+        return EXIT_REFUSED;
+    if (self->is_hold) {
+        self->artifact.check = self->artifact.hold;
+        self->artifact.check_count = self->artifact.hold_count;
+    }
+    if ((self->once ? self->artifact.check_count : self->artifact.worker.command_count) == 0 ||
+        (limit && !parse_u64(limit, 86400, &seconds))) {
+        (void)error_set(error, ERROR_INVALID, "there is nothing to keep in %s", self->version);
+        return EXIT_USAGE;
+    }
+    if ((mkdir(self->run, 0750) != 0 && errno != EEXIST) || !take_lock(self) || !open_descriptors(self)) {
+        (void)error_set(error, ERROR_LOCKED, "%s: another keeper is there, or the folder can't be used",
+                        self->run);
+        return EXIT_ENVIRONMENT;
+    }
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* who forks away is still ours to wait for */
+    group_find(self->run, &self->group);
+    if (self->stopping)
+        keeper_log_continue(&self->log, self->run, self->artifact.name);
+    else
+        keeper_log_begin(&self->log, self->run, self->once ? NULL : self->artifact.name);
+    after_stop_read(self->run, self->status.sha256, &self->after_stop);
+    self->probe = (struct keeper_probe){.wanted = &self->artifact.worker.probe,
+                                        .run = self->run,
+                                        .become = become_probe,
+                                        .context = self,
+                                        .result = &self->status.probe,
+                                        .fd = -1};
+    self->kill_at_ms = seconds > 0 ? clock_monotonic_ms() + seconds * 1000 : 0;
+    run(self);
+    return self->result;
+}
+
+int keeper_main(int argc, char **argv)
+{
+    struct keeper self = {0};
+    struct error error = {0};
+    static char check[] = "check", worker[] = "worker";
+    self.is_hold = argc > 2 && strcmp(argv[2], "hold") == 0;
+    if (self.is_hold)
+        argv[2] = check;
+    self.stopping = argc > 2 && strcmp(argv[2], "after_stop") == 0;
+    if (self.stopping)
+        argv[2] = worker;
+    if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
+        (strcmp(argv[2], "worker") != 0 && strcmp(argv[2], "check") != 0)) {
+        fputs("edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]: the agent starts it\n",
+              stderr);
+        return EXIT_USAGE;
+    }
+    sockets_inherit(&self.sockets);
+    (void)prctl(PR_SET_NAME, PROCESSES_KEEPER);
+    arena_init(&self.arena, KEEPER_MEMORY);
+    snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
+    path_join(self.run, self.folder, argv[2]);
+    memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
+    self.once = strcmp(argv[2], "check") == 0;
+    const int result = keep(&self, argc > 4 ? argv[4] : NULL, &error);
+    if (error.code != ERROR_OK)
+        log_warn("keeper", "it can't start", "why=\"%s\"", error.message);
+    arena_done(&self.arena);
+    return result;
+}

@@ -1,0 +1,77 @@
+/* The process that looks after one worker: `edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]`.
+ *
+ * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
+ * and what it said. It lives on while the agent is restarted or upgraded. A check or a hold is a worker that runs once.
+ * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
+ *
+ *     agent --start, SIGTERM--> keeper --fork--> worker
+ *     agent <--status, log----- keeper <--exit, output-- worker
+ *
+ * Invariants:
+ *   (1) One keeper for each run folder: it holds the lock on `lock` as long as it lives.
+ *   (2) A worker starts when no process of an earlier one is left.
+ *   (3) Each of its processes has `stop_after` from SIGTERM to SIGKILL, also when the first one has ended before.
+ *   (4) A worker doesn't outlive its keeper: the kernel kills it, and the next keeper kills what it had forked.
+ *   (5) Between a worker's last process and the next worker, its `after_stop` runs (after_stop.h).
+ *
+ * The run folder (FOLDER/worker, FOLDER/check):
+ *   lock        whose lock tells the keeper's pid
+ *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
+ *   after_stop  whether that command has yet to run
+ *   notify      the worker's NOTIFY_SOCKET, unless that is in /run (notify_socket.h)
+ *   sockets     where the agent awaits those of a keeper that ends
+ *   log, log.1  what it said (keeper_log.h); log.before is the run before
+ *
+ * Threads: one. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "agent/install/journal.h"
+#include "base/disk/path.h"
+
+#define KEEPER_LINES        50u /* of a worker's last words */
+#define KEEPER_REASON_BYTES 160u
+#define KEEPER_STATUS_FD    50       /* of a keeper: its status, in memory */
+#define KEEPER_RESTARTS_MIN 3u       /* a worker that has ended so often keeps ending, */
+#define KEEPER_QUIET_MS     3600000u /* until it has run for so long */
+
+#define KEEPER_STATUS_BYTES 511u /* agents of earlier releases read no more */
+
+/** What a probe has found of the worker that runs. */
+struct probe_result {
+    bool passed;                   /* at least once */
+    uint32_t failures;             /* in a row */
+    char why[KEEPER_REASON_BYTES]; /* of the last one */
+};
+#define PROBE_FAILURES_UNWELL 3u /* a probe may fail twice in a row */
+
+struct keeper_status {
+    char sha256[SHA256_TEXT_BYTES]; /* which version it looks after */
+    pid_t worker;                   /* 0: it doesn't run now */
+    uint32_t exits;                 /* how often it has ended, but for those that were asked for */
+    uint64_t started_ms;            /* when the worker began, since 1970 */
+    uint64_t third_exit_ms;         /* 0: there was none; only agents of earlier releases ask */
+    char last[KEEPER_REASON_BYTES]; /* how it ended last: "exit code 1"; "": it didn't */
+    uint64_t began_ms; /* as started_ms, by the steady clock; 0: its keeper is of an earlier release */
+    uint32_t restarts; /* exits since it last ran for an hour; 0: fewer than KEEPER_RESTARTS_MIN */
+    uint64_t restarts_since_ms; /* the first of them, since 1970 */
+    uint64_t memory_bytes;      /* see group_memory_look(); 0: it isn't counted */
+    struct probe_result probe;  /* of those that the keeper runs: keeper_probe.h */
+};
+
+/** `edged keep ...`. @return the exit code; of a check 0: it passed */
+int keeper_main(int argc, char **argv);
+
+/** Whoever looks after this run folder now; 0: nobody; KEEPER_UNKNOWN: nobody can tell just now. */
+#define KEEPER_UNKNOWN (-1)
+pid_t keeper_pid(const char *run);
+/** Asks the keeper, since the disk may not have taken its last word; if there is none, or it is of an earlier release, the
+ * file. @return false: there is none yet */
+bool keeper_status_read(const char *run, struct keeper_status *out);
+/** Nothing is said of a worker until the next word. The file keeps its place on the disk. */
+void keeper_status_clear(const char *run);
+/** The last lines that the worker said, without their times, as many as fit into `bytes` with a NUL, at most KEEPER_LINES. */
+void keeper_last_lines(const char *run, char *out, size_t bytes);

@@ -1,0 +1,264 @@
+/* Handlers of the rollout commands: name what is tried, load, do, answer. */
+#include <inttypes.h>
+
+#include "fsm/commands.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_draft.h"
+
+/* A refusal of a terminal action leaves its record. */
+static void name_attempt(struct apply *apply, enum plan_event event, const char *action, const char *plan_id,
+                         const char *stage_id, const char *reason)
+{
+    const struct plan_event_info *info = plan_event_info(event);
+    const bool stage = text_given(stage_id);
+    if (!info->attempt)
+        return;
+    apply_attempt(apply, AUDIT_ROLLOUT, info->event_name, action, stage ? "rollout_stage" : "rollout_plan",
+                  stage ? arena_printf(apply->arena, "%s/%s", plan_id, stage_id) : plan_id, reason);
+}
+
+static void create_plan(struct apply *apply, const void *body)
+{
+    const struct plan_create *request = body;
+    struct plan plan;
+    if (!plan_make(apply, request, &plan))
+        return;
+    plan_save(apply, &plan);
+    plan_record(apply, &plan, NULL, "rollout.plan.created", "create", request->reason, "new_phase",
+                plan_phase_names[PLAN_DRAFT], "artifact", plan.artifact.name, "version",
+                plan.artifact.version, "previous_version", plan.artifact.previous_version, "stages",
+                apply_number(apply, plan.stage_count), NULL);
+    struct plan_verdict verdict = {.previous_phase = PLAN_DRAFT};
+    if (request->publish && !plan_publish(apply, &plan, request->reason, &verdict))
+        return;
+    struct bytes *answer = plan_answer(apply, &plan, &verdict, 1);
+    value_u64(answer, "stages", plan.stage_count);
+    apply->code = RESULT_CREATED;
+}
+
+typedef bool plan_verb(struct apply *apply, struct plan *plan, const char *reason,
+                       struct plan_verdict *verdict);
+
+static void simple_verb(struct apply *apply, const struct plan_request *request, enum plan_event event,
+                        const char *action, plan_verb *verb)
+{
+    struct plan plan;
+    struct plan_verdict verdict;
+    name_attempt(apply, event, action, request->plan_id, NULL, request->reason);
+    if (plan_load(apply, request->plan_id, &plan) && verb(apply, &plan, request->reason, &verdict))
+        plan_answer(apply, &plan, &verdict, 0);
+}
+
+static void publish_plan(struct apply *apply, const void *body)
+{
+    simple_verb(apply, body, EVENT_PUBLISH, "publish", plan_publish);
+}
+
+static void pause_plan(struct apply *apply, const void *body)
+{
+    simple_verb(apply, body, EVENT_PAUSE, "pause", plan_pause);
+}
+
+static void resume_plan(struct apply *apply, const void *body)
+{
+    simple_verb(apply, body, EVENT_RESUME, "resume", plan_resume);
+}
+
+static void cancel_plan(struct apply *apply, const void *body)
+{
+    simple_verb(apply, body, EVENT_CANCEL, "cancel", plan_cancel);
+}
+
+static void halt_stage(struct apply *apply, const void *body)
+{
+    const struct plan_halt *request = body;
+    struct plan plan;
+    struct plan_verdict verdict;
+    name_attempt(apply, EVENT_HALT, "halt", request->plan_id, request->stage_id, request->reason);
+    if (!plan_load(apply, request->plan_id, &plan) ||
+        !plan_halt_stage(apply, &plan, request->stage_id, request->reason, &verdict))
+        return;
+    struct bytes *answer = plan_answer(apply, &plan, &verdict, 3);
+    value_text(answer, "stage_id", verdict.stage_id);
+    value_text(answer, "stage_phase", stage_phase_names[STAGE_HALTED]);
+    value_bool(answer, "already_halted", verdict.already_halted);
+}
+
+/* --- the hosts that a recovery is about are compared first, so that its answer can say how many have an offer --- */
+
+typedef void visit_node(struct apply *apply, struct plan *plan, const char *node_id);
+
+static void each_in_state(struct apply *apply, struct plan *plan, enum node_state state, visit_node *visit,
+                          uint32_t *budget)
+{
+    for (uint64_t i = 0; i <= plan->stage_count && *budget > 0; i++) {
+        const struct store_key prefix = plan_state_key(plan->plan_id, state,
+                                                       i < plan->stage_count ? i : PLAN_STAGE_NONE, ""),
+                               limit = store_key_after(&prefix);
+        const char **node_ids = arena_new(apply->arena, *budget * sizeof *node_ids);
+        const uint32_t count =
+            plan_node_ids(apply, &prefix, &limit, prefix.length, apply->arena, *budget, node_ids);
+        for (uint32_t j = 0; j<count && * budget> 0; j++) {
+            const size_t before = store_entry_bytes(apply->store);
+            struct apply_part part;
+            apply_part_begin(apply, &part);
+            visit(apply, plan, node_ids[j]);
+            apply_part_end(apply, &part);
+            plan_spend(apply, 1, before, budget);
+        }
+    }
+}
+
+/* It runs the version again, or still: the wave has it once more. Not so a host that was removed. */
+static void expose_node(struct apply *apply, struct plan *plan, const char *node_id)
+{
+    struct plan_node node;
+    struct host host;
+    if (!plan_node_read(apply_reader(apply), plan, node_id, apply->arena, &node) ||
+        (node.state == NODE_ACTIVATED && !host_read(apply_reader(apply), node_id, apply->arena, &host)))
+        return;
+    plan_node_expose(apply, plan, &node, true);
+    plan_node_save(apply, plan, &node);
+}
+
+static void begin_wave(struct apply *apply, struct plan *plan, struct plan_verdict *verdict)
+{
+    uint32_t budget = PLAN_WAVE_NODES_MAX;
+    struct lineup *lineup = plan_lineup_open(apply, plan->artifact.name);
+    struct plan *open = plan_lineup_find(lineup, plan->plan_id);
+    if (open != NULL) {
+        if (verdict->previous_phase == PLAN_ROLLED_BACK) {
+            each_in_state(apply, open, NODE_ACTIVATED, expose_node, &budget);
+            each_in_state(apply, open, NODE_REVERT_FAILED, expose_node, &budget);
+        }
+        plan_wave_run(apply, open, &budget);
+        plan_wave_follow(apply, open);
+        verdict->message = plan_rollback_message(apply, open, verdict);
+    }
+    plan_lineup_close(apply, lineup);
+}
+
+static void settle_host(struct apply *apply, struct plan *plan, const char *node_id)
+{
+    struct host host;
+    (void)plan;
+    if (host_read(apply_reader(apply), node_id, apply->arena, &host))
+        plan_lineup_settle(apply, apply->lineup, node_id);
+}
+
+static uint64_t awaited(const struct plan *plan)
+{
+    return plan_sum(plan, NODE_PENDING) + plan_sum(plan, NODE_OFFERED);
+}
+
+/* Those that gave the version up or left it, and those that a newer plan had. */
+static void offer_again(struct apply *apply, struct plan *plan, struct plan_verdict *verdict)
+{
+    uint32_t budget = PLAN_WAVE_NODES_MAX;
+    struct lineup *lineup = plan_lineup_open(apply, plan->artifact.name);
+    struct plan *open = plan_lineup_find(lineup, plan->plan_id);
+    if (open != NULL) {
+        const uint64_t before = awaited(open);
+        each_in_state(apply, open, NODE_FAILED, settle_host, &budget);
+        each_in_state(apply, open, NODE_SUPERSEDED, settle_host, &budget);
+        const uint64_t count = awaited(open) - before;
+        verdict->message = arena_printf(apply->arena, "version %s is offered again to %" PRIu64 " host%s%s",
+                                        open->artifact.version, PLAN_NODES(count),
+                                        budget == 0 ? " so far; the others are looked at now" : "");
+    }
+    plan_lineup_close(apply, lineup);
+}
+
+static void recover_plan(struct apply *apply, const void *body)
+{
+    const struct plan_recover *request = body;
+    struct plan plan;
+    struct plan_verdict verdict;
+    name_attempt(apply, EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
+    if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
+        return;
+    if (apply->level >= LEVEL_WANTED && plan.phase == PLAN_ROLLED_BACK)
+        begin_wave(apply, &plan, &verdict);
+    if (apply->level >= LEVEL_WANTED && request->strategy == RECOVER_RETRY && host_any(apply_reader(apply)))
+        offer_again(apply, &plan, &verdict);
+    struct bytes *answer = plan_answer(apply, &plan, &verdict, 2);
+    value_text(answer, "strategy", recover_strategy_names[request->strategy]);
+    value_text(answer, "message", verdict.message);
+}
+
+static void approve_gate(struct apply *apply, const void *body)
+{
+    const struct plan_approve *request = body;
+    struct plan plan;
+    struct plan_verdict verdict;
+    name_attempt(apply, EVENT_APPROVE, "approve", request->plan_id, request->stage_id, request->reason);
+    if (!plan_load(apply, request->plan_id, &plan) ||
+        !plan_approve_gate(apply, &plan, request->stage_id, request->reason, &verdict))
+        return;
+    struct bytes *answer = plan_answer(apply, &plan, &verdict, 4);
+    value_text(answer, "stage_id", verdict.stage_id);
+    value_bool(answer, "approved", verdict.approved);
+    value_bool(answer, "promoted", verdict.promoted);
+    value_text(answer, "message", verdict.message);
+}
+
+static void evaluate_plan(struct apply *apply, const void *body)
+{
+    const struct plan_evaluate *request = body;
+    struct plan plan;
+    if (!plan_load(apply, request->plan_id, &plan) || !plan_permit(apply, &plan, EVENT_EVALUATE))
+        return;
+    const size_t index = plan_stage_find(&plan, request->stage_id);
+    if (index == PLAN_STAGE_UNKNOWN) {
+        apply_refuse(apply, RESULT_STAGE_NOT_FOUND, "plan \"%s\" has no stage \"%s\"", plan.plan_id,
+                     request->stage_id);
+        return;
+    }
+    const enum stage_phase phase = plan.stages[index].phase;
+    if (phase != STAGE_OPEN) {
+        apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase", stage_phase_names[phase],
+                          "stage \"%s\" of plan \"%s\" is %s; only the open stage's gates are looked at",
+                          request->stage_id, plan.plan_id, stage_phase_names[phase]);
+        return;
+    }
+    const struct plan_verdict verdict = {.previous_phase = plan.phase};
+    const bool promoted = plan_advance(apply, &plan) > 0;
+    plan_save(apply, &plan);
+    value_bool(plan_answer(apply, &plan, &verdict, 1), "promoted", promoted);
+}
+
+#define COMMAND(number, command_name, command_schema, right, safety, in_incidents, function)                 \
+    {                                                                                                        \
+        {.type = (number),                                                                                   \
+         .name = (command_name),                                                                             \
+         .schema = &(command_schema),                                                                        \
+         .permission = (right),                                                                              \
+         .safety_class = (safety),                                                                           \
+         .urgent = (in_incidents)},                                                                          \
+            (function)                                                                                       \
+    }
+
+/* clang-format off */
+const struct command_entry plan_commands[] = {
+    COMMAND(10, "rollout.create",       plan_create_schema,   "rollout:write",   "",           false, create_plan),
+    COMMAND(11, "rollout.publish",      plan_request_schema,  "rollout:write",   "",           false, publish_plan),
+    COMMAND(12, "rollout.pause",        plan_request_schema,  "rollout:write",   "reversible", true, pause_plan),
+    COMMAND(13, "rollout.resume",       plan_request_schema,  "rollout:write",   "reversible", false, resume_plan),
+    COMMAND(14, "rollout.cancel",       plan_request_schema,  "rollout:write",   "terminal",   true, cancel_plan),
+    COMMAND(15, "rollout.halt",         plan_halt_schema,     "rollout:write",   "terminal",   true, halt_stage),
+    COMMAND(16, "rollout.recover",      plan_recover_schema,  "rollout:recover", "terminal",   true, recover_plan),
+    COMMAND(17, "rollout.gate.approve", plan_approve_schema,  "rollout:approve", "",           false, approve_gate),
+    COMMAND(18, "rollout.evaluate",     plan_evaluate_schema, PERMISSION_SYSTEM, "",           false, evaluate_plan),
+    COMMAND(19, "rollout.node",         plan_report_schema,   "rollout:report",  "",           false, plan_report_handle),
+    {{.type = 20, .name = "rollout.delete", .schema = &plan_request_schema, .permission = "rollout:write",
+      .safety_class = "", .level = 2}, plan_delete_handle},
+    {{.type = 21, .name = "rollout.share", .schema = &plan_share_schema, .permission = PERMISSION_SYSTEM,
+      .safety_class = "", .level = LEVEL_WANTED}, plan_share_handle},
+    /* The same as a halt, under a permission that halts nothing but by the rules of alerts. */
+    {{.type = 22, .name = "rollout.halt_by_alert", .schema = &plan_halt_schema, .permission = "alerts:hook",
+      .safety_class = "terminal", .urgent = true, .level = LEVEL_WANTED}, halt_stage},
+};
+/* clang-format on */
+const size_t plan_command_count = sizeof plan_commands / sizeof plan_commands[0];

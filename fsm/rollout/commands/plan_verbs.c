@@ -1,0 +1,394 @@
+/* What operators do to a plan: each verb asks the table, acts, leaves its record, saves. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/wanted/destinations.h"
+
+bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
+{
+    char why[PLAN_WHY_BYTES];
+    const enum result_code code = plan_allows(plan, event, why);
+    if (code != RESULT_OK)
+        apply_refuse_with(apply, code, "phase", plan_phase_names[plan->phase], "%s", why);
+    return code == RESULT_OK;
+}
+
+static void note_actor(struct apply *apply, struct plan *plan, const char *reason,
+                       struct plan_verdict *verdict)
+{
+    *verdict = (struct plan_verdict){.previous_phase = plan->phase};
+    plan->last_actor = apply->principal;
+    plan->last_reason = reason;
+}
+
+static void record_phase(struct apply *apply, const struct plan *plan, enum plan_event event,
+                         const char *action, const char *reason, enum plan_phase previous)
+{
+    plan_record(apply, plan, NULL, plan_event_info(event)->event_name, action, reason, "previous_phase",
+                plan_phase_names[previous], "new_phase", plan_phase_names[plan->phase], "stage_id",
+                plan_current_stage_id(plan), NULL);
+}
+
+bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
+{
+    const bool later = plan->start_ms > apply_wall_ms(apply);
+    const enum plan_event event = later ? EVENT_PUBLISH_LATER : EVENT_PUBLISH;
+    if (!plan_permit(apply, plan, event))
+        return false;
+    note_actor(apply, plan, reason, verdict);
+    plan_enter(apply, plan, event);
+    plan_move(apply, plan);
+    plan->published_ms = apply->time_ms;
+    record_phase(apply, plan, event, "publish", reason, verdict->previous_phase);
+    plan_enrol_listed(apply, plan);
+    if (!later) {
+        plan_open_first(apply, plan);
+        verdict->promoted = plan_advance(apply, plan) > 0;
+    }
+    plan_save(apply, plan);
+    return true;
+}
+
+bool plan_pause(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
+{
+    if (!plan_permit(apply, plan, EVENT_PAUSE))
+        return false;
+    note_actor(apply, plan, reason, verdict);
+    plan_enter(apply, plan, EVENT_PAUSE);
+    plan_move(apply, plan);
+    record_phase(apply, plan, EVENT_PAUSE, "pause", reason, verdict->previous_phase);
+    plan_save(apply, plan);
+    return true;
+}
+
+bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
+{
+    if (!plan_permit(apply, plan, EVENT_RESUME))
+        return false;
+    note_actor(apply, plan, reason, verdict);
+    plan_enter(apply, plan, EVENT_RESUME);
+    plan_move(apply, plan);
+    record_phase(apply, plan, EVENT_RESUME, "resume", reason, verdict->previous_phase);
+    if (plan->level >= 2)
+        plan_hosts_again(apply, plan, false);
+    verdict->promoted = plan_advance(apply, plan) > 0; /* what came while it was paused counts now */
+    plan_save(apply, plan);
+    return true;
+}
+
+bool plan_cancel(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
+{
+    if (!plan_permit(apply, plan, EVENT_CANCEL))
+        return false;
+    note_actor(apply, plan, reason, verdict);
+    if (plan->stages[plan->current].phase == STAGE_OPEN)
+        plan_close_stage(apply, plan, STAGE_HALTED);
+    plan->halted = false;
+    plan_enter(apply, plan, EVENT_CANCEL);
+    plan_tell_all_nodes(apply, plan);
+    record_phase(apply, plan, EVENT_CANCEL, "cancel", reason, verdict->previous_phase);
+    plan_save(apply, plan);
+    return true;
+}
+
+/* The stage that halt and approve are about. @return false after a refusal */
+static bool find_stage(struct apply *apply, const struct plan *plan, const char *stage_id, size_t *out)
+{
+    *out = !text_given(stage_id) ? plan->current : plan_stage_find(plan, stage_id);
+    if (*out != PLAN_STAGE_UNKNOWN)
+        return true;
+    apply_refuse(apply, RESULT_STAGE_NOT_FOUND, "plan \"%s\" has no stage \"%s\"", plan->plan_id, stage_id);
+    return false;
+}
+
+bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_id, const char *reason,
+                     struct plan_verdict *verdict)
+{
+    size_t index;
+    if (!plan_permit(apply, plan, EVENT_HALT) || !find_stage(apply, plan, stage_id, &index))
+        return false;
+    const struct plan_stage *stage = &plan->stages[index];
+    const bool over = plan->phase == PLAN_COMPLETED && index == plan->current; /* late nodes still come */
+    if (stage->phase != STAGE_OPEN && stage->phase != STAGE_HALTED && !over) {
+        apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase", stage_phase_names[stage->phase],
+                          "stage \"%s\" of plan \"%s\" is %s; only the open stage can be halted",
+                          stage->spec.stage_id, plan->plan_id, stage_phase_names[stage->phase]);
+        return false;
+    }
+    const bool already = over ? plan->halted : stage->phase == STAGE_HALTED;
+    *verdict = (struct plan_verdict){
+        .previous_phase = plan->phase, .already_halted = already, .stage_id = stage->spec.stage_id};
+    if (!already) {
+        note_actor(apply, plan, reason, verdict);
+        verdict->stage_id = stage->spec.stage_id;
+        if (over)
+            plan->revision++;
+        else
+            plan_close_stage(apply, plan, STAGE_HALTED);
+        plan->halted = plan->level >= 2;
+    }
+    plan_record(apply, plan, verdict->stage_id, plan_event_info(EVENT_HALT)->event_name, "halt", reason,
+                "plan_id", plan->plan_id, "stage_id", verdict->stage_id, "phase",
+                plan_phase_names[plan->phase], "already_halted", already ? "true" : "false", NULL);
+    if (!already)
+        plan_save(apply, plan);
+    return true;
+}
+
+static bool approvable(struct apply *apply, const struct plan *plan, const struct plan_stage *stage)
+{
+    if (plan->level >= 2 && !apply_named(apply, "approving a gate"))
+        return false;
+    if (stage->phase == STAGE_HALTED)
+        apply_refuse_with(apply, RESULT_STAGE_HALTED, "stage_phase", stage_phase_names[stage->phase],
+                          "stage \"%s\" of plan \"%s\" is halted for good; its gates can't be approved",
+                          stage->spec.stage_id, plan->plan_id);
+    else if (stage->phase != STAGE_OPEN)
+        apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase", stage_phase_names[stage->phase],
+                          "stage \"%s\" of plan \"%s\" is %s; only the open stage's gates can be approved",
+                          stage->spec.stage_id, plan->plan_id, stage_phase_names[stage->phase]);
+    else if (stage_gate(stage, GATE_MANUAL) == NULL)
+        apply_refuse(apply, RESULT_NO_MANUAL_GATE, "stage \"%s\" of plan \"%s\" has no manual gate",
+                     stage->spec.stage_id, plan->plan_id);
+    return !apply_refused(apply);
+}
+
+/* What an approval led to, in a sentence. */
+static const char *approval_message(struct apply *apply, const struct plan *plan,
+                                    const struct plan_stage *stage)
+{
+    const char *untested = plan->has_fleet && !stage->met ? "; it had no host, so no host has tested it" : "";
+    if (stage->phase == STAGE_PROMOTED && plan->phase == PLAN_COMPLETED)
+        return arena_printf(apply->arena, "approved; stage %s is promoted and the plan is completed%s",
+                            stage->spec.stage_id, untested);
+    if (stage->phase == STAGE_PROMOTED)
+        return arena_printf(apply->arena, "approved; stage %s is promoted, stage %s is open%s",
+                            stage->spec.stage_id, plan_current_stage_id(plan), untested);
+    if (plan->phase == PLAN_PAUSED)
+        return "approved; the plan is paused and goes on when it is resumed";
+    char waits[1024];
+    plan_waits_for(plan, apply->time_ms, waits, sizeof waits);
+    return arena_printf(apply->arena, "approved; %s", waits);
+}
+
+bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage_id, const char *reason,
+                       struct plan_verdict *verdict)
+{
+    size_t index;
+    if (!plan_permit(apply, plan, EVENT_APPROVE) || !find_stage(apply, plan, stage_id, &index) ||
+        !approvable(apply, plan, &plan->stages[index]))
+        return false;
+    struct plan_stage *stage = &plan->stages[index];
+    note_actor(apply, plan, reason, verdict);
+    if (!stage->approved) {
+        stage->approved = true;
+        stage->approved_by = apply->principal;
+        stage->approve_reason = reason;
+        stage->approved_ms = apply_wall_ms(apply);
+        plan->revision++;
+    }
+    plan->updated_ms = apply->time_ms;
+    plan_record(apply, plan, stage->spec.stage_id, plan_event_info(EVENT_APPROVE)->event_name, "approve",
+                reason, "plan_id", plan->plan_id, "stage_id", stage->spec.stage_id, "gate",
+                gate_kind_names[GATE_MANUAL], NULL);
+    plan_advance(apply, plan);
+    verdict->approved = true;
+    verdict->promoted = stage->phase == STAGE_PROMOTED;
+    verdict->message = approval_message(apply, plan, stage);
+    verdict->stage_id = stage->spec.stage_id;
+    plan_save(apply, plan);
+    return true;
+}
+
+static enum plan_event recover_event(uint32_t strategy)
+{
+    return strategy == RECOVER_RETRY      ? EVENT_RETRY
+           : strategy == RECOVER_ROLLBACK ? EVENT_ROLLBACK
+                                          : EVENT_SKIP_FAILED;
+}
+
+/* A rollback that was asked for again: stage by stage becomes at once, or nodes keep what they run. */
+static void change_revert(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    struct plan_revert *revert = &plan->revert;
+    plan->revision++;
+    revert->pace = request->pace;
+    if (request->wave_seconds != 0)
+        revert->wave_seconds = request->wave_seconds;
+    if (request->policy != REVERT_KEEP)
+        return;
+    revert->policy = REVERT_KEEP;
+    revert->state = REVERT_KEPT;
+    revert->ended_ms = apply->time_ms;
+}
+
+/* It holds against what was done by hand meanwhile, and not against what older plans have offered since. */
+static void repeat_rollback(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    struct plan_recover again = *request;
+    plan->revision++;
+    if (request->policy != REVERT_KEEP) {
+        if (plan_ends_anew(plan))
+            plan->ended_ms = plan_moment(apply);
+        plan->repeated_ms = plan_moment(apply);
+    }
+    if (plan->phase == PLAN_CANCELLED)
+        return;
+    if (again.wave_seconds == 0)
+        again.wave_seconds = plan->revert.wave_seconds;
+    plan_revert_start(apply, plan, &again);
+}
+
+/* @return false after a refusal */
+static bool recover_permit(struct apply *apply, const struct plan *plan, const struct plan_recover *request)
+{
+    const bool rollback = request->strategy == RECOVER_ROLLBACK,
+               again = plan->phase == PLAN_ROLLED_BACK && rollback;
+    if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_WANTED &&
+        request->policy == REVERT_KEEP) {
+        apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
+                          "plan \"%s\" is cancelled; policy keep is for a plan that is rolled back",
+                          plan->plan_id);
+        return false;
+    }
+    char why[PLAN_WHY_BYTES];
+    if (rollback && request->policy != REVERT_KEEP &&
+        rollback_is_too_old(apply_reader(apply), plan, apply->arena, why)) {
+        apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase], "%s", why);
+        return false;
+    }
+    if (!again || plan->level != 2 || plan->revert.state != REVERT_RUNNING)
+        return plan_permit(apply, plan, recover_event(request->strategy));
+    if (request->policy == REVERT_KEEP ||
+        (request->pace == REVERT_IMMEDIATE && plan->revert.pace == REVERT_STAGED))
+        return true;
+    apply_refuse_with(
+        apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
+        "plan \"%s\" is rolled_back, pace %s; it can be changed to pace immediate or policy keep",
+        plan->plan_id, revert_pace_names[plan->revert.pace]);
+    return false;
+}
+
+static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    if (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED) {
+        (plan->level < LEVEL_WANTED ? change_revert : repeat_rollback)(apply, plan, request);
+        return;
+    }
+    if (plan->stages[plan->current].phase == STAGE_OPEN)
+        plan_close_stage(apply, plan, STAGE_ROLLED_BACK);
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (plan->stages[i].phase == STAGE_PROMOTED)
+            plan->stages[i].phase = STAGE_ROLLED_BACK; /* a halted stage stays halted */
+    plan->halted = false;                              /* what it says is about offers */
+    plan_enter(apply, plan, EVENT_ROLLBACK);
+    if (request->policy == REVERT_KEEP)
+        plan->repeated_ms = 0;
+    plan_tell_all_nodes(apply, plan);
+    plan_revert_start(apply, plan, request);
+}
+
+/* Finds the destinations once for the record and the answer. Older plans may supply them where previous_version is missing. */
+static void find_destinations(struct apply *apply, struct plan *plan, uint64_t wave_seconds,
+                              struct plan_verdict *verdict)
+{
+    struct destinations *where = arena_new(apply->arena, sizeof *where);
+    *where = destinations_find(apply_reader(apply), plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, apply->arena);
+    verdict->destinations = where;
+    if (plan->revert.state == REVERT_NO_TARGET && where->leaving > 0)
+        plan_revert_open_wave(plan, wave_seconds);
+}
+
+static void record_recovery(struct apply *apply, struct plan *plan, const struct plan_recover *request,
+                            const struct plan_verdict *verdict, const char *stage_id)
+{
+    const bool rollback = request->strategy == RECOVER_ROLLBACK;
+    const bool sends = plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
+    const struct destinations *where = verdict->destinations;
+    const char *version = rollback && sends ? plan->artifact.previous_version : NULL, *detail = NULL;
+    if (where != NULL && plan->revert.state != REVERT_KEPT) {
+        version = where->goes_forward ? NULL : where->version;
+        detail = destinations_detail(where, plan, apply->arena);
+    }
+    plan_record(apply, plan, NULL, plan_event_info(EVENT_ROLLBACK)->event_name, "recover", request->reason,
+                "strategy", recover_strategy_names[request->strategy], "previous_phase",
+                plan_phase_names[verdict->previous_phase], "new_phase", plan_phase_names[plan->phase],
+                "stage_id", stage_id, "nodes", rollback ? apply_number(apply, plan->revert.nodes) : NULL,
+                "policy", rollback ? revert_policy_names[plan->revert.policy] : NULL, "pace",
+                rollback && sends ? revert_pace_names[plan->revert.pace] : NULL, "previous_version", version,
+                "destinations", detail, NULL);
+}
+
+static const char *cancelled_message(struct apply *apply, const struct plan *plan)
+{
+    const uint64_t count = plan_sum(plan, NODE_ACTIVATED);
+    return count == 0 ? "no node runs the artifact by this plan"
+                      : arena_printf(apply->arena,
+                                     "%" PRIu64 " node%s version %s by hand, and %s to what other plans have",
+                                     count, count == 1 ? " runs" : "s run", plan->artifact.version,
+                                     count == 1 ? "goes" : "go");
+}
+
+const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
+                                  const struct plan_verdict *verdict)
+{
+    const struct destinations *where = verdict->destinations;
+    const bool is_cancelled = plan->phase == PLAN_CANCELLED;
+    if (where == NULL)
+        return is_cancelled ? cancelled_message(apply, plan) : plan_revert_message(plan, apply->arena);
+    if (is_cancelled && where->leaving == 0)
+        return plan_revert_say_wave(plan, NULL, 0, where->staying, apply->arena);
+    return destinations_message(apply_reader(apply), plan, where, apply->arena);
+}
+
+bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,
+                       struct plan_verdict *verdict)
+{
+    const enum plan_event event = recover_event(request->strategy);
+    if (!recover_permit(apply, plan, request))
+        return false;
+    note_actor(apply, plan, request->reason, verdict);
+    const char *stage_id = plan_current_stage_id(plan);
+    const uint64_t wave_seconds =
+        request->wave_seconds != 0 ? request->wave_seconds : plan->revert.wave_seconds;
+    if (request->strategy == RECOVER_ROLLBACK)
+        roll_back(apply, plan, request);
+    else
+        plan_enter(apply, plan, event);
+    if (request->strategy == RECOVER_ROLLBACK && plan->level >= LEVEL_DESTINATIONS)
+        find_destinations(apply, plan, wave_seconds, verdict);
+    plan_move(apply, plan);
+    record_recovery(apply, plan, request, verdict, stage_id);
+    if (request->strategy == RECOVER_RETRY) {
+        if (plan->level >= 2)
+            plan_hosts_again(apply, plan, true);
+        verdict->promoted = plan_advance(apply, plan) > 0;
+    } else if (request->strategy == RECOVER_SKIP_FAILED) {
+        plan_skip(apply, plan);
+    } else {
+        uint32_t budget = plan->level < 2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
+        plan_wave_run(apply, plan, &budget);
+        verdict->message = plan_rollback_message(apply, plan, verdict);
+    }
+    plan_save(apply, plan);
+    return true;
+}
+
+struct bytes *plan_answer(struct apply *apply, const struct plan *plan, const struct plan_verdict *verdict,
+                          uint32_t more)
+{
+    const struct store_meta *meta = store_meta(apply->store);
+    struct bytes *body = apply_answer(apply);
+    value_map(body, 7 + more);
+    value_text(body, "plan_id", plan->plan_id);
+    value_text(body, "phase", plan_phase_names[plan->phase]);
+    value_text(body, "previous_phase", plan_phase_names[verdict->previous_phase]);
+    value_text(body, "new_phase", plan_phase_names[plan->phase]);
+    value_text(body, "current_stage_id", plan_current_stage_id(plan));
+    value_time(body, "created_at", store_wall_ms(meta, plan->created_ms));
+    value_time(body, "updated_at", store_wall_ms(meta, plan->updated_ms));
+    return body;
+}

@@ -1,0 +1,338 @@
+/* Gates: integers only, and the same answer for a command and for a GET. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_target.h"
+
+uint64_t stage_open_ms(const struct plan_stage *stage, uint64_t now_ms)
+{
+    uint64_t open_ms = stage->clock_ms;
+    if (stage->clock_running && now_ms > stage->clock_since_ms)
+        open_ms += now_ms - stage->clock_since_ms;
+    return open_ms;
+}
+
+const struct plan_gate *stage_gate(const struct plan_stage *stage, enum gate_kind kind)
+{
+    for (size_t i = 0; i < stage->spec.gate_count; i++)
+        if (stage->spec.gates[i].kind == (uint32_t)kind)
+            return &stage->spec.gates[i];
+    return NULL;
+}
+
+uint64_t stage_soak_end_ms(const struct plan_stage *stage, uint64_t now_ms)
+{
+    const struct plan_gate *gate = stage_gate(stage, GATE_TIME_SOAK);
+    if (gate == NULL || !stage->clock_running)
+        return 0;
+    const uint64_t wanted_ms = gate->seconds * 1000 + stage->idle_ms, open_ms = stage_open_ms(stage, now_ms);
+    return open_ms >= wanted_ms ? 0 : now_ms + (wanted_ms - open_ms);
+}
+
+bool plan_hosts_known(const struct plan *plan)
+{
+    const struct plan_stage *open = &plan->stages[plan->current];
+    return plan->level < LEVEL_WANTED || !plan->has_fleet || (open->met && !stage_uncounted(open));
+}
+
+/* Time without hosts doesn't count. */
+static uint64_t soaked_ms(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms)
+{
+    const uint64_t open_ms = stage_open_ms(stage, now_ms);
+    const bool is_idle = stage->phase == STAGE_OPEN && !plan_hosts_known(plan);
+    return is_idle || open_ms < stage->idle_ms ? 0 : open_ms - stage->idle_ms;
+}
+
+static bool soak_passed(const struct plan *plan, const struct plan_stage *stage, const struct plan_gate *gate,
+                        uint64_t now_ms, char *detail)
+{
+    const uint64_t so_far_ms = soaked_ms(plan, stage, now_ms);
+    const uint64_t seconds = so_far_ms / 1000 < gate->seconds ? so_far_ms / 1000 : gate->seconds;
+    const bool stands = stage->phase == STAGE_OPEN && !stage->clock_running;
+    snprintf(detail, GATE_DETAIL_BYTES, "soaked %" PRIu64 " of %" PRIu64 " s%s", seconds, gate->seconds,
+             stage->phase == STAGE_PENDING ? "; the stage is not open yet"
+             : stands                      ? "; the clock stands while the plan is paused"
+                                           : "");
+    return stage->phase != STAGE_PENDING && so_far_ms >= gate->seconds * 1000;
+}
+
+static bool manual_passed(const struct plan_stage *stage, char *detail)
+{
+    char when[TIME_TEXT_BYTES] = "";
+    if (!stage->approved) {
+        snprintf(detail, GATE_DETAIL_BYTES, "waits for approval");
+        return false;
+    }
+    time_format(stage->approved_ms, when);
+    snprintf(detail, GATE_DETAIL_BYTES, "approved by %s at %s", stage->approved_by, when);
+    return true;
+}
+
+/* The stage's nodes as its gates see them. */
+struct answers {
+    uint64_t good, bad, missing;
+    uint64_t unproven; /* among the missing: they run it, and not for long enough */
+    uint64_t gone;     /* on to a newer plan: nobody waits for them, and nothing can be learned from them */
+};
+
+/* Hosts that are all in earlier stages have been looked at there: those that run the version speak for them. */
+static struct answers answers_of_others(const struct plan *plan)
+{
+    struct answers answers = {.good = 0};
+    for (size_t i = 0; i < plan->stage_count; i++)
+        answers.good += plan->stages[i].counts.state[NODE_ACTIVATED] - plan->stages[i].counts.unproven;
+    return answers;
+}
+
+static struct answers answers_of(const struct plan *plan, const struct plan_stage *stage)
+{
+    const uint64_t *state = stage->counts.state;
+    const uint64_t unproven = stage->counts.unproven;
+    const struct answers answers = {.good = state[NODE_ACTIVATED] - unproven,
+                                    .bad = state[NODE_FAILED],
+                                    .missing = state[NODE_PENDING] + state[NODE_OFFERED] + unproven,
+                                    .unproven = unproven,
+                                    .gone = state[NODE_SUPERSEDED]};
+    const bool is_empty = answers.good + answers.bad + answers.missing + answers.gone == 0;
+    return plan->level >= LEVEL_WANTED && is_empty ? answers_of_others(plan) : answers;
+}
+
+static void add_unproven(const struct plan_stage *stage, const struct answers *answers, char *detail)
+{
+    const size_t used = strlen(detail);
+    if (answers->unproven > 0)
+        snprintf(detail + used, GATE_DETAIL_BYTES - used,
+                 "; %" PRIu64 " %s to run the version for %" PRIu64 " s before %s", answers->unproven,
+                 answers->unproven == 1 ? "has" : "have", stage_healthy_seconds(stage),
+                 answers->unproven == 1 ? "it counts" : "they count");
+}
+
+/* Have as many answered as the gate asks for? A stage by percentage or labels doesn't know how many there
+ * will be: there `min_nodes` is what keeps the first answer from deciding. */
+static bool enough_answered(struct answers answers, const struct plan_gate *gate, char *detail)
+{
+    const uint64_t answered = answers.good + answers.bad;
+    const uint64_t wanted = gate->min_nodes == 0 ? 1 : gate->min_nodes;
+    if (answered >= wanted)
+        return true;
+    if (answered + answers.missing + answers.gone == 0)
+        snprintf(detail, GATE_DETAIL_BYTES, "no node has reported yet");
+    else if (answered + answers.missing == 0)
+        snprintf(detail, GATE_DETAIL_BYTES,
+                 "%" PRIu64 " node%s went on to a newer plan, so there is none left to judge by; skip the "
+                 "stage, or cancel the plan",
+                 PLAN_NODES(answers.gone));
+    else
+        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " of %" PRIu64 " node%s answered; %" PRIu64 " must",
+                 answered, PLAN_NODES(answered + answers.missing), wanted);
+    return false;
+}
+
+static bool health_passed(const struct plan *plan, const struct plan_stage *stage,
+                          const struct plan_gate *gate, char *detail)
+{
+    const struct answers answers = answers_of(plan, stage);
+    const bool enough = enough_answered(answers, gate, detail);
+    if (enough)
+        snprintf(detail, GATE_DETAIL_BYTES,
+                 "%" PRIu64 " node%s activated, %" PRIu64 " failed, %" PRIu64 " have not answered",
+                 PLAN_NODES(answers.good), answers.bad, answers.missing - answers.unproven);
+    add_unproven(stage, &answers, detail);
+    if (!enough)
+        return false;
+    return answers.bad == 0 && answers.missing == 0;
+}
+
+/* good / all >= min_percent / 100, by cross-multiplication */
+static bool ratio_passed(const struct plan *plan, const struct plan_stage *stage,
+                         const struct plan_gate *gate, char *detail)
+{
+    const struct answers answers = answers_of(plan, stage);
+    const uint64_t all = answers.good + answers.bad + answers.missing;
+    const bool enough = enough_answered(answers, gate, detail);
+    if (enough)
+        snprintf(detail, GATE_DETAIL_BYTES,
+                 "%" PRIu64 " of %" PRIu64 " nodes succeeded, %" PRIu64 " have not answered; %" PRIu64
+                 " %% must",
+                 answers.good, all, answers.missing - answers.unproven, gate->min_percent);
+    add_unproven(stage, &answers, detail);
+    if (!enough)
+        return false;
+    return answers.good * 100 >= gate->min_percent * all;
+}
+
+/* --- as level 1 judges: only nodes that have answered count --- */
+
+static bool health_passed_level_1(const struct plan_stage *stage, char *detail)
+{
+    const uint64_t good = stage->counts.state[NODE_ACTIVATED], bad = stage->counts.state[NODE_FAILED];
+    if (good + bad == 0)
+        snprintf(detail, GATE_DETAIL_BYTES, "no node has reported yet");
+    else if (bad == 0)
+        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " node%s activated, none failed", PLAN_NODES(good));
+    else
+        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " of %" PRIu64 " nodes failed", bad, good + bad);
+    return good > 0 && bad == 0;
+}
+
+static bool ratio_passed_level_1(const struct plan_stage *stage, const struct plan_gate *gate, char *detail)
+{
+    const uint64_t good = stage->counts.state[NODE_ACTIVATED], all = good + stage->counts.state[NODE_FAILED];
+    if (all == 0)
+        snprintf(detail, GATE_DETAIL_BYTES, "no node has reported yet; %" PRIu64 " %% must succeed",
+                 gate->min_percent);
+    else
+        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " of %" PRIu64 " nodes succeeded; %" PRIu64 " %% must",
+                 good, all, gate->min_percent);
+    return all > 0 && good * 100 >= gate->min_percent * all;
+}
+
+/* --- a stage's gates --- */
+
+bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const struct plan_gate *gate,
+                 uint64_t now_ms, char detail[GATE_DETAIL_BYTES])
+{
+    char unused[GATE_DETAIL_BYTES];
+    if (detail == NULL)
+        detail = unused;
+    switch ((enum gate_kind)gate->kind) {
+    case GATE_TIME_SOAK:
+        return soak_passed(plan, stage, gate, now_ms, detail);
+    case GATE_MANUAL:
+        return manual_passed(stage, detail);
+    case GATE_HEALTH:
+        return plan->level < 2 ? health_passed_level_1(stage, detail)
+                               : health_passed(plan, stage, gate, detail);
+    case GATE_SUCCESS_RATIO:
+        return plan->level < 2 ? ratio_passed_level_1(stage, gate, detail)
+                               : ratio_passed(plan, stage, gate, detail);
+    case GATE_KIND_COUNT:
+        break;
+    }
+    CHECK(false, "gate kind %u", gate->kind);
+}
+
+bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms)
+{
+    for (size_t i = 0; i < stage->spec.gate_count; i++)
+        if (!gate_passed(plan, stage, &stage->spec.gates[i], now_ms, NULL))
+            return false;
+    return true;
+}
+
+/* The last stage stays open while nodes are on their way: a plan that is over can be neither paused nor
+ * judged. */
+static uint64_t last_awaited(const struct plan *plan)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    const bool last = plan->current + 1 == plan->stage_count;
+    const struct answers answers = answers_of(plan, stage);
+    if (plan->level < 2 || !last)
+        return 0;
+    /* without a gate nobody waits for the minute that hosts have by default */
+    return stage->spec.healthy_seconds == 0 ? answers.missing - answers.unproven : answers.missing;
+}
+
+/* No stage passes before it has met a host; but an approval does for one that has none and asks for nothing else. */
+static bool is_untested(const struct plan *plan, const struct plan_stage *stage)
+{
+    const bool is_approved =
+        !stage->met && stage->approved && stage->spec.gate_count == 1 && plan->monitor.gate == PLAN_UNWATCHED;
+    return !plan_hosts_known(plan) && !is_approved;
+}
+
+bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    if (plan->unsettled || is_untested(plan, stage) ||
+        (plan->doubted && plan->current + 1 < plan->stage_count))
+        return false;
+    return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && plan->leaving == 0 &&
+           !plan_hosts_ready(plan) && !monitor_awaited(plan) && stage_passed(plan, stage, now_ms) &&
+           last_awaited(plan) == 0;
+}
+
+/* --- how long it has stood still, and why --- */
+
+/* When the open stage's clock reaches so much, if nothing stops it; it may lie in the past. */
+static uint64_t clock_reaches_ms(const struct plan_stage *stage, uint64_t wanted_ms)
+{
+    if (!stage->clock_running || wanted_ms == 0)
+        return 0;
+    return stage->clock_since_ms + (wanted_ms > stage->clock_ms ? wanted_ms - stage->clock_ms : 0);
+}
+
+static uint64_t stage_planned_ms(const struct plan_stage *stage)
+{
+    const struct plan_gate *soak = stage_gate(stage, GATE_TIME_SOAK);
+    const uint64_t soak_end_ms =
+        clock_reaches_ms(stage, soak == NULL ? 0 : soak->seconds * 1000 + stage->idle_ms);
+    const uint64_t answered_ms = clock_reaches_ms(stage, stage->spec.deadline_seconds * 1000);
+    return soak_end_ms > answered_ms ? soak_end_ms : answered_ms;
+}
+
+uint64_t plan_planned_until_ms(const struct plan *plan)
+{
+    uint64_t planned_ms = plan->phase == PLAN_PUBLISHED ? plan->start_ms
+                          : plan->phase == PLAN_ACTIVE  ? stage_planned_ms(&plan->stages[plan->current])
+                                                        : plan_wave_limit_ms(plan);
+    if (plan->phase == PLAN_ACTIVE && monitor_awaited(plan) && plan->monitor.until_ms > planned_ms)
+        planned_ms = plan->monitor.until_ms;
+    return planned_ms > plan->moved_ms ? planned_ms : plan->moved_ms;
+}
+
+uint64_t plan_still_since_ms(const struct plan *plan)
+{
+    return plan->level < 2 ? plan->moved_ms : plan_planned_until_ms(plan);
+}
+
+void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes)
+{
+    const uint64_t offered = plan_sum(plan, NODE_REVERT_OFFERED), waiting = plan_exposed(plan);
+    snprintf(out, out_bytes,
+             "going back%s%s: %" PRIu64 " node%s not answered, %" PRIu64 " wait for the offer",
+             to == NULL ? "" : " to version ", to == NULL ? "" : to, offered,
+             offered == 1 ? " has" : "s have", waiting);
+}
+
+void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    if (plan->phase == PLAN_PUBLISHED) {
+        char when[TIME_TEXT_BYTES];
+        time_format(plan->start_ms, when);
+        snprintf(out, out_bytes, "waits for its start at %s", when);
+        return;
+    }
+    if (plan->level >= 2 && plan->revert.state == REVERT_RUNNING) {
+        plan_say_who_owes(plan, plan->artifact.previous_version, out, out_bytes);
+        return;
+    }
+    if (stage->phase == STAGE_HALTED) {
+        snprintf(out, out_bytes, "stage %s is halted; recover or cancel the plan", stage->spec.stage_id);
+        return;
+    }
+    int used = snprintf(out, out_bytes, "stage %s waits for", stage->spec.stage_id);
+    for (size_t i = 0; i < stage->spec.gate_count && used > 0 && (size_t)used < out_bytes; i++) {
+        char detail[GATE_DETAIL_BYTES];
+        if (!gate_passed(plan, stage, &stage->spec.gates[i], now_ms, detail))
+            used += snprintf(out + used, out_bytes - (size_t)used, " %s (%s)",
+                             gate_kind_names[stage->spec.gates[i].kind], detail);
+    }
+    if (monitor_awaited(plan) && used > 0 && (size_t)used < out_bytes)
+        used +=
+            snprintf(out + used, out_bytes - (size_t)used, " its health monitor (autonomy monitor describe)");
+    if (is_untested(plan, stage) && used > 0 && (size_t)used < out_bytes)
+        used +=
+            snprintf(out + used, out_bytes - (size_t)used,
+                     stage->met ? " its hosts to be counted" : " a host: none that is known belongs to it");
+    const uint64_t awaited = last_awaited(plan);
+    if (awaited > 0 && used > 0 && (size_t)used < out_bytes)
+        snprintf(out + used, out_bytes - (size_t)used, "%s %" PRIu64 " node%s to answer",
+                 stage_passed(plan, stage, now_ms) ? "" : " and", PLAN_NODES(awaited));
+}

@@ -1,0 +1,98 @@
+#include "fsm/rollout/health/monitor_reading.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/limits.h"
+
+#define COUNTER(member, text)                                                                                \
+    ROW(monitor_reading, member, FIELD_U64, .max = MONITOR_COUNT_MAX, .help = (text))
+#define READING_ROWS                                                                                         \
+    ROW(monitor_reading, host, FIELD_NAME, .required = true, .help = "as the plan knows it"),                \
+        ROW(monitor_reading, process, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX,                   \
+            .help = "another text after each start, such as its time"),                                      \
+        COUNTER(seq, "rises with each reading; an older one is ignored"),                                    \
+        COUNTER(errors, "since the process started"), COUNTER(requests, "likewise"),                         \
+        ROW(monitor_reading, probe_ok, FIELD_BOOL, .required = true),                                        \
+        ROW(monitor_reading, probe_reason, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "why it failed"),      \
+        COUNTER(memory_mb, "resident"),                                                                      \
+        ROW(monitor_reading, fd_used, FIELD_U64, .max = UINT32_MAX, .help = "open files"),                   \
+        ROW(monitor_reading, fd_limit, FIELD_U64, .max = UINT32_MAX, .help = "0: not known"),                \
+        COUNTER(exits, "unexpected ones, over all processes"),                                               \
+        COUNTER(source_failures, "probe failures in a row, by the host's own count"),                        \
+        ROW(monitor_reading, version, FIELD_TEXT, .max = NAME_BYTES_MAX, .omit_empty = true,                 \
+            .help = "that runs; left out: the plan's"),                                                      \
+        ROW(monitor_reading, counts, FIELD_BOOL, .omit_empty = true,                                         \
+            .help = "requests are counted, so that none of them is no good sign"),                           \
+        ROW(monitor_reading, slow, FIELD_U64, .max = MONITOR_COUNT_MAX, .omit_empty = true,                  \
+            .help = "requests that took too long, since the process started"),                               \
+        ROW(monitor_reading, unmeasured, FIELD_TEXT, .max = NAME_BYTES_MAX, .omit_empty = true,              \
+            .help = "why its counters can't be read")
+
+static const struct field reading_fields[] = {
+    ROW(monitor_reading, plan_id, FIELD_NAME, .required = true),
+    READING_ROWS,
+};
+const struct schema monitor_reading_schema =
+    SCHEMA("monitor reading", struct monitor_reading, reading_fields);
+
+static const struct field heard_fields[] = {
+    ROW(monitor_reading, artifact, FIELD_NAME, .required = true),
+    READING_ROWS,
+    COUNTER(age_ms, "since the other node heard it"),
+};
+const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
+static const struct field readings_fields[] = {
+    ROW(monitor_readings, readings, FIELD_LIST,
+        .count_offset = offsetof(struct monitor_readings, reading_count), .schema = &monitor_heard_schema,
+        .required = true, .min = 1, .max = MONITOR_READINGS_MAX),
+};
+const struct schema monitor_readings_schema =
+    SCHEMA("monitor readings", struct monitor_readings, readings_fields);
+
+void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
+{
+    if (level >= 3)
+        return;
+    self->version = self->unmeasured = NULL;
+    self->counts = false;
+    self->slow = 0;
+}
+
+void monitor_base_take(struct monitor_base *self, const struct monitor_reading *reading)
+{
+    const bool keeps = text_given(reading->unmeasured) && strcmp(self->process, reading->process) == 0;
+    self->seq = reading->seq;
+    self->exits = reading->exits;
+    if (keeps)
+        return;
+    snprintf(self->process, sizeof self->process, "%s", reading->process);
+    self->errors = reading->errors;
+    self->requests = reading->requests;
+    self->slow = reading->slow;
+}
+
+static uint64_t since(uint64_t now, uint64_t before)
+{
+    return now >= before ? now - before : now;
+}
+
+struct monitor_sample monitor_reading_since(const struct monitor_reading *reading,
+                                            const struct monitor_base *base)
+{
+    const bool same = strcmp(reading->process, base->process) == 0;
+    return (struct monitor_sample){
+        .errors = since(reading->errors, same ? base->errors : 0),
+        .requests = since(reading->requests, same ? base->requests : 0),
+        .slow = since(reading->slow, same ? base->slow : 0),
+        .probe_ok = reading->probe_ok,
+        .probe_reason = reading->probe_reason,
+        .memory_mb = reading->memory_mb,
+        .fd_used = reading->fd_used,
+        .fd_limit = reading->fd_limit,
+        .exited = base->process[0] != '\0' && since(reading->exits, base->exits) > 0,
+        .source_failures = reading->source_failures,
+        .counts = reading->counts,
+        .unmeasured = reading->unmeasured,
+    };
+}

@@ -1,0 +1,388 @@
+/* A host follows the plans: it is compared with what it should run (wanted.h), and its offer and its seats in the plans are
+ * put right where they say something else. So nothing depends on which event was heard first, and comparing again does no
+ * harm. Since LEVEL_WANTED. */
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/seat.h"
+
+struct party {
+    struct apply *apply;
+    const char *artifact;
+    uint64_t raised_ms; /* the host is compared for the first time since the level was raised; 0: it isn't */
+    struct seats seats;
+    struct wanted wanted;
+    bool is_asked; /* it has just got another offer */
+};
+
+static struct wanted_plan *plan_of(const struct party *self, const struct seat *seat)
+{
+    return &self->seats.plans[seat - self->seats.all];
+}
+
+static void decide(struct party *self)
+{
+    self->wanted = wanted_version(self->seats.plans, self->seats.count, &self->seats.is, false);
+}
+
+static const struct wanted_plan *decider(const struct party *self, const char *version)
+{
+    return wanted_decider(self->seats.plans, self->seats.count, version);
+}
+
+/* @return false: the plan is full */
+static bool take_seat(struct party *self, struct seat *seat)
+{
+    const struct candidate who = candidate_host(seat->plan, &self->seats.host);
+    if (seat->there)
+        return true;
+    seat->there = plan_node_meet(self->apply, seat->plan, &who, &seat->node);
+    seat->changed = seat->there;
+    return seat->there;
+}
+
+static void seat_move(struct party *self, struct seat *seat, enum node_state to)
+{
+    if (seat->node.state == to)
+        return;
+    plan_node_count(self->apply, seat->plan, &seat->node, to);
+    seat->changed = true;
+}
+
+/* --- what it gave up --- */
+
+static void note_failure(struct party *self, struct seat *seat, const char *detail)
+{
+    struct plan_node *node = &seat->node;
+    if (!take_seat(self, seat))
+        return;
+    seat_move(self, seat, NODE_FAILED);
+    node->ran = false;
+    node->late_ms = 0;
+    node->failed_ms = host_moment(self->apply);
+    node->detail = detail;
+    seat->changed = true;
+    seat_look(&self->seats, seat);
+}
+
+static bool gave_up(const struct host_artifact *row)
+{
+    return row != NULL && row->version != NULL && host_end_of(row, &row->told) == HOST_GAVE_UP;
+}
+
+static void note_refusal(struct party *self)
+{
+    const struct host_artifact *row = self->seats.row;
+    if (!gave_up(row) || row->action == HOST_REVERT ||
+        (self->seats.is.by_hand_ms != 0 && row->offered_ms <= self->seats.is.by_hand_ms))
+        return;
+    const struct wanted_plan *plan = decider(self, row->version);
+    for (size_t i = 0; plan == NULL && i < self->seats.count; i++)
+        if (version_same(self->seats.plans[i].plan_id, row->plan_id))
+            plan = &self->seats.plans[i];
+    struct seat *seat = seat_of(&self->seats, plan);
+    const bool is_known =
+        seat != NULL && seat->there && seat->node.state == NODE_FAILED && seat->node.failed_ms != 0 &&
+        row->offered_ms <= seat->node.failed_ms; /* else it was offered again, after a retry */
+    if (seat != NULL && !is_known) {
+        note_failure(self, seat, row->told.detail);
+        seat->node.version = row->told.version;
+    }
+}
+
+/* --- since the level was raised --- */
+
+/* Lower levels have no moment of a failure but the record's own. */
+static void date_failures(struct party *self)
+{
+    for (size_t i = 0; self->raised_ms != 0 && i < self->seats.count; i++) {
+        struct seat *seat = &self->seats.all[i];
+        struct plan_node *node = &seat->node;
+        if (!seat->there || node->state != NODE_FAILED || node->failed_ms != 0 ||
+            node->updated_ms >= self->raised_ms)
+            continue;
+        node->failed_ms = node->updated_ms;
+        seat->changed = true;
+        seat_look(&self->seats, seat);
+    }
+}
+
+/* A host at rest isn't moved by rules that are new to it, unless its version was taken back. Whoever wants to move it
+ * retries the plan, or publishes another. */
+static void stay(struct party *self)
+{
+    if (self->raised_ms == 0)
+        return;
+    const struct wanted wanted = wanted_version(self->seats.plans, self->seats.count, &self->seats.is, true);
+    const struct host_artifact *row = self->seats.row;
+    if (self->seats.is.on == NULL || wanted.version == NULL ||
+        version_same(wanted.version, self->seats.is.on) ||
+        wanted_adrift(self->seats.plans, self->seats.count, &self->seats.is) ||
+        (row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED) ||
+        wanted.by->spoke_ms >= self->raised_ms)
+        return;
+    note_failure(self, seat_of(&self->seats, wanted.by),
+                 "the host has stayed on what it ran; a retry or a newer plan moves it");
+}
+
+/* --- its turn --- */
+
+static uint64_t stage_of(const struct party *self, const struct plan *plan)
+{
+    const struct candidate who = candidate_host(plan, &self->seats.host);
+    return plan_stage_of(plan, &who);
+}
+
+static void seat_stage(struct party *self, struct seat *seat)
+{
+    const uint64_t stage = stage_of(self, seat->plan);
+    if (seat->node.stage == stage || wanted_taken_back(plan_of(self, seat)))
+        return;
+    plan_node_restage(self->apply, seat->plan, &seat->node, stage);
+    seat->changed = true;
+}
+
+static void give_turn(struct party *self)
+{
+    struct seat *seat = seat_of(&self->seats, self->wanted.waits_for);
+    if (seat == NULL || self->seats.host.silent_ms != 0 || !take_seat(self, seat) || seat_is_late(seat))
+        return;
+    seat_stage(self, seat);
+    if (seat->node.stage == PLAN_STAGE_NONE || plan_room(seat->plan, seat->node.stage) == 0)
+        return;
+    if (host_is_full(&self->seats.host, self->artifact)) {
+        note_failure(self, seat,
+                     arena_printf(self->apply->arena,
+                                  "not offered: the host has %u artifacts already, and takes no more",
+                                  AGENT_ARTIFACTS_MAX));
+    } else {
+        seat_move(self, seat, NODE_OFFERED);
+        seat_look(&self->seats, seat);
+    }
+    decide(self);
+}
+
+/* --- its offer --- */
+
+/* In a rollback stage by stage hosts wait for the wave, unless a newer plan has them. */
+static bool waits_for_wave(const struct party *self)
+{
+    const struct wanted_plan *home = decider(self, self->seats.is.on);
+    const struct seat *seat = seat_of(&self->seats, home);
+    const struct wanted *wanted = &self->wanted;
+    return home != NULL && wanted_taken_back(home) && seat->there &&
+           (wanted->why == WANTED_TAKEN_BACK || wanted->by > home) &&
+           !plan_wave_reaches(seat->plan, seat->node.stage);
+}
+
+/* A host that has nothing can't go back to a version by itself: some plan must say where its file is. */
+static bool is_on_record(const struct party *self, const char *version)
+{
+    for (size_t i = 0; i < self->seats.count; i++)
+        if (version_same(self->seats.plans[i].version, version))
+            return true;
+    return false;
+}
+
+/* The host goes on with what it runs. Nobody is to see it as lacking a version that isn't offered any more, or that it has left
+ * and that was taken back since. */
+static void renew_offer(const struct party *self)
+{
+    const struct host_artifact *row = self->seats.row;
+    const struct wanted *wanted = &self->wanted;
+    const bool is_well = wanted->version != NULL && version_same(row->told.version, wanted->version);
+    const struct wanted_plan *plan = decider(self, row->version);
+    if (host_end_of(row, &row->told) == HOST_UNDECIDED ||
+        (plan != NULL && wanted_taken_back(plan) && (is_well || wanted->version == NULL)))
+        (void)host_offer(self->apply, self->seats.host.host_id, self->artifact,
+                         is_well ? wanted->version : NULL, is_well ? wanted->by->plan_id : NULL,
+                         seats_action(wanted));
+}
+
+static void offer(struct party *self)
+{
+    const struct wanted *wanted = &self->wanted;
+    const struct host_artifact *row = self->seats.row;
+    const char *host_id = self->seats.host.host_id, *artifact = self->artifact;
+    if (wanted->version == NULL || version_same(wanted->version, self->seats.is.on)) {
+        if (row != NULL && row->version != NULL && !version_same(row->version, self->seats.is.on))
+            renew_offer(self);
+        return;
+    }
+    if (waits_for_wave(self) || (self->seats.is.on == NULL && !is_on_record(self, wanted->version)))
+        return;
+    if (!seats_offered(&self->seats, wanted))
+        self->is_asked = host_offer(self->apply, host_id, artifact, wanted->version, wanted->by->plan_id,
+                                    seats_action(wanted));
+}
+
+/* --- its rows --- */
+
+static void note_health(struct party *self, struct seat *seat)
+{
+    struct plan_node *node = &seat->node;
+    const uint64_t proven_ms = node->proven_ms;
+    const bool was_unproven = node->unproven;
+    if (!node->unproven)
+        return;
+    if (!version_same(self->seats.row->told.version, self->seats.is.on)) /* it isn't well */
+        plan_proof_stop(self->apply, seat->plan, node);
+    else
+        plan_proof_begin_host(self->apply, seat->plan, node, self->seats.row->since_ms);
+    seat->changed |= was_unproven != node->unproven || node->proven_ms != proven_ms;
+}
+
+static void note_restarts(const struct party *self, struct seat *seat)
+{
+    const char *detail = host_restarts_text(&self->seats.row->told, self->apply->arena);
+    seat->changed |= seat->node.detail != NULL || detail != NULL;
+    seat->node.detail = detail;
+}
+
+/* It runs the plan's version; after a rollback it is on its way back, or stays. */
+static void seat_running(struct party *self, struct seat *seat)
+{
+    const struct host_artifact *row = self->seats.row;
+    struct plan_node *node = &seat->node;
+    const bool ended = wanted_taken_back(plan_of(self, seat));
+    const bool leaves =
+        ended && self->wanted.version != NULL && !version_same(self->wanted.version, self->seats.is.on);
+    const bool waits = leaves && waits_for_wave(self);
+    const bool is_first = !node->ran && node->state != NODE_ACTIVATED,
+               stays = !self->is_asked && row->action == HOST_REVERT && gave_up(row);
+    if (leaves && !waits) {
+        seat_move(self, seat, stays ? NODE_REVERT_FAILED : NODE_REVERT_OFFERED);
+        node->detail = stays ? row->told.detail : NULL;
+    } else {
+        seat_move(self, seat, NODE_ACTIVATED);
+        note_restarts(self, seat);
+        if (is_first && !ended) {
+            plan_proof_begin_host(self->apply, seat->plan, node, row->since_ms);
+            plan_move(self->apply, seat->plan);
+        }
+    }
+    seat->changed |= !node->ran || node->failed_ms != 0 || node->late_ms != 0;
+    node->ran = true;
+    node->late_ms = 0;
+    node->failed_ms = 0;
+    node->version = seat->plan->artifact.version;
+    const bool exposed = node->exposed;
+    plan_node_expose(self->apply, seat->plan, node, !ended || waits);
+    seat->changed |= exposed != node->exposed;
+    note_health(self, seat);
+}
+
+/* A newer plan has the host, and doesn't bring it back to this one's version. */
+static bool goes_past(const struct wanted *wanted, const struct wanted_plan *plan)
+{
+    return wanted->by != NULL && wanted->by < plan &&
+           (wanted->why != WANTED_TAKEN_BACK || !version_same(wanted->version, plan->version));
+}
+
+static void seat_idle(struct party *self, struct seat *seat)
+{
+    const struct wanted *wanted = &self->wanted;
+    const struct wanted_plan *plan = plan_of(self, seat);
+    const struct wanted_plan *by = wanted->why == WANTED_TAKEN_BACK ? NULL : wanted->by;
+    struct plan_node *node = &seat->node;
+    const bool exposed = node->exposed;
+    plan_node_expose(self->apply, seat->plan, node, false);
+    seat->changed |= exposed;
+    if (plan->ran && !node->ran) /* as lower levels say it, by the state that it leaves now */
+        node->ran = seat->changed = true;
+    if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
+        if (seat->plan->level >= LEVEL_DESTINATIONS && node->ran && node->state != NODE_REVERTED)
+            node->version = self->seats.is.on; /* where the rollback has led */
+        seat_move(self, seat, node->ran ? NODE_REVERTED : NODE_SUPERSEDED);
+    } else if (wanted->why == WANTED_BY_HAND && by == plan) {
+        seat_move(self, seat, NODE_FAILED);
+        seat->changed |= node->ran;
+        node->ran = false; /* but it didn't give the version up */
+        node->failed_ms = 0;
+        node->detail = "it was changed on the host";
+    } else if (wanted->waits_for == plan) {
+        const bool queued = node->queued, late = seat_is_late(seat);
+        seat_move(self, seat, late ? NODE_FAILED : NODE_PENDING);
+        plan_node_queue(seat->plan, node, !late && self->seats.host.silent_ms == 0);
+        seat->changed |= queued != node->queued;
+    } else if (by != NULL && by == plan && version_same(wanted->version, by->version)) {
+        seat_move(self, seat, seat_is_late(seat) ? NODE_FAILED : NODE_OFFERED);
+    } else if (node->state == NODE_PENDING || node->state == NODE_OFFERED || seat_is_late(seat) ||
+               goes_past(wanted, plan)) {
+        seat_move(self, seat, NODE_SUPERSEDED);
+    }
+}
+
+static void place(struct party *self, size_t i)
+{
+    struct seat *seat = &self->seats.all[i];
+    const struct wanted_plan *plan = &self->seats.plans[i];
+    const struct wanted *wanted = &self->wanted;
+    const bool is_on = version_same(self->seats.is.on, plan->version);
+    const bool brings = wanted->why == WANTED_RUNS_IT && wanted->by == plan;
+    const bool decides = is_on && (brings || decider(self, self->seats.is.on) == plan);
+    const bool is_meant = wanted->why != WANTED_TAKEN_BACK && wanted->by == plan;
+    if (!seat->there && !decides && !is_meant && wanted->waits_for != plan)
+        return;
+    if (!take_seat(self, seat))
+        return;
+    seat_stage(self, seat);
+    if (decides)
+        seat_running(self, seat);
+    else
+        seat_idle(self, seat);
+    if (seat->changed)
+        plan_node_save(self->apply, seat->plan, &seat->node);
+}
+
+/* --- all of it --- */
+
+/* The host was removed: nobody waits for it, and no rollback looks for it. */
+static void release(struct apply *apply, struct plan *plan, const char *host_id)
+{
+    struct plan_node node;
+    if (!plan_node_read(apply_reader(apply), plan, host_id, apply->arena, &node) ||
+        (!node.exposed && node.state == NODE_SUPERSEDED))
+        return;
+    plan_node_expose(apply, plan, &node, false);
+    if (node.state != NODE_ACTIVATED && node.state != NODE_REVERTED && node.state != NODE_SUPERSEDED)
+        plan_node_count(apply, plan, &node, NODE_SUPERSEDED);
+    plan_node_save(apply, plan, &node);
+}
+
+/* The open stage has met a host. One that was open before the level was raised goes on with its soak. */
+static void meet(struct party *self, struct plan *plan)
+{
+    struct plan_stage *open = &plan->stages[plan->current];
+    const struct candidate who = candidate_host(plan, &self->seats.host);
+    if (open->phase != STAGE_OPEN || open->met || !stage_may_have(plan, plan->current, &who))
+        return;
+    open->met = true;
+    if (open->opened_ms >= self->raised_ms)
+        plan_stage_begin(self->apply, plan);
+}
+
+void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *host_id)
+{
+    uint32_t count;
+    struct plan *plans = plan_lineup_plans(lineup, &count);
+    struct party party = {
+        .apply = apply, .artifact = plan_lineup_artifact(lineup), .raised_ms = plan_lineup_raised_ms(lineup)};
+    if (!seats_read(apply_reader(apply), apply->arena, party.artifact, plans, count, host_id, &party.seats)) {
+        for (uint32_t i = 0; i < count; i++)
+            release(apply, &plans[i], host_id);
+        return;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        meet(&party, &plans[i]);
+    note_refusal(&party);
+    date_failures(&party);
+    stay(&party);
+    decide(&party);
+    give_turn(&party);
+    offer(&party);
+    for (uint32_t i = 0; i < count; i++)
+        place(&party, i);
+}

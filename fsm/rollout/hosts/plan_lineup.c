@@ -1,0 +1,196 @@
+/* The started plans of one artifact in memory, all at once: what a host should run depends on each of them, and hosts are
+ * compared with them one after the other (plan_follow.c). Since LEVEL_WANTED. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+#define SETTLE_UNITS 2u /* of an entry's budget, for one host; and its seats in the plans */
+
+struct lineup {
+    const char *artifact;
+    struct arena arena;
+    struct plan_errands *errands;
+    struct plan *plans; /* the newest first */
+    struct kept {
+        struct span packed; /* the plan as it was */
+        bool used;          /* it did its part, and not only hosts theirs */
+    } * kept;
+    uint32_t plan_count;
+    bool waited; /* hosts were still to be compared */
+    bool has_fleet;
+    uint64_t raised_ms; /* hosts are compared for the first time since the level was raised; 0: they aren't */
+};
+
+/* Moments are times of the state, raised where needed: a change of a plan is later than all that happened on hosts before
+ * it, and earlier than all that happens there afterwards, also within a millisecond. */
+static uint64_t next_moment(struct apply *apply)
+{
+    struct store_meta *meta = store_meta(apply->store);
+    meta->moment_ms = apply->time_ms > meta->moment_ms ? apply->time_ms + 1 : meta->moment_ms + 2;
+    return meta->moment_ms;
+}
+
+uint64_t plan_moment(struct apply *apply)
+{
+    plan_take_over(apply);
+    return next_moment(apply);
+}
+
+uint64_t host_moment(const struct apply *apply)
+{
+    const uint64_t last_ms = store_meta(apply->store)->moment_ms;
+    return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
+}
+
+/* All artifacts are gone through after the level was raised: see stay(). */
+void plan_take_over(struct apply *apply)
+{
+    char artifact[NAME_BYTES_MAX + 1] = "";
+    if (apply->level < LEVEL_WANTED || store_meta(apply->store)->moment_ms != 0)
+        return;
+    const uint64_t raised_ms = next_moment(apply);
+    while (plan_artifact_after(apply_reader(apply), artifact, artifact))
+        plan_round_begin_raised(apply, artifact, raised_ms);
+}
+
+static struct span pack(const struct plan *plan, struct arena *arena)
+{
+    struct bytes packed;
+    bytes_init(&packed, 0);
+    schema_pack(&plan_schema, plan, &packed);
+    const struct span copy =
+        span_of(arena_text(arena, (const char *)packed.data, packed.length), packed.length);
+    bytes_done(&packed);
+    return copy;
+}
+
+/* What its gates depend on beside itself. */
+static void see_others(struct lineup *self, struct plan *plan, bool waits)
+{
+    plan->unsettled = waits;
+    plan->has_fleet = self->has_fleet;
+    plan->doubted = false;
+    for (uint32_t other = 0; other < self->plan_count; other++)
+        plan->doubted |= plan_doubted_by(plan, &self->plans[other]);
+}
+
+struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const struct reader reader = apply_reader(apply);
+    CHECK(apply->lineup == NULL, "two lineups are open at once, and may have the same plans");
+    struct lineup *self = memory_zero(1, sizeof *self);
+    arena_init(&self->arena, PLAN_LINEUP_BYTES);
+    self->artifact = arena_text(&self->arena, artifact, strlen(artifact));
+    self->errands = plan_errands_open(apply);
+    self->raised_ms = plan_round_raised_ms(apply, artifact);
+    self->waited = plan_round_waits(reader, artifact);
+    self->has_fleet = host_any(reader);
+    const uint32_t count = plan_started(reader, artifact, &self->arena, PLAN_STARTED_MAX, plan_ids);
+    self->plans = arena_new(&self->arena, (count + 1) * sizeof *self->plans);
+    self->kept = arena_new(&self->arena, (count + 1) * sizeof *self->kept);
+    for (uint32_t i = 0; i < count; i++) {
+        struct plan *plan = &self->plans[self->plan_count];
+        if (plan_read_alone(reader, plan_ids[i], &self->arena, plan))
+            self->kept[self->plan_count++].packed = pack(plan, &self->arena);
+    }
+    for (uint32_t i = 0; i < self->plan_count; i++)
+        see_others(self, &self->plans[i], self->waited);
+    apply->lineup = self;
+    return self;
+}
+
+struct plan *plan_lineup_find(struct lineup *self, const char *plan_id)
+{
+    for (uint32_t i = 0; self != NULL && i < self->plan_count; i++)
+        if (strcmp(self->plans[i].plan_id, plan_id) == 0) {
+            self->kept[i].used = true;
+            return &self->plans[i];
+        }
+    return NULL;
+}
+
+bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
+{
+    const struct host_artifact *row = host_artifact(host, self->artifact);
+    if (row != NULL && row->version != NULL)
+        return true;
+    const struct candidate who = {
+        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    for (uint32_t i = 0; i < self->plan_count; i++)
+        for (size_t stage = 0; stage < self->plans[i].stage_count; stage++)
+            if (stage_may_have(&self->plans[i], stage, &who))
+                return true;
+    return false;
+}
+
+void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const char *host_id, uint32_t *budget)
+{
+    const size_t before = store_entry_bytes(apply->store);
+    struct apply_part part;
+    apply_part_begin(apply, &part);
+    plan_lineup_settle(apply, lineup, host_id);
+    apply_part_end(apply, &part);
+    plan_spend(apply, SETTLE_UNITS + lineup->plan_count / 4, before, budget);
+}
+
+void plan_lineup_file(struct apply *apply, const struct lineup *self)
+{
+    for (uint32_t i = 0; i < self->plan_count; i++)
+        plan_reach_file(apply, &self->plans[i]);
+}
+
+static void close_plan(struct apply *apply, struct lineup *self, struct plan *plan)
+{
+    struct apply_part part;
+    apply_part_begin(apply, &part);
+    see_others(self, plan, plan_round_waits(apply_reader(apply), self->artifact));
+    if (plan->phase == PLAN_ACTIVE)
+        plan_advance(apply, plan);
+    plan_wave_follow(apply, plan);
+    for (uint64_t stage = 0; stage < plan->stage_count; stage++)
+        plan_tell_nodes(apply, plan, stage, false);
+    plan_tell_nodes(apply, plan, PLAN_STAGE_NONE, false);
+    plan_save(apply, plan);
+    apply_part_end(apply, &part);
+}
+
+/* Most plans have nothing to do with most hosts. When the last host was compared, each looks at its gates. */
+void plan_lineup_close(struct apply *apply, struct lineup *self)
+{
+    const bool settled = self->waited && !plan_round_waits(apply_reader(apply), self->artifact);
+    for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
+        if (settled || self->kept[i].used ||
+            !span_equal(self->kept[i].packed, pack(&self->plans[i], &self->arena)))
+            close_plan(apply, self, &self->plans[i]);
+    apply->lineup = NULL;
+    plan_errands_close(apply, self->errands);
+    arena_done(&self->arena);
+    free(self);
+}
+
+void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uint32_t *budget)
+{
+    plan_spend(apply, self->plan_count, store_entry_bytes(apply->store), budget);
+}
+
+const char *plan_lineup_artifact(const struct lineup *self)
+{
+    return self->artifact;
+}
+
+uint64_t plan_lineup_raised_ms(const struct lineup *self)
+{
+    return self->raised_ms;
+}
+
+struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count)
+{
+    *count = self->plan_count;
+    return self->plans;
+}

@@ -1,0 +1,400 @@
+/* The commands of a monitor, and its gate in the plan. */
+#include "fsm/rollout/monitor/monitor.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/commands.h"
+#include "fsm/flags/flag.h"
+#include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/monitor/monitor_internal.h"
+#include "fsm/rollout/plan_internal.h"
+
+#define MSGPACK_NIL 0xc0u
+#define NO_SWITCH   "none"
+
+static const struct field monitor_fields[] = {
+    ROW(monitor, plan_id, FIELD_NAME, .required = true),
+    ROW(monitor, number, FIELD_U64),
+    ROW(monitor, stage, FIELD_U64, .max = PLAN_STAGES_MAX),
+    ROW_AS(monitor, clock_ms, "clock_since", FIELD_TIME),
+    ROW(monitor, activated, FIELD_U64),
+    ROW(monitor, watch, FIELD_STRUCT, .schema = &monitor_watch_schema),
+    ROW(monitor, ended_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
+    ROW(monitor, end_reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
+    ROW(monitor, acknowledged, FIELD_BOOL),
+};
+const struct schema monitor_schema = SCHEMA("monitor", struct monitor, monitor_fields);
+
+#define PLAN_ID(type_name) ROW(type_name, plan_id, FIELD_NAME, .required = true)
+
+static const struct field start_fields[] = {
+    PLAN_ID(monitor_start),
+    ROW(monitor_start, stage_id, FIELD_NAME, .required = true),
+    ROW(monitor_start, settings, FIELD_STRUCT, .schema = &monitor_settings_schema),
+};
+const struct schema monitor_start_schema = SCHEMA("monitor start", struct monitor_start, start_fields);
+
+static const struct field report_fields[] = {
+    PLAN_ID(monitor_report),
+    ROW(monitor_report, watch, FIELD_U64, .min = 1, .help = "which of the plan's watches"),
+    ROW(monitor_report, number, FIELD_U64, .min = 1),
+    ROW(monitor_report, sums, FIELD_STRUCT, .schema = &monitor_check_schema),
+};
+const struct schema monitor_report_schema = SCHEMA("monitor report", struct monitor_report, report_fields);
+
+static const struct field request_fields[] = {
+    PLAN_ID(monitor_request),
+    ROW(monitor_request, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+};
+const struct schema monitor_request_schema =
+    SCHEMA("monitor request", struct monitor_request, request_fields);
+
+static struct store_key monitor_key(const char *plan_id)
+{
+    return store_key1('w', span_text(plan_id));
+}
+
+bool monitor_read(struct reader reader, const char *plan_id, struct arena *arena, struct monitor *out)
+{
+    const struct store_key key = monitor_key(plan_id);
+    return reader_get_record(reader, &key, &monitor_schema, arena, out);
+}
+
+static void save_monitor(struct apply *apply, const struct monitor *self)
+{
+    const struct store_key key = monitor_key(self->plan_id);
+    uint64_t *tally = store_meta(apply->store)->tally;
+    struct monitor before;
+    if (monitor_read(apply_reader(apply), self->plan_id, apply->arena, &before))
+        tally[TALLY_MONITORS + before.watch.phase]--;
+    tally[TALLY_MONITORS + self->watch.phase]++;
+    store_put_record(apply->store, &key, &monitor_schema, self);
+}
+
+/* --- what a plan says of it --- */
+
+bool monitor_is_given(struct span value)
+{
+    return value.bytes != 0 && !(value.bytes == 1 && *(const uint8_t *)value.data == MSGPACK_NIL);
+}
+
+bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out)
+{
+    struct monitor_settings settings = {0};
+    struct error error = {0};
+    struct kill_switch named;
+    if (!monitor_is_given(given))
+        return true;
+    if (apply->level < 2) {
+        apply_refuse_with(apply, RESULT_MONITOR_UNSUPPORTED, "path", "monitor",
+                          "monitor: health monitors are not served by this version; leave the field out");
+        return false;
+    }
+    enum error_code code = monitor_settings_read(given, apply->arena, &settings, &error);
+    if (code == ERROR_OK) {
+        struct monitor_settings resolved = settings;
+        monitor_settings_resolve(&resolved);
+        code = monitor_settings_check(&resolved, &error);
+    }
+    if (code == ERROR_OK && settings.kill_switch != NULL && strcmp(settings.kill_switch, NO_SWITCH) != 0 &&
+        !kill_switch_read(reader, settings.kill_switch, apply->arena, &named))
+        code =
+            error_set(&error, ERROR_INVALID, "switch: there is no kill switch \"%s\"", settings.kill_switch);
+    if (code != ERROR_OK) {
+        apply_refuse_with(apply, RESULT_INVALID, "path", "monitor", "monitor.%s", error.message);
+        return false;
+    }
+    *out = (struct plan_monitor){.gate = PLAN_WATCHED, .settings = settings};
+    return true;
+}
+
+bool monitor_awaited(const struct plan *plan)
+{
+    return plan->monitor.gate == PLAN_WATCHED;
+}
+
+bool monitor_watches(const struct plan *plan, uint32_t level)
+{
+    return monitor_awaited(plan) || (level >= 3 && plan->monitor.gate == PLAN_WATCH_PASSED);
+}
+
+void monitor_stage_opened(struct plan *plan)
+{
+    if (plan->monitor.gate == PLAN_WATCH_PASSED)
+        plan->monitor.gate = PLAN_WATCHED;
+    plan->monitor.until_ms = 0;
+}
+
+void monitor_file(struct apply *apply, const struct plan *plan)
+{
+    const struct store_key key = monitor_plan_key(plan->plan_id);
+    const char *both = NULL;
+    if (plan->monitor.gate == PLAN_UNWATCHED)
+        return;
+    const bool filed = reader_has(apply_reader(apply), &key);
+    const bool watched = monitor_watches(plan, apply->level) && plan->phase == PLAN_ACTIVE &&
+                         plan->stages[plan->current].phase == STAGE_OPEN && plan_hosts_known(plan);
+    if (apply->level >= 3)
+        both = arena_printf(apply->arena, "%s/%s", plan->artifact.name, plan->artifact.version);
+    if (watched && !filed)
+        store_put(apply->store, &key, both == NULL ? span_of(NULL, 0) : span_text(both));
+    else if (!watched && filed)
+        store_delete(apply->store, &key);
+    store_meta(apply->store)->tally[TALLY_PLANS_WATCHED] += (uint64_t)watched - filed;
+}
+
+struct store_key monitor_plan_key(const char *plan_id)
+{
+    return store_key1('W', span_text(plan_id));
+}
+
+bool monitor_current(struct reader reader, const struct plan *plan, const struct monitor *self)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    const uint64_t clock_ms =
+        reader.view == NULL ? self->clock_ms : store_wall_ms(reader_meta(reader), self->clock_ms);
+    return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && stage->clock_running &&
+           self->stage == plan->current && stage->clock_since_ms == clock_ms;
+}
+
+const char *monitor_switch(struct reader reader, const struct monitor_settings *settings,
+                           const char *artifact, struct arena *arena)
+{
+    struct kill_switch named;
+    const char *name = settings->kill_switch == NULL ? artifact : settings->kill_switch;
+    if (settings->kill_switch != NULL && strcmp(name, NO_SWITCH) == 0)
+        return NULL;
+    return kill_switch_read(reader, name, arena, &named) ? named.name : FLAG_DISABLE_NEW;
+}
+
+/* --- beginning --- */
+
+static bool may_start(struct apply *apply, const struct plan *plan, const char *stage_id)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    if (monitor_watches(plan, apply->level) && plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN &&
+        strcmp(stage->spec.stage_id, stage_id) == 0)
+        return true;
+    apply_refuse_with(apply, RESULT_MONITOR_PHASE, "phase", plan_phase_names[plan->phase],
+                      "stage \"%s\" of plan \"%s\" isn't open, or waits for no monitor", stage_id,
+                      plan->plan_id);
+    return false;
+}
+
+static void answer_start(struct apply *apply, const struct monitor *self, bool started)
+{
+    struct bytes *body = apply_answer(apply);
+    value_map(body, 3);
+    value_text(body, "plan_id", self->plan_id);
+    value_u64(body, "watch", self->number);
+    value_bool(body, "started", started);
+}
+
+static void start_monitor(struct apply *apply, const void *data)
+{
+    const struct monitor_start *request = data;
+    struct plan plan;
+    struct monitor self = {0};
+    struct error error = {0};
+    struct monitor_settings settings = request->settings;
+    if (!plan_load(apply, request->plan_id, &plan) || !may_start(apply, &plan, request->stage_id))
+        return;
+    if (monitor_read(apply_reader(apply), plan.plan_id, apply->arena, &self) &&
+        monitor_current(apply_reader(apply), &plan, &self) && self.watch.phase != MONITOR_ESCALATED) {
+        answer_start(apply, &self, false); /* said twice */
+        return;
+    }
+    monitor_settings_resolve(&settings);
+    if (monitor_settings_check(&settings, &error) != ERROR_OK) {
+        apply_refuse_with(apply, RESULT_INVALID, "path", "settings", "settings.%s", error.message);
+        return;
+    }
+    /* a plan keeps the rule of its first watch, so raising the level rolls nothing back */
+    const bool earlier = self.number > 0 && !self.watch.strict && apply->level >= LEVEL_MONITOR_STRICT;
+    self = (struct monitor){.plan_id = plan.plan_id,
+                            .number = self.number + 1,
+                            .stage = plan.current,
+                            .clock_ms = plan.stages[plan.current].clock_since_ms};
+    monitor_watch_begin(&self.watch, &settings, apply->time_ms, earlier ? LEVEL_MONITOR_SUMS : apply->level);
+    save_monitor(apply, &self);
+    plan.monitor.gate = PLAN_WATCHED;
+    plan.monitor.until_ms = apply->time_ms + settings.watch_ms;
+    plan_record(apply, &plan, request->stage_id, "monitor.started", "watch", NULL, "plan_id", plan.plan_id,
+                "stage_id", request->stage_id, "watch_seconds", apply_number(apply, settings.watch_ms / 1000),
+                "error_rate_bps", apply_number(apply, settings.error_rate_bps), "kill_switch",
+                monitor_switch(apply_reader(apply), &settings, plan.artifact.name, apply->arena), NULL);
+    plan_save(apply, &plan);
+    answer_start(apply, &self, true);
+}
+
+/* --- one check --- */
+
+uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts)
+{
+    const uint64_t own = plan->stages[plan->current].counts.state[NODE_ACTIVATED];
+    const bool whole = plan->current + 1 == plan->stage_count || own == 0;
+    *hosts = whole ? plan_sum(plan, NODE_ACTIVATED) : own;
+    return whole ? PLAN_STAGE_NONE : plan->current;
+}
+
+/* The watch lasts from the latest activation on. */
+static void follow_activations(const struct apply *apply, struct plan *plan, struct monitor *self)
+{
+    const uint64_t hosts = plan_sum(plan, NODE_ACTIVATED);
+    if (hosts > self->activated) {
+        monitor_watch_extend(&self->watch, plan->moved_ms > apply->time_ms ? apply->time_ms : plan->moved_ms);
+        plan->monitor.until_ms = self->watch.from_ms + self->watch.settings.watch_ms;
+    }
+    self->activated = hosts;
+}
+
+static void answer_check(struct apply *apply, const struct monitor *self, bool taken, const char *switched)
+{
+    struct bytes *body = apply_answer(apply);
+    value_map(body, 7);
+    value_text(body, "plan_id", self->plan_id);
+    value_u64(body, "watch", self->number);
+    value_u64(body, "checks", self->watch.checks);
+    value_bool(body, "taken", taken);
+    value_text(body, "decision", monitor_decision_names[self->watch.decision]);
+    value_text(body, "state", monitor_phase_names[self->watch.phase]);
+    value_text(body, "activated_switch", switched);
+}
+
+static void take_check(struct apply *apply, const void *data)
+{
+    const struct monitor_report *request = data;
+    struct plan plan;
+    struct monitor self;
+    if (!plan_load(apply, request->plan_id, &plan))
+        return;
+    if (!monitor_read(apply_reader(apply), request->plan_id, apply->arena, &self)) {
+        apply_refuse(apply, RESULT_MONITOR_NOT_FOUND, "no monitor watches plan \"%s\"", request->plan_id);
+        return;
+    }
+    if (self.number != request->watch || !monitor_current(apply_reader(apply), &plan, &self)) {
+        answer_check(apply, &self, false, NULL); /* it was about a watch that is over */
+        return;
+    }
+    const struct monitor_watch before = self.watch;
+    follow_activations(apply, &plan, &self);
+    if (!monitor_watch_take(&self.watch, request->number, apply->time_ms, &request->sums, apply->arena)) {
+        answer_check(apply, &self, false, NULL);
+        return;
+    }
+    save_monitor(apply, &self);
+    const char *switched = NULL;
+    if (monitor_follow(apply, &plan, &self, &before, &request->sums, &switched))
+        answer_check(apply, &self, true, switched);
+}
+
+/* --- persons --- */
+
+static bool find_running(struct apply *apply, const struct monitor_request *request, const char *event_name,
+                         const char *action, struct plan *plan, struct monitor *out)
+{
+    apply_attempt(apply, AUDIT_ROLLOUT, event_name, action, "rollout_plan", request->plan_id,
+                  request->reason);
+    if (!plan_load(apply, request->plan_id, plan))
+        return false;
+    if (!monitor_read(apply_reader(apply), request->plan_id, apply->arena, out)) {
+        apply_refuse(apply, RESULT_MONITOR_NOT_FOUND, "no monitor watches plan \"%s\"", request->plan_id);
+        return false;
+    }
+    return apply_named(apply, "this");
+}
+
+static void refuse_phase(struct apply *apply, const struct monitor *self, const char *what)
+{
+    apply_refuse_with(apply, RESULT_MONITOR_PHASE, "state", monitor_phase_names[self->watch.phase],
+                      "the monitor of plan \"%s\" is %s; %s", self->plan_id,
+                      monitor_phase_names[self->watch.phase], what);
+}
+
+static void answer_person(struct apply *apply, const struct monitor *self, const struct plan *plan,
+                          const char *message)
+{
+    struct bytes *body = apply_answer(apply);
+    value_map(body, 4);
+    value_text(body, "plan_id", self->plan_id);
+    value_text(body, "state", monitor_phase_names[self->watch.phase]);
+    value_text(body, "phase", plan_phase_names[plan->phase]);
+    value_text(body, "message", message);
+}
+
+static void stop_monitor(struct apply *apply, const void *data)
+{
+    const struct monitor_request *request = data;
+    struct plan plan;
+    struct monitor self;
+    if (!find_running(apply, request, "monitor.stopped", "stop", &plan, &self))
+        return;
+    if (self.watch.phase != MONITOR_WATCHING || !monitor_current(apply_reader(apply), &plan, &self)) {
+        refuse_phase(apply, &self, "only one that watches an open stage can be stopped");
+        return;
+    }
+    self.watch.phase = MONITOR_STOPPED;
+    self.watch.ended_ms = apply->time_ms;
+    self.ended_by = apply->principal;
+    self.end_reason = request->reason;
+    save_monitor(apply, &self);
+    apply_record_attempt(apply, NULL, 0);
+    answer_person(
+        apply, &self, &plan,
+        "the stage stays open until the monitor has passed: resume a paused plan to watch it anew, or "
+        "leave the stage with skip_failed");
+}
+
+static void acknowledge_monitor(struct apply *apply, const void *data)
+{
+    const struct monitor_request *request = data;
+    struct plan plan;
+    struct monitor self;
+    if (!find_running(apply, request, "monitor.acknowledged", "acknowledge", &plan, &self))
+        return;
+    const bool waits = self.watch.phase == MONITOR_EXPIRED_DEGRADED ||
+                       monitor_watch_lacks_requests(&self.watch, apply->time_ms);
+    if (!waits || self.acknowledged || !monitor_current(apply_reader(apply), &plan, &self)) {
+        refuse_phase(apply, &self,
+                     apply->level < 3
+                         ? "only one that has expired_degraded for the open stage can be acknowledged"
+                         : "only one that has expired_degraded for the open stage, or whose time is over "
+                           "while it waits for more requests, can be acknowledged");
+        return;
+    }
+    if (self.watch.phase == MONITOR_WATCHING) { /* what a later check finds changes nothing any more */
+        self.watch.phase = MONITOR_EXPIRED_DEGRADED;
+        self.watch.ended_ms = apply->time_ms;
+        self.watch.next_ms = 0;
+    }
+    self.acknowledged = true;
+    self.ended_by = apply->principal;
+    self.end_reason = request->reason;
+    save_monitor(apply, &self);
+    plan.monitor.gate = PLAN_WATCH_PASSED;
+    apply_record_attempt(apply, NULL, 0);
+    plan_advance(apply, &plan);
+    plan_save(apply, &plan);
+    answer_person(apply, &self, &plan, "the monitor's gate is open");
+}
+
+#define COMMAND(number, command_name, command_schema, right, function)                                       \
+    {                                                                                                        \
+        {.type = (number),                                                                                   \
+         .name = (command_name),                                                                             \
+         .schema = &(command_schema),                                                                        \
+         .permission = (right),                                                                              \
+         .safety_class = "",                                                                                 \
+         .level = 2},                                                                                        \
+            (function)                                                                                       \
+    }
+
+const struct command_entry monitor_commands[] = {
+    COMMAND(85, "monitor.start", monitor_start_schema, PERMISSION_SYSTEM, start_monitor),
+    COMMAND(86, "monitor.check", monitor_report_schema, PERMISSION_SYSTEM, take_check),
+    COMMAND(87, "monitor.stop", monitor_request_schema, "rollout:write", stop_monitor),
+    COMMAND(88, "monitor.acknowledge", monitor_request_schema, "rollout:approve", acknowledge_monitor),
+};
+const size_t monitor_command_count = sizeof monitor_commands / sizeof monitor_commands[0];

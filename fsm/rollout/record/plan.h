@@ -1,0 +1,394 @@
+/* Rollout plans: an artifact goes to the fleet stage by stage, each stage behind gates, and comes back on a
+ * rollback.
+ *
+ * Since level 2 plans of one artifact know of each other: a node belongs to the plan whose version it runs
+ * (plan_owner.c). What a cluster does below that level stays as it was: the code asks `plan->level`.
+ *
+ * The transitions are a table in plan_table.c; the code asks it, documents print it. What a plan looks like
+ * at rest is struct plan (key 'p'); a node's progress is struct plan_node (key 'n'), a record of its own, so
+ * that a plan with many nodes stays small: the plan keeps counters only.
+ *
+ * Invariants, checked by plan_check() before every write of a plan:
+ *   (1) at most one stage is open, and it is the current one; a plan in a terminal phase has none;
+ *   (2) stages before the current one are promoted, halted or rolled_back; those after it are pending;
+ *   (3) a soak clock runs only for the open stage of an active plan;
+ *   (4) the nodes of all stages and of none together are `node_count`;
+ *   (5) a plan waits in the due queue (key 'D') exactly under `due_ms`, and among the unmoved (key 'u')
+ *       exactly while it can be stuck, at a time no later than plan_still_since_ms();
+ *   (6) since level 2 a published plan waits in the queue of starts (key 'S') instead, under `start_ms`.
+ *
+ * All times are the state's, but for those by the wall clock: `start_ms` and `approved_ms`. Who reads a plan
+ * through a view gets all of them by the wall clock. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "base/bytes.h"
+#include "base/schema/schema.h"
+#include "fsm/rollout/health/monitor_rule.h"
+#include "fsm/tally.h"
+
+struct apply;
+struct arena;
+struct host;
+struct reader;
+struct view;
+
+/* From this level on hosts with an agent run what fsm/rollout/wanted/wanted.h says. */
+#define LEVEL_WANTED 3u
+
+#define PLAN_STAGES_MAX 64u
+#define PLAN_GATES_MAX  4u /* of one stage: each kind once */
+#define PLAN_LISTED_NODES_MAX                                                                                \
+    1024u /* named in `nodes` of all stages together: publishing enrols them in one entry */
+#define PLAN_LABELS_MAX              32u     /* of one selector, and of one node */
+#define PLAN_NODES_MAX               100000u /* enrolled in one plan; the next unknown one is refused */
+#define PLAN_SOAK_SECONDS_MAX        31536000u
+/* How long an agent watches a new version, which it takes back if it ends again and again: limits.crash_seconds. */
+#define PLAN_HEALTHY_SECONDS_DEFAULT 60u
+#define PLAN_DETAIL_BYTES_MAX        1024u /* of a node's report */
+
+/* One entry's share of work that may be large; the rest waits for the next tick. */
+#define PLAN_WAVE_NODES_MAX         1024u /* nodes that are offered the previous version, or given up */
+#define PLAN_WAVE_NODES_MAX_LEVEL_1 256u
+#define PLAN_REPORT_NODES_MAX       16u   /* the same for a node's report: ticks do the rest */
+#define PLAN_ROUND_UNITS            1024u /* of comparing hosts, since LEVEL_WANTED; each some 10 us */
+#define PLAN_TICK_PLANS_MAX         64u   /* plans whose time has come */
+#define PLAN_TICK_STUCK_MAX         64u   /* plans found stuck */
+
+/* How long a revert wave waits for nodes that don't answer, unless the rollback says otherwise. */
+#define PLAN_WAVE_SECONDS_DEFAULT 300u
+#define PLAN_WAVE_SECONDS_MAX     604800u
+/** Plans of one artifact that run at the same time and are told when a node goes on to a newer one. */
+#define PLAN_SIBLINGS_MAX         64u
+/** Plans that were rolled back, one after the other, and whose versions a rollback skips. */
+#define PLAN_WAY_BACK_MAX         16u
+
+enum plan_phase {
+    PLAN_DRAFT,
+    PLAN_PUBLISHED, /* only while start_at lies ahead */
+    PLAN_ACTIVE,
+    PLAN_PAUSED,
+    PLAN_COMPLETED,
+    PLAN_CANCELLED,
+    PLAN_ROLLED_BACK,
+    PLAN_PHASE_COUNT
+};
+enum stage_phase {
+    STAGE_PENDING,
+    STAGE_OPEN,
+    STAGE_PROMOTED,
+    STAGE_HALTED,
+    STAGE_ROLLED_BACK,
+    STAGE_PHASE_COUNT
+};
+enum gate_kind { GATE_TIME_SOAK, GATE_MANUAL, GATE_HEALTH, GATE_SUCCESS_RATIO, GATE_KIND_COUNT };
+enum node_state {
+    NODE_PENDING, /* known to the plan, nothing offered */
+    NODE_OFFERED,
+    NODE_ACTIVATED,
+    NODE_FAILED,
+    NODE_REVERT_OFFERED,
+    NODE_REVERTED,
+    NODE_REVERT_FAILED,
+    NODE_SUPERSEDED, /* runs a newer plan's version: nobody waits for it here. Since level 2 */
+    NODE_STATE_COUNT
+};
+#define NODE_STATES_REPORTED NODE_SUPERSEDED /* those before it are what a node may say */
+enum revert_pace {
+    REVERT_IMMEDIATE,
+    REVERT_STAGED /* stage by stage, the next when the last has answered */
+};
+enum revert_policy { REVERT_PREVIOUS, REVERT_KEEP };
+enum revert_state {
+    REVERT_NONE,     /* the plan is not rolled back */
+    REVERT_RUNNING,  /* nodes wait for the offer, or for their answer */
+    REVERT_DONE,     /* every node has answered */
+    REVERT_KEPT,     /* asked for: nodes keep what they run */
+    REVERT_NO_TARGET /* the plan names no previous version */
+};
+enum deadline_act { DEADLINE_WAITS, DEADLINE_HALTS, DEADLINE_ROLLS_BACK, DEADLINE_ACT_COUNT };
+enum recover_strategy { RECOVER_RETRY, RECOVER_ROLLBACK, RECOVER_SKIP_FAILED };
+
+extern const char *const plan_phase_names[PLAN_PHASE_COUNT];
+extern const char *const stage_phase_names[STAGE_PHASE_COUNT];
+extern const char *const gate_kind_names[GATE_KIND_COUNT];
+extern const char *const node_state_names[NODE_STATE_COUNT];
+extern const char *const deadline_act_names[DEADLINE_ACT_COUNT];
+extern const char *const recover_strategy_names[3];
+extern const char *const revert_pace_names[2];
+extern const char *const revert_policy_names[2];
+extern const char *const revert_state_names[5]; /* enum revert_state */
+
+/* --- what an operator writes --- */
+
+struct plan_artifact {
+    const char *name, *version, *url;
+    struct span sha256;           /* 32 bytes, or none */
+    const char *previous_version; /* what a rollback returns to; NULL: it can't */
+    const char *signature;        /* base64; agents with trusted keys ask for it. Since level 2 */
+};
+
+/** One of the three, since LEVEL_WANTED also a share of those with labels; none means every node. */
+struct plan_target {
+    uint64_t percent; /* 1 .. 100: plan_target.h; a later stage's percentage includes the earlier ones' */
+    struct field_pair *labels; /* all must match */
+    size_t label_count;
+    const char **nodes;
+    size_t node_count;
+};
+
+struct plan_gate {
+    uint32_t kind;
+    uint64_t seconds;     /* time_soak */
+    uint64_t min_percent; /* success_ratio */
+    uint64_t min_nodes;   /* health, success_ratio: that must have answered; 0: one. Since level 2 */
+};
+
+struct plan_stage_spec {
+    const char *stage_id;
+    struct plan_target target;
+    struct plan_gate *gates;
+    size_t gate_count;
+    uint64_t deadline_seconds; /* a node that hasn't answered by then has failed; 0: none. Since level 2 */
+    uint32_t on_deadline;      /* what follows when the gates fail then: enum deadline_act. Since level 2 */
+    uint64_t max_parallel; /* hosts that have an offer and haven't answered; 0: all at once. Since level 2 */
+    uint64_t
+        healthy_seconds; /* a node counts once it has run the version so long; 0: plan_proof.c. Since level 2 */
+};
+
+struct plan_create { /* rollout.create */
+    const char *plan_id;
+    struct plan_artifact artifact;
+    struct plan_stage_spec *stages;
+    size_t stage_count;
+    struct span monitor;
+    const char *reason;
+    bool publish;
+    uint64_t start_at;
+};
+struct plan_request { /* rollout.publish, .pause, .resume, .cancel */
+    const char *plan_id, *reason;
+};
+struct plan_halt { /* rollout.halt */
+    const char *plan_id, *stage_id, *reason;
+};
+struct plan_recover { /* rollout.recover */
+    const char *plan_id;
+    uint32_t strategy;
+    const char *reason;
+    uint32_t pace, policy;
+    uint64_t wave_seconds; /* 0: PLAN_WAVE_SECONDS_DEFAULT. Since level 2 */
+};
+struct plan_approve { /* rollout.gate.approve */
+    const char *plan_id, *stage_id, *reason;
+};
+struct plan_evaluate { /* rollout.evaluate */
+    const char *plan_id, *stage_id;
+};
+struct plan_report { /* rollout.node */
+    const char *plan_id, *node_id;
+    uint32_t state;
+    const char *version, *detail;
+    struct field_pair *labels;
+    size_t label_count;
+};
+
+extern const struct schema plan_artifact_schema, plan_target_schema, plan_create_schema, plan_request_schema,
+    plan_halt_schema, plan_recover_schema, plan_approve_schema, plan_evaluate_schema, plan_report_schema;
+
+/* --- what the store holds --- */
+
+/** Nodes of one stage (or of none) by where they are. */
+struct plan_counts {
+    uint64_t state[NODE_STATE_COUNT];
+    uint64_t exposed; /* run the plan's version, and were not offered the previous one: key 'N' lists them */
+    /* since the trail last told of this stage */
+    uint64_t activated_untold, failed_untold, reverted_untold, revert_failed_untold;
+    uint64_t queued;   /* pending hosts that get their offer when others have answered. Since level 2 */
+    uint64_t unproven; /* activated nodes that don't count yet (plan_proof.c). Since level 2 */
+};
+
+struct plan_stage {
+    struct plan_stage_spec spec;
+    uint32_t phase;
+    uint64_t opened_ms, closed_ms; /* 0: not yet */
+    bool clock_running;            /* its soak clock */
+    uint64_t clock_since_ms;       /* while it runs */
+    uint64_t clock_ms;             /* what had gathered before */
+    bool forced;                   /* promoted by skip_failed */
+    bool approved;                 /* the manual gate */
+    const char *approved_by, *approve_reason;
+    uint64_t approved_ms;
+    struct plan_counts counts;
+    uint64_t deadline_ms; /* on its clock, when its nodes must have answered next; 0: by its deadline. Since
+                             level 2 */
+    uint64_t proven_ms;   /* when the next unproven node counts, or before; 0: none will. Since level 2 */
+    /* Since LEVEL_WANTED: */
+    bool met;         /* a host was seen that may be in it */
+    uint64_t idle_ms; /* on its clock, when its hosts were known: soaks count from there */
+    uint64_t
+        counted_ms; /* of a share: hosts that enrolled before this moment are in it if their place is below */
+    uint64_t share_end; /* this one, later ones by proportion */
+};
+
+struct plan_revert {
+    uint32_t state, pace, policy;
+    uint64_t started_ms, ended_ms;
+    uint64_t nodes;    /* that had activated */
+    uint64_t stage;    /* where the wave is, */
+    const char *after; /* and behind which node: it needn't look again at what it took off its list */
+    /* Since level 2: */
+    uint64_t wave_seconds, offered_ms; /* how long it waits for answers, since its last offers */
+    uint64_t given_up; /* stages, in the wave's order, whose silent nodes it no longer waits for, */
+    uint64_t given_up_ms, silent; /* since when, and how many these are */
+    const char
+        *to; /* the version that hosts are offered: the newest before it that wasn't taken back itself */
+};
+
+/** Under which index keys the store has a plan; no part of its record, filled by loading. */
+struct plan_place {
+    bool there;
+    uint32_t phase;
+    uint64_t due_ms, filed_ms;
+    bool scheduled, unmoved, stuck_recorded, uncounted;
+    uint64_t revision;
+    uint32_t revert_state;
+    uint8_t stages[STAGE_PHASE_COUNT]; /* how many are in which phase */
+};
+
+/** The health monitor's gate, which fsm/rollout/monitor/monitor.h keeps. Since level 2 */
+enum plan_gate_watched { PLAN_UNWATCHED, PLAN_WATCHED, PLAN_WATCH_PASSED };
+struct plan_monitor {
+    uint32_t gate;                    /* of the stage that is open, or opens next */
+    struct monitor_settings settings; /* as the plan gives them */
+    uint64_t until_ms;                /* when its watch ends as planned; 0: none has begun */
+};
+
+#define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */
+
+struct plan {
+    const char *plan_id;
+    struct plan_artifact artifact;
+    struct plan_stage *stages;
+    size_t stage_count;
+    const char *reason, *created_by;
+    uint32_t phase;
+    uint64_t current;  /* index of the stage that is, or was last, open */
+    bool started;      /* a stage was opened */
+    uint64_t revision; /* rises with every change of phase, stage or gate; preview tokens stand on it. Node
+                          reports leave it */
+    uint64_t created_ms, updated_ms, published_ms, ended_ms; /* 0: not yet */
+    uint64_t start_ms;                                       /* start_at; 0: at once */
+    uint64_t moved_ms; /* its stage, an activation or an operator moved it */
+    uint64_t due_ms;   /* its time in the due queue; 0: not in it */
+    bool unmoved;      /* stands among the unmoved */
+    uint64_t filed_ms; /* its time among them; put right when it falls due */
+    bool stuck_recorded;
+    struct plan_counts outside; /* nodes that are in no stage's target */
+    uint64_t node_count;
+    struct plan_revert revert;
+    const char *last_actor, *last_reason; /* of the newest verb */
+    struct plan_monitor monitor;
+    /* Since level 2: */
+    bool halted;         /* offers nothing until skip_failed; ask plan_halted() */
+    uint64_t leaving;    /* a skipped stage, from 1, whose waiting nodes go on to the next one; 0: none */
+    uint64_t order;      /* among the plans of its artifact: the later start is higher; ask plan_order() */
+    bool scheduled;      /* stands in the queue of starts */
+    uint64_t hosts_seen; /* all hosts were looked through for so many stages, */
+    const char *hosts_after; /* and for the next one up to this host */
+    bool retrying;           /* those that have failed get their offer again */
+    /* Since LEVEL_WANTED, moments: */
+    uint64_t retried_ms;  /* 0: never */
+    uint64_t repeated_ms; /* it was taken back, for the last time so far */
+    /* No part of the record, filled by loading for a command: */
+    bool unsettled; /* hosts are still compared */
+    bool doubted;   /* another plan of its version was taken back since its stage opened */
+    bool has_fleet; /* there are hosts with an agent */
+    struct plan_place stored;
+    struct arena *arena; /* of the texts that it keeps; no part of the record, filled by loading and making */
+    uint32_t level;      /* of the cluster; no part of the record, filled by loading and making */
+};
+
+struct plan_node {
+    const char *node_id;
+    uint32_t state;
+    uint64_t stage; /* index; PLAN_STAGE_NONE: in no stage's target */
+    bool exposed;   /* see plan_counts */
+    const char *version, *detail;
+    struct field_pair *labels;
+    size_t label_count;
+    uint64_t enrolled_ms, updated_ms, activated_ms;
+    bool queued, unproven; /* see plan_counts. Since level 2 */
+    uint64_t proven_ms;    /* when it counts; 0: it does, or isn't well. Since level 2 */
+    bool there; /* its record is stored, with key 's' for these two. No part of it, filled by loading */
+    uint32_t stored_state;
+    uint64_t stored_stage;
+    const char *back_on; /* a host says which version it went back to; NULL: the plan's previous one */
+    /* Of hosts with an agent, since LEVEL_WANTED: */
+    bool ran;           /* it has run the version, and hasn't given it up since */
+    uint64_t late_ms;   /* the moment at which it missed a deadline; 0: it didn't */
+    uint64_t failed_ms; /* the moment at which it gave the version up */
+};
+
+extern const struct schema plan_schema, plan_node_schema;
+
+/* --- what others call --- */
+
+/** A node's place in a plan's cohort, 0 .. 999,999: the same on every replica, and for ever. A stage of P
+ * percent has the nodes below P * 10,000. */
+uint32_t plan_cohort_ppm(const char *plan_id, const char *node_id);
+
+/* Hosts with an agent of ours (fsm/fleet/host.h): what they do about a plan's offer. */
+enum host_end;
+void plan_host_ended(struct apply *apply, const char *plan_id, const char *host_id, enum host_end end);
+/** Offers a host what the artifact's newest plan has for it. */
+void plan_host_settle(struct apply *apply, const char *host_id, const char *artifact);
+void plan_host_settle_all(struct apply *apply, const char *host_id); /* of all artifacts */
+/** The host will be removed, or have other labels: plans that may have it as it stands are to look at it afterwards. */
+void plan_host_leaves(struct apply *apply, const char *host_id);
+/** Since level 3 what happens to plans because of hosts and nodes waits from here on, and is done plan by plan when
+ * this is closed (plan_errand.c).
+ * @return NULL: it doesn't wait, or waits for an outer one. Closing NULL does nothing */
+struct plan_errands *plan_errands_open(struct apply *apply);
+void plan_errands_close(struct apply *apply, struct plan_errands *self);
+/** Since level 3: the rest of this entry's work waits for another one. */
+bool plan_wrote_enough(const struct apply *apply);
+/** Does a host stand where no plan means it to, so that it has to be guided? */
+struct host_artifact;
+bool plan_host_astray(struct reader reader, const char *host_id, const struct host_artifact *row,
+                      struct arena *arena);
+void plan_host_guide(struct apply *apply, const char *host_id);
+/** The host is no more: the plan waits for it no longer. */
+void plan_host_gone(struct apply *apply, const char *plan_id, const char *host_id);
+/** Does the plan still want its version to be activated? */
+bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena);
+/** What a host should run of an artifact, and why, in words. Since LEVEL_WANTED. @return false: there is no such host */
+struct plan_wish {
+    const char *version; /* NULL: nothing */
+    const char *why;
+    bool leaves_bad; /* what it runs now was taken back */
+};
+bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
+                 struct plan_wish *out);
+/** How often a monitor of the plan wants to hear what hosts count; 0: none does. */
+uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena);
+/** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
+uint64_t host_moment(const struct apply *apply);
+/** The first of two times, where 0 means never. */
+uint64_t plan_earlier(uint64_t a, uint64_t b);
+/** What is on record of an artifact's version; NULL: nothing. */
+const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
+                                             const char *artifact, const char *version, struct arena *arena);
+
+/** Counts all plans, for fsm/tally.h. */
+void plan_count(struct reader reader, uint64_t tally[TALLY_COUNT]);
+
+/** The tick's part: soaks, start_at, revert waves, stalls; at most the PLAN_TICK_*_MAX above, the rest stays
+ * due.
+ * @param stuck_after_ms  0: looks for no stalls */
+void plan_tick(struct apply *apply, uint64_t stuck_after_ms);
+/** The earliest time at which plan_tick() has something to do; 0: none. It may lie in the past. */
+uint64_t plan_next_deadline_ms(struct view *view, uint64_t stuck_after_ms);

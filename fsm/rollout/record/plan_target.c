@@ -1,0 +1,122 @@
+#include "fsm/rollout/record/plan_target.h"
+
+#include <string.h>
+
+#include "base/hash.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/plan_internal.h"
+
+#define PPM 1000000u
+
+uint32_t plan_cohort_ppm(const char *plan_id, const char *node_id)
+{
+    uint8_t digest[DIGEST_BYTES];
+    struct bytes text;
+    bytes_init(&text, 0);
+    bytes_append(&text, plan_id, strlen(plan_id) + 1); /* its NUL parts the two */
+    bytes_append_text(&text, node_id);
+    hash_once(text.data, text.length, digest);
+    bytes_done(&text);
+    return (uint32_t)(get_u64(digest) % PPM);
+}
+
+bool stage_is_share(const struct plan_stage *stage)
+{
+    return stage->spec.target.percent != 0 && stage->spec.target.percent < 100;
+}
+
+static uint32_t place_in(const struct plan *plan, const char *node_id)
+{
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (stage_is_share(&plan->stages[i]))
+            return plan_cohort_ppm(plan->plan_id, node_id);
+    return 0; /* nobody asks for it */
+}
+
+struct candidate candidate_node(const struct plan *plan, const char *node_id, struct field_pair *labels,
+                                size_t label_count)
+{
+    return (struct candidate){.node_id = node_id,
+                              .labels = labels,
+                              .label_count = label_count,
+                              .enrolled_ms = NEVER_COUNTED,
+                              .place = place_in(plan, node_id)};
+}
+
+struct candidate candidate_host(const struct plan *plan, const struct host *host)
+{
+    struct candidate who = candidate_node(plan, host->host_id, host->labels, host->label_count);
+    who.enrolled_ms = host->enrolled_ms;
+    return who;
+}
+
+bool plan_target_given(const struct plan_target *target)
+{
+    return target->percent != 0 || target->label_count != 0 || target->node_count != 0;
+}
+
+static bool has_label(const struct candidate *who, const struct field_pair *wanted)
+{
+    for (size_t i = 0; i < who->label_count; i++)
+        if (strcmp(who->labels[i].key, wanted->key) == 0)
+            return strcmp(who->labels[i].value, wanted->value) == 0;
+    return false;
+}
+
+static bool is_named(const struct candidate *who, const struct plan_target *target)
+{
+    for (size_t i = 0; i < target->node_count; i++)
+        if (strcmp(target->nodes[i], who->node_id) == 0)
+            return true;
+    return false;
+}
+
+bool stage_may_have(const struct plan *plan, size_t stage, const struct candidate *who)
+{
+    const struct plan_target *target = &plan->stages[stage].spec.target;
+    if (target->node_count != 0)
+        return is_named(who, target);
+    for (size_t i = 0; i < target->label_count; i++)
+        if (!has_label(who, &target->labels[i]))
+            return false;
+    return true;
+}
+
+bool stage_uncounted(const struct plan_stage *stage)
+{
+    return stage->counted_ms == NEVER_COUNTED;
+}
+
+/* By its own cut; stage_has() also looks at earlier shares. */
+static bool share_has(const struct plan_stage *stage, const struct candidate *who)
+{
+    const uint64_t end =
+        who->enrolled_ms >= stage->counted_ms ? stage->spec.target.percent * (PPM / 100) : stage->share_end;
+    return who->place < end;
+}
+
+bool stage_has(const struct plan *plan, size_t stage, const struct candidate *who)
+{
+    if (!stage_may_have(plan, stage, who))
+        return false;
+    if (!stage_is_share(&plan->stages[stage]) || share_has(&plan->stages[stage], who))
+        return true;
+    for (size_t i = 0; plan->level >= LEVEL_WANTED && i < stage; i++)
+        if (stage_is_share(&plan->stages[i]) && stage_may_have(plan, i, who) &&
+            share_has(&plan->stages[i], who))
+            return true;
+    return false;
+}
+
+bool stage_left_halted(const struct plan *plan, size_t stage)
+{
+    return plan->level >= 2 && plan->stages[stage].phase == STAGE_HALTED && stage < plan->current;
+}
+
+uint64_t plan_stage_of(const struct plan *plan, const struct candidate *who)
+{
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (!stage_left_halted(plan, i) && stage_has(plan, i, who))
+            return i;
+    return PLAN_STAGE_NONE;
+}

@@ -1,0 +1,547 @@
+/* Keys of plans and nodes, loading, saving with their indexes. */
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/monitor/monitor_internal.h"
+#include "fsm/rollout/plan_internal.h"
+
+#define UNSETTLED_AGAIN_MS 5000u
+
+struct store_key plan_key(const char *plan_id)
+{
+    return store_key1('p', span_text(plan_id));
+}
+
+struct store_key plan_phase_key(enum plan_phase phase, const char *plan_id)
+{
+    const uint8_t byte = (uint8_t)phase;
+    struct store_key key = store_key1('P', span_of(&byte, 1));
+    store_key_append(&key, span_text(plan_id));
+    return key;
+}
+
+struct store_key plan_node_key(const char *plan_id, const char *node_id)
+{
+    struct store_key key = store_key1('n', span_text(plan_id));
+    store_key_append_u8(&key, 0);
+    store_key_append(&key, span_text(node_id));
+    return key;
+}
+
+struct store_key plan_exposed_key(const char *plan_id, uint64_t stage, const char *node_id)
+{
+    struct store_key key = store_key1('N', span_text(plan_id));
+    store_key_append_u8(&key, 0);
+    store_key_append_u8(&key, (uint8_t)(stage >> 8));
+    store_key_append_u8(&key, (uint8_t)stage);
+    store_key_append(&key, span_text(node_id));
+    return key;
+}
+
+struct store_key plan_state_prefix(const char *plan_id, uint32_t state)
+{
+    struct store_key key = store_key1('s', span_text(plan_id));
+    store_key_append_u8(&key, 0);
+    store_key_append_u8(&key, (uint8_t)state);
+    return key;
+}
+
+struct store_key plan_state_key(const char *plan_id, uint32_t state, uint64_t stage, const char *node_id)
+{
+    struct store_key key = plan_state_prefix(plan_id, state);
+    store_key_append_u8(&key, (uint8_t)(stage >> 8));
+    store_key_append_u8(&key, (uint8_t)stage);
+    store_key_append(&key, span_text(node_id));
+    return key;
+}
+
+struct store_key plan_due_key(uint64_t due_ms, const char *plan_id)
+{
+    struct store_key key = store_key_u64('D', due_ms);
+    store_key_append(&key, span_text(plan_id));
+    return key;
+}
+
+struct store_key plan_start_key(uint64_t start_ms, const char *plan_id)
+{
+    struct store_key key = store_key_u64('S', start_ms);
+    store_key_append(&key, span_text(plan_id));
+    return key;
+}
+
+struct store_key plan_unmoved_key(bool recorded, uint64_t filed_ms, const char *plan_id)
+{
+    const uint8_t byte = recorded ? 1 : 0;
+    struct store_key key = store_key1('u', span_of(&byte, 1));
+    store_key_append_u64(&key, filed_ms);
+    store_key_append(&key, span_text(plan_id));
+    return key;
+}
+
+void plan_time_key_read(struct span key, size_t head, struct arena *arena, uint64_t *time_ms,
+                        const char **plan_id)
+{
+    const uint8_t *data = key.data;
+    CHECK(key.bytes > head + 8, "a time key of %zu bytes", key.bytes);
+    *time_ms = get_u64(data + head);
+    *plan_id = arena_text(arena, (const char *)data + head + 8, key.bytes - head - 8);
+}
+
+static struct plan_place place_of(const struct plan *plan)
+{
+    struct plan_place place = {.there = true,
+                               .phase = plan->phase,
+                               .due_ms = plan->due_ms,
+                               .filed_ms = plan->filed_ms,
+                               .scheduled = plan->scheduled,
+                               .unmoved = plan->unmoved,
+                               .stuck_recorded = plan->stuck_recorded,
+                               .uncounted = plan_share_waits(plan),
+                               .revision = plan->revision,
+                               .revert_state = plan->revert.state};
+    for (size_t i = 0; i < plan->stage_count; i++)
+        place.stages[plan->stages[i].phase]++;
+    return place;
+}
+
+/* --- how many there are --- */
+
+static void count_place(uint64_t tally[TALLY_COUNT], const struct plan_place *place)
+{
+    tally[TALLY_PLANS + place->phase]++;
+    tally[TALLY_ROLLBACKS + place->revert_state]++;
+    tally[TALLY_PLANS_STUCK] += place->unmoved && place->stuck_recorded;
+    for (size_t i = 0; i < STAGE_PHASE_COUNT; i++)
+        tally[TALLY_STAGES + i] += place->stages[i];
+}
+
+void plan_uncount(struct apply *apply, const struct plan *plan)
+{
+    uint64_t was[TALLY_COUNT] = {0}, *tally = store_meta(apply->store)->tally;
+    if (!plan->stored.there)
+        return;
+    count_place(was, &plan->stored);
+    for (size_t i = 0; i < TALLY_COUNT; i++)
+        tally[i] -= was[i];
+}
+
+struct plan_count {
+    uint64_t *tally;
+    struct arena arena;
+};
+
+static bool count_plan(void *context, struct span key, struct span value)
+{
+    struct plan_count *count = context;
+    struct plan plan;
+    struct error error = {0};
+    (void)key;
+    if (schema_unpack(&plan_schema, value, &count->arena, &plan, &error) == ERROR_OK &&
+        plan_unsound(&plan) == NULL) { /* who needs a damaged one says so */
+        const struct plan_place place = place_of(&plan);
+        count_place(count->tally, &place);
+    }
+    arena_clear(&count->arena);
+    return true;
+}
+
+static bool count_monitor(void *context, struct span key, struct span value)
+{
+    struct plan_count *count = context;
+    struct monitor monitor;
+    struct error error = {0};
+    (void)key;
+    if (schema_unpack(&monitor_schema, value, &count->arena, &monitor, &error) == ERROR_OK)
+        count->tally[TALLY_MONITORS + monitor.watch.phase]++;
+    arena_clear(&count->arena);
+    return true;
+}
+
+static bool count_watched(void *context, struct span key, struct span value)
+{
+    struct plan_count *count = context;
+    (void)key, (void)value;
+    count->tally[TALLY_PLANS_WATCHED]++;
+    return true;
+}
+
+void plan_count(struct reader reader, uint64_t tally[TALLY_COUNT])
+{
+    const struct store_key plans = plan_key(""), monitors = store_key1('w', span_of(NULL, 0)),
+                           watched = monitor_plan_key("");
+    struct plan_count count;
+    count.tally = tally;
+    arena_init(&count.arena, PLAN_ARENA_BYTES);
+    reader_scan(reader, &plans, false, count_plan, &count);
+    reader_scan(reader, &monitors, false, count_monitor, &count);
+    reader_scan(reader, &watched, false, count_watched, &count);
+    arena_done(&count.arena);
+}
+
+/* The invariants of fsm/rollout/record/plan.h that concern one stage. @return what is wrong, or NULL */
+static const char *stage_unsound(const struct plan *plan, size_t i)
+{
+    const struct plan_stage *stage = &plan->stages[i];
+    const bool live = plan->phase == PLAN_ACTIVE || plan->phase == PLAN_PAUSED;
+    if (stage->phase == STAGE_OPEN && (!live || i != plan->current))
+        return "(1) a stage is open that isn't current, or in a plan that isn't live";
+    if (i < plan->current && (stage->phase == STAGE_PENDING || stage->phase == STAGE_OPEN))
+        return "(2) a stage is behind and not left";
+    if (i > plan->current && stage->phase != STAGE_PENDING)
+        return "(2) a stage is ahead and not pending";
+    if (stage->clock_running && (stage->phase != STAGE_OPEN || plan->phase != PLAN_ACTIVE))
+        return "(3) a stage soaks that isn't open, or in a plan that isn't active";
+    return NULL;
+}
+
+const char *plan_unsound(const struct plan *plan)
+{
+    uint64_t nodes = 0;
+    if (plan->stage_count < 1 || plan->stage_count > PLAN_STAGES_MAX || plan->current >= plan->stage_count)
+        return "its current stage is none of its stages";
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        const char *why = stage_unsound(plan, i);
+        if (why != NULL)
+            return why;
+        for (size_t state = 0; state < NODE_STATE_COUNT; state++)
+            nodes += plan->stages[i].counts.state[state];
+    }
+    for (size_t state = 0; state < NODE_STATE_COUNT; state++)
+        nodes += plan->outside.state[state];
+    if (nodes != plan->node_count)
+        return "(4) it counts other nodes than it has";
+    return plan->filed_ms > plan_planned_until_ms(plan) ? "(5) it is filed later than it moved" : NULL;
+}
+
+static void show_time(const struct store_meta *meta, uint64_t *time_ms)
+{
+    *time_ms = store_wall_ms(meta, *time_ms);
+}
+
+/* What a view reads is for people: by the wall clock, as it is set now. Who applies a command counts in the
+ * state's time. */
+static void plan_show(struct reader reader, struct plan *plan)
+{
+    const struct store_meta *meta = reader_meta(reader);
+    uint64_t *const times[] = {&plan->created_ms,        &plan->updated_ms,         &plan->published_ms,
+                               &plan->ended_ms,          &plan->moved_ms,           &plan->due_ms,
+                               &plan->filed_ms,          &plan->revert.started_ms,  &plan->revert.ended_ms,
+                               &plan->revert.offered_ms, &plan->revert.given_up_ms, &plan->monitor.until_ms,
+                               &plan->retried_ms,        &plan->repeated_ms};
+    if (reader.view == NULL || meta->ahead_ms == 0)
+        return;
+    for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
+        show_time(meta, times[i]);
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        show_time(meta, &plan->stages[i].opened_ms);
+        show_time(meta, &plan->stages[i].closed_ms);
+        show_time(meta, &plan->stages[i].clock_since_ms);
+        show_time(meta, &plan->stages[i].proven_ms);
+    }
+}
+
+static void plan_node_show(struct reader reader, struct plan_node *node)
+{
+    const struct store_meta *meta = reader_meta(reader);
+    if (reader.view == NULL)
+        return;
+    show_time(meta, &node->enrolled_ms);
+    show_time(meta, &node->updated_ms);
+    show_time(meta, &node->activated_ms);
+    show_time(meta, &node->proven_ms);
+    show_time(meta, &node->late_ms);
+    show_time(meta, &node->failed_ms);
+}
+
+/* What a plan's gates depend on beside itself. */
+static void plan_see_others(struct reader reader, struct plan *plan)
+{
+    plan->unsettled = plan_round_waits(reader, plan->artifact.name);
+    plan->doubted = plan_version_doubted(reader, plan);
+}
+
+/* Its parts contradict each other: what follows counts on them. */
+static bool plan_take(struct reader reader, struct arena *arena, bool alone, struct plan *plan)
+{
+    plan->level = reader_meta(reader)->level;
+    const char *why = plan_unsound(plan);
+    if (why != NULL) {
+        reader_damaged(reader, arena_printf(arena, "plan %s: %s", plan->plan_id, why));
+        return false;
+    }
+    plan->stored = place_of(plan);
+    plan->arena = arena;
+    plan->has_fleet =
+        !alone && plan->level >= LEVEL_WANTED && !plan_phase_terminal(plan->phase) && host_any(reader);
+    if (!alone && plan->phase == PLAN_ACTIVE && plan->level >= LEVEL_WANTED)
+        plan_see_others(reader, plan);
+    plan_show(reader, plan);
+    return true;
+}
+
+bool plan_unpack(struct reader reader, struct span value, struct arena *arena, struct plan *out)
+{
+    return reader_unpack(reader, &plan_schema, value, arena, out) && plan_take(reader, arena, false, out);
+}
+
+bool plan_read(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out)
+{
+    const struct store_key key = plan_key(plan_id);
+    return reader_get_record(reader, &key, &plan_schema, arena, out) && plan_take(reader, arena, false, out);
+}
+
+bool plan_read_alone(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out)
+{
+    const struct store_key key = plan_key(plan_id);
+    return reader_get_record(reader, &key, &plan_schema, arena, out) && plan_take(reader, arena, true, out);
+}
+
+void plan_with(struct apply *apply, const char *plan_id, plan_act *act, void *context)
+{
+    struct plan_errands *errands = plan_errands_open(apply);
+    struct apply_part part;
+    struct plan plan, *open = plan_lineup_find(apply->lineup, plan_id);
+    if (open != NULL) { /* saved with the others; its texts live until then */
+        act(apply, open, context);
+        plan_errands_close(apply, errands);
+        return;
+    }
+    apply_part_begin(apply, &part);
+    if (plan_read(apply_reader(apply), plan_id, apply->arena, &plan)) {
+        act(apply, &plan, context);
+        plan_save(apply, &plan);
+    }
+    apply_part_end(apply, &part);
+    plan_errands_close(apply, errands);
+}
+
+bool plan_load(struct apply *apply, const char *plan_id, struct plan *out)
+{
+    if (plan_read(apply_reader(apply), plan_id, apply->arena, out))
+        return true;
+    apply_refuse(apply, RESULT_PLAN_NOT_FOUND, "there is no plan \"%s\"", plan_id);
+    return false;
+}
+
+uint64_t plan_earlier(uint64_t a, uint64_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+/* A plan that can do something now is due in the past, so that the leader's next tick comes at once. */
+static uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
+{
+    if (plan->phase == PLAN_PUBLISHED)
+        return 0;        /* its start is no time of the state */
+    if (plan->unsettled) /* it is looked at when its hosts have been; and sometimes, if it isn't among the newest */
+        return plan->stored.due_ms > now_ms ? plan->stored.due_ms : now_ms + UNSETTLED_AGAIN_MS;
+    if (plan_stage_done(plan, now_ms) || plan_wave_ready(plan) || plan_hosts_ready(plan) ||
+        plan_queue_ready(plan) || (plan->leaving != 0 && plan->phase == PLAN_ACTIVE))
+        return FSM_DEADLINE_SWEEP;
+    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].phase == STAGE_OPEN)
+        return plan_earlier(plan_earlier(stage_soak_end_ms(&plan->stages[plan->current], now_ms),
+                                         plan_deadline_ms(plan, now_ms)),
+                            plan_proof_ms(plan));
+    return plan_wave_limit_ms(plan);
+}
+
+/* When the plan wants a tick; 0: nothing of it depends on time. */
+static uint64_t plan_due_ms_level_1(const struct plan *plan, uint64_t now_ms)
+{
+    if (plan->phase == PLAN_PUBLISHED)
+        return plan->start_ms;
+    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].phase == STAGE_OPEN)
+        return stage_soak_end_ms(&plan->stages[plan->current], now_ms);
+    if (plan->phase == PLAN_ROLLED_BACK && plan_wave_ready(plan))
+        return now_ms == 0 ? 1 : now_ms; /* 0 would mean never */
+    return 0;
+}
+
+static void put_key(struct apply *apply, struct store_key key)
+{
+    store_put(apply->store, &key, span_of(NULL, 0));
+}
+
+static void delete_key(struct apply *apply, struct store_key key)
+{
+    store_delete(apply->store, &key);
+}
+
+static void move_phase_key(struct apply *apply, const struct plan *plan)
+{
+    const struct plan_place *was = &plan->stored;
+    if (was->there && was->phase == plan->phase)
+        return;
+    if (plan->level >= 2)
+        plan_file(apply, plan);
+    if (was->there)
+        delete_key(apply, plan_phase_key(was->phase, plan->plan_id));
+    put_key(apply, plan_phase_key(plan->phase, plan->plan_id));
+}
+
+static void move_due_key(struct apply *apply, const struct plan *plan)
+{
+    const struct plan_place *was = &plan->stored;
+    if (was->due_ms == plan->due_ms)
+        return;
+    if (was->due_ms != 0)
+        delete_key(apply, plan_due_key(was->due_ms, plan->plan_id));
+    if (plan->due_ms != 0)
+        put_key(apply, plan_due_key(plan->due_ms, plan->plan_id));
+}
+
+static void move_start_key(struct apply *apply, struct plan *plan)
+{
+    const struct store_key key = plan_start_key(plan->start_ms, plan->plan_id); /* a start never changes */
+    plan->scheduled = plan->level >= 2 && plan->phase == PLAN_PUBLISHED;
+    if (plan->scheduled && !plan->stored.scheduled)
+        put_key(apply, key);
+    else if (!plan->scheduled && plan->stored.scheduled)
+        delete_key(apply, key);
+}
+
+/* A plan that moves is not filed anew each time: that would leave a deleted key behind for every activation,
+ * and the search for the oldest would walk over them. The tick that meets it at its old time files it under
+ * the new one. */
+static void move_unmoved_key(struct apply *apply, struct plan *plan)
+{
+    const struct plan_place *was = &plan->stored;
+    const uint64_t since_ms = plan_still_since_ms(plan);
+    plan->unmoved = plan->phase == PLAN_ACTIVE || (plan->level < 2 && plan->phase == PLAN_PUBLISHED) ||
+                    (plan->level >= 2 && plan->revert.state == REVERT_RUNNING);
+    if (!was->unmoved || was->stuck_recorded != plan->stuck_recorded || plan->filed_ms > since_ms)
+        plan->filed_ms = since_ms;
+    if (was->unmoved == plan->unmoved && was->filed_ms == plan->filed_ms &&
+        was->stuck_recorded == plan->stuck_recorded)
+        return;
+    if (was->unmoved)
+        delete_key(apply, plan_unmoved_key(was->stuck_recorded, was->filed_ms, plan->plan_id));
+    if (plan->unmoved)
+        put_key(apply, plan_unmoved_key(plan->stuck_recorded, plan->filed_ms, plan->plan_id));
+}
+
+void plan_save(struct apply *apply, struct plan *plan)
+{
+    if (plan->level >= LEVEL_WANTED && plan->started && plan->revision != plan->stored.revision) {
+        plan_round_begin(apply, plan->artifact.name);
+        plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);
+    }
+    plan->due_ms =
+        plan->level < 2 ? plan_due_ms_level_1(plan, apply->time_ms) : plan_due_ms(plan, apply->time_ms);
+    move_phase_key(apply, plan);
+    move_due_key(apply, plan);
+    move_start_key(apply, plan);
+    move_unmoved_key(apply, plan);
+    monitor_file(apply, plan);
+    plan_share_file(apply, plan);
+    if (store_failed(apply->store))
+        return; /* nothing of this will be written */
+    plan_check(plan);
+    const struct store_key key = plan_key(plan->plan_id);
+    if (plan->level < 3)
+        store_put_record(apply->store, &key, &plan_schema, plan);
+    else
+        store_put_changed(apply->store, &key, &plan_schema, plan);
+    plan_uncount(apply, plan);
+    plan->stored = place_of(plan);
+    count_place(store_meta(apply->store)->tally, &plan->stored);
+}
+
+void plan_check(const struct plan *plan)
+{
+    const char *why = plan_unsound(plan);
+    CHECK(why == NULL, "plan %s: %s", plan->plan_id, why);
+}
+
+struct node_ids {
+    struct arena *arena;
+    size_t head;
+    const char **out;
+    uint32_t count, count_max;
+};
+
+static bool take_node_id(void *context, struct span key, struct span value)
+{
+    struct node_ids *ids = context;
+    (void)value;
+    CHECK(key.bytes > ids->head, "a key of %zu bytes", key.bytes);
+    ids->out[ids->count++] =
+        arena_text(ids->arena, (const char *)key.data + ids->head, key.bytes - ids->head);
+    return ids->count < ids->count_max;
+}
+
+uint32_t plan_node_ids(struct apply *apply, const struct store_key *first, const struct store_key *limit,
+                       size_t head, struct arena *arena, uint32_t count_max, const char **out)
+{
+    struct node_ids ids = {.arena = arena, .head = head, .out = out, .count_max = count_max};
+    store_scan_range(apply->store, first, limit, false, take_node_id, &ids);
+    return ids.count;
+}
+
+bool plan_node_fits(const struct plan *plan, const struct plan_node *node)
+{
+    return node->stage == PLAN_STAGE_NONE || node->stage < plan->stage_count;
+}
+
+static bool plan_node_take(struct reader reader, const struct plan *plan, struct plan_node *node)
+{
+    if (!plan_node_fits(plan, node)) {
+        reader_damaged(reader, "a node of a plan belongs to none of its stages");
+        return false;
+    }
+    node->there = true;
+    node->stored_state = node->state;
+    node->stored_stage = node->stage;
+    plan_node_show(reader, node);
+    return true;
+}
+
+bool plan_node_unpack(struct reader reader, const struct plan *plan, struct span value, struct arena *arena,
+                      struct plan_node *out)
+{
+    return reader_unpack(reader, &plan_node_schema, value, arena, out) && plan_node_take(reader, plan, out);
+}
+
+bool plan_node_read(struct reader reader, const struct plan *plan, const char *node_id, struct arena *arena,
+                    struct plan_node *out)
+{
+    const struct store_key key = plan_node_key(plan->plan_id, node_id);
+    return reader_get_record(reader, &key, &plan_node_schema, arena, out) &&
+           plan_node_take(reader, plan, out);
+}
+
+bool plan_node_state(struct apply *apply, const char *plan_id, const char *node_id, uint32_t *out)
+{
+    const struct store_key key = plan_node_key(plan_id, node_id);
+    struct plan_node node;
+    struct arena one;
+    arena_init(&one, NODE_ARENA_BYTES);
+    const bool there = store_get_record(apply->store, &key, &plan_node_schema, &one, &node);
+    if (there)
+        *out = node.state;
+    arena_done(&one);
+    return there;
+}
+
+static void move_state_key(struct apply *apply, const struct plan *plan, struct plan_node *node)
+{
+    const bool moved = node->stored_state != node->state || node->stored_stage != node->stage;
+    if (node->there && moved)
+        delete_key(apply,
+                   plan_state_key(plan->plan_id, node->stored_state, node->stored_stage, node->node_id));
+    if (!node->there || moved)
+        put_key(apply, plan_state_key(plan->plan_id, node->state, node->stage, node->node_id));
+    node->there = true;
+    node->stored_state = node->state;
+    node->stored_stage = node->stage;
+}
+
+void plan_node_save(struct apply *apply, const struct plan *plan, struct plan_node *node)
+{
+    if (plan->level >= 2)
+        move_state_key(apply, plan, node);
+    const struct store_key key = plan_node_key(plan->plan_id, node->node_id);
+    store_put_record(apply->store, &key, &plan_node_schema, node);
+}

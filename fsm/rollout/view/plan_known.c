@@ -1,0 +1,87 @@
+/* Which nodes a plan would have in each stage: hosts with an agent, and other nodes that run its artifact. */
+#include <string.h>
+
+#include "base/check.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_target.h"
+
+#define HOST_ARENA_BYTES (1024u * 1024u)
+
+struct walk {
+    struct reader reader;
+    const struct plan *plan;
+    struct plan_known *stages;
+    struct arena *arena;
+    size_t head;
+    uint32_t looked;
+};
+
+/* Labels come with a node's reports: the plan that it belongs to has them. */
+static uint64_t stage_of(const struct walk *walk, const char *node_id, struct span owner)
+{
+    struct arena one;
+    struct plan_node node = {0};
+    const char *plan_id;
+    arena_init(&one, NODE_ARENA_BYTES);
+    if (plan_owner_unpack(walk->reader, owner, &one, &plan_id)) {
+        const struct store_key key = plan_node_key(plan_id, node_id);
+        if (!reader_get_record(walk->reader, &key, &plan_node_schema, &one, &node))
+            node = (struct plan_node){0};
+    }
+    const struct candidate who = candidate_node(walk->plan, node_id, node.labels, node.label_count);
+    const uint64_t stage = plan_stage_of(walk->plan, &who);
+    arena_done(&one);
+    return stage;
+}
+
+static bool add_node(struct walk *walk, const char *node_id, uint64_t stage)
+{
+    if (stage != PLAN_STAGE_NONE) {
+        struct plan_known *known = &walk->stages[stage];
+        if (known->count < PLAN_KNOWN_NAMED_MAX)
+            known->node_ids[known->count] = arena_text(walk->arena, node_id, strlen(node_id));
+        known->count++;
+    }
+    return ++walk->looked < PLAN_KNOWN_MAX;
+}
+
+static bool visit_host(void *context, struct span key, struct span value)
+{
+    struct walk *walk = context;
+    struct host host;
+    struct arena one;
+    (void)key;
+    arena_init(&one, HOST_ARENA_BYTES);
+    bool goes_on = true;
+    if (reader_unpack(walk->reader, &host_schema, value, &one, &host)) {
+        const struct candidate who = candidate_host(walk->plan, &host);
+        goes_on = add_node(walk, host.host_id, plan_stage_of(walk->plan, &who));
+    }
+    arena_done(&one);
+    return goes_on;
+}
+
+static bool visit_owned(void *context, struct span key, struct span value)
+{
+    struct walk *walk = context;
+    struct host host;
+    struct arena one;
+    arena_init(&one, HOST_ARENA_BYTES);
+    const char *node_id = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
+    const bool goes_on = host_read(walk->reader, node_id, &one, &host) || /* it is there already */
+                         add_node(walk, node_id, stage_of(walk, node_id, value));
+    arena_done(&one);
+    return goes_on;
+}
+
+void plan_known(struct reader reader, const struct plan *plan, struct arena *arena, struct plan_known *stages)
+{
+    const struct store_key prefix = plan_owner_prefix(plan->artifact.name);
+    struct walk walk = {
+        .reader = reader, .plan = plan, .stages = stages, .arena = arena, .head = prefix.length};
+    const struct store_key hosts = store_key1('h', span_of(NULL, 0));
+    reader_scan(reader, &hosts, false, visit_host, &walk);
+    if (walk.looked < PLAN_KNOWN_MAX)
+        reader_scan(reader, &prefix, false, visit_owned, &walk);
+}

@@ -1,0 +1,345 @@
+/* Tries a plan: the code that makes plans makes it from a view, and it is described instead of stored.
+ *
+ * A stage is told by its rule ("5 % of the fleet, by hash") and by the nodes that it would hit, as far as
+ * nodes are known to run the artifact. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/schema/shape.h"
+#include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_draft.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+#define TRIAL_ARENA_BYTES (16u * 1024u * 1024u)
+#define NAMED_MAX         10u /* nodes in a sentence */
+#define LABEL_SHOWN_MAX   128u
+
+/* --- the answer --- */
+
+static const struct field gate_fields[] = {
+    SHAPE_WORD("kind", gate_kind_names),
+    SHAPE_COUNT("seconds", .help = "time_soak only", OR_LEFT_OUT),
+    SHAPE_COUNT("min_percent", .help = "success_ratio only", OR_LEFT_OUT),
+    SHAPE_COUNT("min_nodes", .help = "health and success_ratio only", OR_LEFT_OUT),
+};
+static const struct schema gate_shape = SHAPE("trial gate", gate_fields);
+
+static const struct field stage_fields[] = {
+    SHAPE_TEXT("stage_id"),
+    SHAPE_STRUCT("target", plan_target_schema),
+    SHAPE_LIST("gates", gate_shape),
+    SHAPE_COUNT("deadline_seconds", OR_LEFT_OUT),
+    SHAPE_COUNT("max_parallel", OR_LEFT_OUT),
+    SHAPE_COUNT("healthy_seconds", OR_LEFT_OUT),
+    SHAPE_WORD("on_deadline", deadline_act_names, OR_LEFT_OUT),
+    SHAPE_TEXT("covers", .help = "the nodes that the stage would have, in words"),
+    SHAPE_COUNT("known_count",
+                .help = "how many of them are known, of the first 10,000: hosts with an agent, and nodes "
+                        "that run the artifact",
+                OR_LEFT_OUT),
+    SHAPE_TEXTS("known_nodes", .help = "the first ten of them", OR_LEFT_OUT),
+    SHAPE_TEXT("waits_for", .help = "what promotes the stage, in words"),
+};
+static const struct schema stage_shape = SHAPE("trial stage", stage_fields);
+
+static const struct field trial_fields[] = {
+    SHAPE_YES_NO("dry_run", .help = "true: nothing was changed"),
+    SHAPE_TEXT("plan_id", .help = "null: one would be generated", OR_NULL),
+    SHAPE_WORD("phase", plan_phase_names, .help = "the phase in which the plan would begin"),
+    SHAPE_STRUCT("artifact", plan_artifact_schema),
+    SHAPE_LIST("stages", stage_shape),
+    SHAPE_TIME("start_at", OR_NULL),
+    SHAPE_TEXT("created_by"),
+    SHAPE_TEXT("reason", OR_NULL),
+    SHAPE_TEXTS("warnings", .help = "what is allowed, but probably a mistake"),
+};
+const struct schema plan_trial_shape = SHAPE("plan trial", trial_fields);
+
+/* --- in words --- */
+
+struct trial {
+    struct view *view;
+    struct arena *arena;
+    const struct plan *plan;
+    json_t *warnings;
+    struct plan_known *known; /* of each stage; NULL: nobody can tell */
+};
+
+static void add_warning(struct trial *trial, const char *text)
+{
+    json_array_append_new(trial->warnings, json_string(text));
+}
+
+static bool takes_all(const struct plan_target *target)
+{
+    return !plan_target_given(target) || (target->percent == 100 && target->label_count == 0);
+}
+
+/* The earlier stage that leaves nothing for this one; NULL: none does. */
+static const struct plan_stage_spec *covered_by(const struct plan *plan, size_t index)
+{
+    const uint64_t percent = plan->stages[index].spec.target.percent;
+    for (size_t i = 0; i < index; i++) {
+        const struct plan_stage_spec *earlier = &plan->stages[i].spec;
+        if (takes_all(&earlier->target) ||
+            (percent != 0 && earlier->target.percent >= percent && earlier->target.label_count == 0))
+            return earlier;
+    }
+    return NULL;
+}
+
+static const char *nodes_in_words(struct arena *arena, const struct plan_target *target)
+{
+    const size_t named = target->node_count < NAMED_MAX ? target->node_count : NAMED_MAX;
+    const char *text =
+        target->node_count == 1 ? "the host" : arena_printf(arena, "the %zu hosts", target->node_count);
+    for (size_t i = 0; i < named; i++)
+        text = arena_printf(arena, "%s%s %s", text, i == 0 ? "" : ",", target->nodes[i]);
+    return named == target->node_count
+               ? text
+               : arena_printf(arena, "%s and %zu more", text, target->node_count - named);
+}
+
+static const char *shorten_label(struct arena *arena, const char *text)
+{
+    const size_t length = utf8_fit(text, LABEL_SHOWN_MAX);
+    return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
+}
+
+static const char *labels_in_words(struct arena *arena, const struct plan_target *target)
+{
+    const char *text = "hosts with";
+    for (size_t i = 0; i < target->label_count; i++) {
+        const char *key = target->labels[i].key, *value = target->labels[i].value;
+        if (!text_given(value))
+            value = "\"\"";
+        text = arena_printf(arena, "%s%s %s=%s", text, i == 0 ? "" : " and", shorten_label(arena, key),
+                            shorten_label(arena, value));
+    }
+    return text;
+}
+
+static const char *covers_nodes(struct trial *trial, size_t index)
+{
+    const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
+    const struct plan_stage_spec *before = covered_by(trial->plan, index);
+    const struct plan_target *target = &stage->target;
+    struct arena *arena = trial->arena;
+    if (before != NULL) {
+        add_warning(trial,
+                    arena_printf(arena, "stage %s would have no hosts: the earlier stage %s has all of them",
+                                 stage->stage_id, before->stage_id));
+        return arena_printf(arena, "no hosts: the earlier stage %s has all of them", before->stage_id);
+    }
+    if (takes_all(target))
+        return index == 0 ? "every host" : "every other host";
+    const char *text = target->node_count != 0    ? nodes_in_words(arena, target)
+                       : target->label_count != 0 ? labels_in_words(arena, target)
+                                                  : "the fleet";
+    if (target->percent != 0)
+        text = arena_printf(arena, "%" PRIu64 "%% of %s, by hash", target->percent, text);
+    return index == 0 ? text : arena_printf(arena, "%s, without the hosts of earlier stages", text);
+}
+
+static const char *gate_in_words(struct arena *arena, const struct plan_gate *gate)
+{
+    char soak[DURATION_TEXT_BYTES];
+    switch ((enum gate_kind)gate->kind) {
+    case GATE_TIME_SOAK:
+        duration_format(gate->seconds, soak);
+        return arena_printf(arena, "%s of soaking", soak);
+    case GATE_MANUAL:
+        return "an approval";
+    case GATE_HEALTH:
+        return "good health";
+    case GATE_SUCCESS_RATIO:
+        return arena_printf(arena, "a success ratio of %" PRIu64 "%%", gate->min_percent);
+    case GATE_KIND_COUNT:
+        break;
+    }
+    CHECK(false, "gate kind %u", gate->kind);
+}
+
+/* The last stage mostly has no gates: from level 2 on the plan is done when none of its nodes is awaited. */
+static const char *gates_in_words(struct trial *trial, size_t index)
+{
+    const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
+    const bool last = index + 1 == trial->plan->stage_count;
+    const char *text = "promoted after";
+    if (stage->gate_count == 0 && last && index > 0 && trial->plan->level >= 2)
+        return "no gates: done when all of its hosts have answered";
+    if (stage->gate_count == 0) {
+        if (!last || index == 0)
+            add_warning(trial, arena_printf(trial->arena,
+                                            "stage %s has no gates, so it is promoted as soon as it opens",
+                                            stage->stage_id));
+        return "no gates: promoted as soon as it opens";
+    }
+    for (size_t i = 0; i < stage->gate_count; i++)
+        text = arena_printf(trial->arena, "%s%s %s", text, i == 0 ? "" : " and",
+                            gate_in_words(trial->arena, &stage->gates[i]));
+    return text;
+}
+
+static const char *waits_for(struct trial *trial, size_t index)
+{
+    const struct plan *plan = trial->plan;
+    const struct plan_stage_spec *stage = &plan->stages[index].spec;
+    if (plan->monitor.gate == PLAN_UNWATCHED)
+        return gates_in_words(trial, index);
+    const char *name =
+        monitor_switch(view_reader(trial->view), &plan->monitor.settings, plan->artifact.name, trial->arena);
+    return arena_printf(
+        trial->arena, "%s its health monitor, which %s%s if it rolls back",
+        stage->gate_count == 0 ? "promoted after"
+                               : arena_printf(trial->arena, "%s and", gates_in_words(trial, index)),
+        name == NULL ? "activates no kill switch" : "activates kill switch ", name == NULL ? "" : name);
+}
+
+/* --- as JSON --- */
+
+static void put_count(json_t *object, const char *key, uint64_t count)
+{
+    if (count != 0)
+        json_object_set_new(object, key, json_integer((json_int_t)count));
+}
+
+static json_t *gates_json(const struct plan_stage_spec *stage)
+{
+    json_t *gates = json_array();
+    for (size_t i = 0; i < stage->gate_count; i++) {
+        const struct plan_gate *gate = &stage->gates[i];
+        json_t *one = json_pack("{s:s}", "kind", gate_kind_names[gate->kind]);
+        put_count(one, "seconds", gate->seconds);
+        put_count(one, "min_percent", gate->min_percent);
+        put_count(one, "min_nodes", gate->min_nodes);
+        json_array_append_new(gates, one);
+    }
+    return gates;
+}
+
+static void put_known(json_t *json, const struct plan_known *known)
+{
+    json_t *nodes = json_array();
+    for (size_t i = 0; i < known->count && i < PLAN_KNOWN_NAMED_MAX; i++)
+        json_array_append_new(nodes, json_string(known->node_ids[i]));
+    json_object_set_new(json, "known_count", json_integer((json_int_t)known->count));
+    json_object_set_new(json, "known_nodes", nodes);
+}
+
+static json_t *stage_json(struct trial *trial, size_t index)
+{
+    const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
+    const char *nodes = covers_nodes(trial, index), *gates = waits_for(trial, index);
+    json_t *json = json_pack("{s:s, s:o, s:o, s:s, s:s}", "stage_id", stage->stage_id, "target",
+                             schema_to_json(&plan_target_schema, &stage->target), "gates", gates_json(stage),
+                             "covers", nodes, "waits_for", gates);
+    if (view_shown(trial->view, json, "stage", stage->stage_id) == NULL)
+        return NULL;
+    put_count(json, "deadline_seconds", stage->deadline_seconds);
+    put_count(json, "max_parallel", stage->max_parallel);
+    put_count(json, "healthy_seconds", stage->healthy_seconds);
+    if (stage->on_deadline != DEADLINE_WAITS)
+        json_object_set_new(json, "on_deadline", json_string(deadline_act_names[stage->on_deadline]));
+    if (trial->known != NULL)
+        put_known(json, &trial->known[index]);
+    if (trial->known != NULL && trial->known[index].count == 0 && stage->target.label_count != 0)
+        add_warning(trial, arena_printf(trial->arena, "stage %s would have no host: %s", stage->stage_id,
+                                        plan_nobody(view_reader(trial->view), &stage->target, trial->arena)));
+    return json;
+}
+
+static enum plan_phase first_phase(const struct plan *plan, bool publish)
+{
+    if (!publish)
+        return PLAN_DRAFT;
+    return plan->start_ms > plan->created_ms ? PLAN_PUBLISHED : PLAN_ACTIVE;
+}
+
+static void warn_about_rollback(struct trial *trial)
+{
+    const char *named = trial->plan->artifact.previous_version;
+    const struct destinations where =
+        destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
+                          DESTINATIONS_UNITS_PREVIEW, trial->arena);
+    const char *versions = destinations_versions(&where, trial->arena);
+    if (versions == NULL || where.staying > 0)
+        add_warning(trial,
+                    arena_printf(trial->arena,
+                                 "a rollback couldn't bring %shosts back: artifact.previous_version %s",
+                                 versions == NULL ? "" : "all ",
+                                 named == NULL ? "is missing" : "was withdrawn, or has failed on them"));
+    else if (named != NULL && !version_same(where.version, named))
+        add_warning(trial,
+                    arena_printf(trial->arena,
+                                 "a rollback would lead to %s, although artifact.previous_version is %s",
+                                 versions, named));
+}
+
+static json_t *trial_json(struct trial *trial, const struct plan_create *request)
+{
+    const struct plan *plan = trial->plan;
+    char start[TIME_TEXT_BYTES] = "";
+    json_t *stages = json_array();
+    for (size_t i = 0; i < plan->stage_count; i++)
+        json_array_append_new(stages, stage_json(trial, i));
+    warn_about_rollback(trial);
+    if (plan->start_ms != 0)
+        time_format(plan->start_ms, start);
+    json_t *json =
+        json_pack("{s:b, s:s?, s:s, s:o, s:o, s:s?, s:s, s:s?, s:O}", "dry_run", 1, "plan_id",
+                  text_given(request->plan_id) ? request->plan_id : NULL, "phase",
+                  plan_phase_names[first_phase(plan, request->publish)], "artifact",
+                  schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "start_at",
+                  start[0] != '\0' ? start : NULL, "created_by", plan->created_by, "reason",
+                  text_given(plan->reason) ? plan->reason : NULL, "warnings", trial->warnings);
+    return view_shown(trial->view, json, "the trial of plan",
+                      text_given(request->plan_id) ? request->plan_id : "");
+}
+
+enum error_code view_plan_trial(struct view *self, const struct plan_create *request, const char *principal,
+                                uint64_t now_ms, struct plan_refusal *refusal, struct json_t **out,
+                                struct error *error)
+{
+    const struct reader reader = view_reader(self);
+    const uint64_t time_ms = view_wall_ms(self);
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, TRIAL_ARENA_BYTES);
+    struct apply apply = {.arena = &arena,
+                          .index = view_index(self) + 1,
+                          .time_ms = now_ms > time_ms ? now_ms : time_ms,
+                          .level = reader_meta(reader)->level,
+                          .principal = principal,
+                          .request_id = "",
+                          .body = refusal->body};
+    const bool made = plan_make_over(&apply, reader, request, &plan);
+    refusal->code = apply.code;
+    refusal->body = apply.body;
+    enum error_code code = view_result(self, error);
+    if (code == ERROR_OK && made) {
+        struct trial trial = {.view = self, .arena = &arena, .plan = &plan, .warnings = json_array()};
+        /* a percentage is drawn by the plan's id */
+        if (text_given(request->plan_id) && reader_meta(reader)->schema >= 2) {
+            if (apply.level >= LEVEL_WANTED)
+                plan_share_foresee(reader, &plan, PLAN_KNOWN_MAX);
+            trial.known = arena_new(&arena, plan.stage_count * sizeof *trial.known);
+            plan_known(reader, &plan, &arena, trial.known);
+        }
+        json_t *json = trial_json(&trial, request);
+        code = view_result(self, error); /* a part of the hosts is no answer */
+        if (code == ERROR_OK)
+            *out = json;
+        else
+            json_decref(json);
+        json_decref(trial.warnings);
+    }
+    arena_done(&arena);
+    return code;
+}

@@ -1,0 +1,135 @@
+/* What `undo` would take back of an artifact, as readers see it. */
+#include <jansson.h>
+
+#include "base/schema/json_text.h"
+#include "base/schema/shape.h"
+#include "fsm/answers.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+static json_t *plans_json(const struct undo *self)
+{
+    json_t *plans = json_array();
+    for (uint32_t i = 0; i < self->count; i++)
+        if (self->all[i].is_meant)
+            json_array_append_new(plans, json_string(self->plans[i].plan_id));
+    return plans;
+}
+
+static json_t *moves_json(const struct undo *self)
+{
+    json_t *moves = json_array();
+    for (const struct undo_move *move = self->moves; move != NULL; move = move->next)
+        json_array_append_new(moves, json_pack("{s:s, s:s, s:I}", "from", move->from, "to", move->to, "hosts",
+                                               (json_int_t)move->hosts));
+    return moves;
+}
+
+static json_t *choices_json(const struct undo *self)
+{
+    json_t *choices = json_array();
+    for (int i = 1; i >= 0; i--)
+        if (self->choices[i] != NULL)
+            json_array_append_new(choices,
+                                  json_pack("{s:s, s:s, s:I}", "version", self->choices[i]->version,
+                                            "plan_id", self->choices[i]->plan->plan_id, "hosts",
+                                            (json_int_t)undo_hosts_on(self, self->choices[i]->version)));
+    return choices;
+}
+
+static const char *say_progress(const struct undo *self, const struct plan *plan)
+{
+    const struct destinations where =
+        destinations_find(self->reader, plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, self->arena);
+    return destinations_message(self->reader, plan, &where, self->arena);
+}
+
+static json_t *taken_back_json(const struct undo *self, const char *asked)
+{
+    json_t *plans = json_array();
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct undo_plan *plan = &self->all[i];
+        const uint64_t left = plan_exposed(plan->plan) + plan_sum(plan->plan, NODE_REVERT_OFFERED);
+        if (plan->goes_on || plan == self->last || (plan->ended && version_same(plan->version, asked)))
+            json_array_append_new(
+                plans, json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s}", "plan_id", plan->plan->plan_id,
+                                 "version", plan->version, "by", undo_actor(plan), "at",
+                                 json_of_time(undo_taken_back_ms(plan)), "goes_on", (int)plan->goes_on,
+                                 "hosts_left", (json_int_t)left, "message", say_progress(self, plan->plan)));
+    }
+    return plans;
+}
+
+static json_t *undo_json(const struct undo *self, const char *asked)
+{
+    json_t *json =
+        json_pack("{s:s, s:s?, s:o, s:o, s:s?, s:b, s:s?, s:s?, s:o, s:o}", "artifact", self->artifact,
+                  "version", self->version, "plans", plans_json(self), "moves", moves_json(self), "effect",
+                  self->version == NULL ? NULL : undo_effect(self), "complete", (int)!self->is_cut, "refused",
+                  undo_refusal(self, asked), "question", undo_question(self), "choices", choices_json(self),
+                  "taken_back", taken_back_json(self, asked));
+    return view_shown(self->reader.view, json, "what undo does to", self->artifact);
+}
+
+enum error_code view_undo(struct view *self, const char *artifact, const char *version, struct json_t **out,
+                          struct error *error)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    struct undo undo = {.reader = view_reader(self), .arena = &arena, .artifact = artifact};
+    if (name_valid(artifact) && reader_meta(undo.reader)->level >= LEVEL_WANTED)
+        undo_look(&undo);
+    enum error_code code = view_result(self, error);
+    if (code == ERROR_OK && !undo.has_agents)
+        code = error_set(error, ERROR_NOT_FOUND,
+                         "no host with an agent has had a plan of artifact \"%.128s\" since level %u",
+                         artifact, LEVEL_WANTED);
+    if (code == ERROR_OK) {
+        undo_find(&undo, version);
+        json_t *json = undo_json(&undo, version);
+        code = view_result(self, error);
+        if (code == ERROR_OK)
+            *out = json;
+        else
+            json_decref(json);
+    }
+    arena_done(&arena);
+    return code;
+}
+
+static const struct field move_fields[] = {
+    SHAPE_TEXT("from"),
+    SHAPE_TEXT("to", .help = "the same version: they stay"),
+    SHAPE_COUNT("hosts", .help = "and nodes without an agent"),
+};
+static const struct schema move_shape = SHAPE("undo move", move_fields);
+static const struct field choice_fields[] = {
+    SHAPE_TEXT("version"),
+    SHAPE_TEXT("plan_id"),
+    SHAPE_COUNT("hosts", .help = "that run it"),
+};
+static const struct schema choice_shape = SHAPE("undo choice", choice_fields);
+static const struct field taken_back_fields[] = {
+    SHAPE_TEXT("plan_id"),
+    SHAPE_TEXT("version"),
+    SHAPE_TEXT("by"),
+    SHAPE_TIME("at", OR_NULL),
+    SHAPE_YES_NO("goes_on", .help = "hosts that answer are on their way back"),
+    SHAPE_COUNT("hosts_left", .help = "that aren't back yet"),
+    SHAPE_TEXT("message", .help = "how far it is"),
+};
+static const struct schema taken_back_shape = SHAPE("undo taken back", taken_back_fields);
+static const struct field undo_fields[] = {
+    SHAPE_TEXT("artifact"),
+    SHAPE_TEXT("version",
+               .help = "that would be taken back; null: none, or hosts are still on their way back", OR_NULL),
+    SHAPE_TEXTS("plans", .help = "to roll back for that, the newest first"),
+    SHAPE_LIST("moves", move_shape, .help = "where hosts would go"),
+    SHAPE_TEXT("effect", .help = "the same in words", OR_NULL),
+    SHAPE_YES_NO("complete", .help = "false: there are more hosts than were looked at for `moves`"),
+    SHAPE_TEXT("refused", .help = "why it can't be taken back", OR_NULL),
+    SHAPE_TEXT("question", .help = "to ask first, unless the version was given", OR_NULL),
+    SHAPE_LIST("choices", choice_shape, .help = "the versions that may be meant"),
+    SHAPE_LIST("taken_back", taken_back_shape, .help = "plans whose hosts go back, and the last rollback"),
+};
+const struct schema undo_shape = SHAPE("undo", undo_fields);

@@ -1,0 +1,61 @@
+/* What a host should run and why, for whoever asks: the host itself, and people. */
+#include <string.h>
+
+#include "base/clock.h"
+#include "fsm/rollout/wanted/seat.h"
+
+static const char *say_taken_back(const struct wanted_plan *plan, const struct seat *seat,
+                                  struct arena *arena)
+{
+    char when[TIME_TEXT_BYTES];
+    time_format(plan->ended_ms, when);
+    return arena_printf(arena, "%s was taken back at %s by %s: plan %s", plan->version, when,
+                        seat->plan->last_actor == NULL ? "system" : seat->plan->last_actor, plan->plan_id);
+}
+
+static const char *say_why(const struct seats *seats, const struct wanted *wanted, struct arena *arena)
+{
+    switch (wanted->why) {
+    case WANTED_RUNS_IT:
+        return arena_printf(arena, "plan %s brings it", wanted->by->plan_id);
+    case WANTED_OFFERED:
+        return arena_printf(arena, "plan %s offers it", wanted->by->plan_id);
+    case WANTED_WAITS:
+        return arena_printf(arena, "it waits for its turn in plan %s", wanted->waits_for->plan_id);
+    case WANTED_BY_HAND:
+        return "it was changed on the host, and keeps that until a newer plan, a retry or a rollback";
+    case WANTED_TAKEN_BACK:
+        return say_taken_back(wanted->by, seat_of(seats, wanted->by), arena);
+    case WANTED_NO_WAY_BACK:
+        return arena_printf(arena, "%s was taken back, and no plan names what came before it", seats->is.on);
+    case WANTED_NO_PLAN:
+    case WANTED_WHY_COUNT:
+        break;
+    }
+    return "no plan has anything for it";
+}
+
+bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
+                 struct plan_wish *out)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct seats seats;
+    struct arena own; /* plans are large, and the caller's may be meant for one */
+    arena_init(&own, PLAN_LINEUP_BYTES);
+    const uint32_t found = plan_started(reader, artifact, &own, PLAN_STARTED_MAX, plan_ids);
+    struct plan *plans = arena_new(&own, (found + 1) * sizeof *plans);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < found; i++)
+        count += plan_read(reader, plan_ids[i], &own, &plans[count]);
+    const bool there = seats_read(reader, &own, artifact, plans, count, host_id, &seats);
+    if (there) {
+        const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
+        const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
+        *out = (struct plan_wish){.version = version == NULL ? NULL : arena_printf(arena, "%s", version),
+                                  .why = say_why(&seats, &wanted, arena),
+                                  .leaves_bad = seats.is.on != NULL &&
+                                                wanted_adrift(seats.plans, seats.count, &seats.is)};
+    }
+    arena_done(&own);
+    return there;
+}

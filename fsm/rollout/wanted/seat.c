@@ -1,0 +1,105 @@
+#include "fsm/rollout/wanted/seat.h"
+
+#include <string.h>
+
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
+
+bool seat_is_late(const struct seat *seat)
+{
+    return seat->node.late_ms > seat->plan->retried_ms;
+}
+
+static struct wanted_plan plan_seen(const struct seats *self, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    const struct candidate who = candidate_host(plan, &self->host);
+    const struct plan_node *node = &seat->node;
+    const bool ran =
+        seat->there && (node->ran || node->state == NODE_ACTIVATED || node->state == NODE_REVERT_OFFERED);
+    struct wanted_plan seen = {
+        .plan_id = plan->plan_id,
+        .version = plan->artifact.version,
+        .previous_version = plan->artifact.previous_version,
+        .phase = plan->phase,
+        .halted = plan_halted(plan),
+        .keeps = plan->revert.state == REVERT_KEPT,
+        .started_ms = plan->stages[0].opened_ms,
+        .retried_ms = plan->retried_ms,
+        .ended_ms = plan->ended_ms,
+        .repeated_ms = plan->repeated_ms,
+        .had_turn = seat->there && (ran || node->state == NODE_OFFERED ||
+                                    (seat_is_late(seat) && self->row != NULL &&
+                                     version_same(self->row->plan_id, plan->plan_id))),
+        .ran = ran,
+        .failed_ms = seat->there ? node->failed_ms : 0,
+    };
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        const struct wanted_stage stage = {.phase = plan->stages[i].phase,
+                                           .opened_ms = plan->stages[i].opened_ms,
+                                           .may_have = stage_may_have(plan, i, &who),
+                                           .has = stage_has(plan, i, &who)};
+        wanted_stage_add(&seen, &stage);
+    }
+    return seen;
+}
+
+void seat_look(struct seats *self, const struct seat *seat)
+{
+    self->plans[seat - self->all] = plan_seen(self, seat);
+}
+
+struct seat *seat_of(const struct seats *self, const struct wanted_plan *plan)
+{
+    return plan == NULL ? NULL : &self->all[plan - self->plans];
+}
+
+/* A view has the times of plans by the wall clock. */
+static uint64_t moment_of(struct reader reader, uint64_t time_ms)
+{
+    return reader.view == NULL ? time_ms : store_wall_ms(reader_meta(reader), time_ms);
+}
+
+bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
+                size_t plan_count, const char *host_id, struct seats *out)
+{
+    *out = (struct seats){.count = plan_count};
+    if (!host_read(reader, host_id, arena, &out->host))
+        return false;
+    out->row = host_artifact(&out->host, artifact);
+    out->is =
+        (struct wanted_host){.has_agent = true, .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
+    if (out->row != NULL) {
+        out->row->offered_ms = moment_of(reader, out->row->offered_ms);
+        out->is.on = host_version_on(out->row);
+        out->is.by_hand_ms = moment_of(reader, out->row->by_hand_ms);
+    }
+    out->all = arena_new(arena, (plan_count + 1) * sizeof *out->all);
+    out->plans = arena_new(arena, (plan_count + 1) * sizeof *out->plans);
+    for (size_t i = 0; i < plan_count; i++) {
+        struct seat *seat = &out->all[i];
+        seat->plan = &plans[i];
+        seat->there = plan_node_read(reader, seat->plan, host_id, arena, &seat->node);
+        seat_look(out, seat);
+    }
+    return true;
+}
+
+enum host_action seats_action(const struct wanted *wanted)
+{
+    return wanted->why == WANTED_TAKEN_BACK ? HOST_REVERT : HOST_ACTIVATE;
+}
+
+bool seats_offered(const struct seats *self, const struct wanted *wanted)
+{
+    const struct host_artifact *row = self->row;
+    const struct wanted_plan *leaves =
+        wanted_decider(self->plans, self->count, self->is.on); /* whose rollback may be repeated */
+    const enum host_action action = seats_action(wanted);
+    return row != NULL && version_same(row->version, wanted->version) &&
+           version_same(row->plan_id, wanted->by->plan_id) && row->action == (uint32_t)action &&
+           row->offered_ms > wanted->by->repeated_ms &&
+           (leaves == NULL || row->offered_ms > leaves->repeated_ms) &&
+           (action == HOST_REVERT ||
+            host_end_of(row, &row->told) == HOST_UNDECIDED); /* else it has left it */
+}

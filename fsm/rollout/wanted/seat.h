@@ -1,0 +1,38 @@
+/* What an artifact's plans have on record of one host: its seat in each of them, as wanted.h wants to see it. For
+ * commands and for views. */
+#pragma once
+
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+struct seat {
+    struct plan *plan;
+    struct plan_node node;
+    bool there;   /* the plan knows the host */
+    bool changed; /* the node's record is to be written */
+};
+
+struct seats {
+    struct host host;
+    struct host_artifact *row; /* NULL: the host has nothing to do with the artifact */
+    struct wanted_host is;
+    struct seat *all;          /* one for each plan, */
+    struct wanted_plan *plans; /* and the plan as it concerns the host */
+    size_t count;
+};
+
+/** @param plans  of the artifact, the newest first
+ * @return false: there is no such host */
+bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
+                size_t plan_count, const char *host_id, struct seats *out);
+/** The seat has changed, or its plan: the host's view of the plan follows. */
+void seat_look(struct seats *self, const struct seat *seat);
+/** @return NULL: of no plan */
+struct seat *seat_of(const struct seats *self, const struct wanted_plan *plan);
+/** It missed a deadline, and there was no retry since. */
+bool seat_is_late(const struct seat *seat);
+/** Has the host this offer already, so that it gets no new one? One that gave up going back stays where it is. */
+bool seats_offered(const struct seats *self, const struct wanted *wanted);
+/** How it is offered. */
+enum host_action seats_action(const struct wanted *wanted);

@@ -1,0 +1,95 @@
+/* What `undo` does, asks and refuses, in words. */
+#include <inttypes.h>
+
+#include "base/clock.h"
+#include "fsm/rollout/wanted/undo.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+const char *undo_actor(const struct undo_plan *plan)
+{
+    return plan->plan->last_actor == NULL ? "system" : plan->plan->last_actor;
+}
+
+static const char *say_move(const struct undo *self, const struct undo_move *move, bool first)
+{
+    const bool one = move->hosts == 1;
+    const char *hosts = arena_printf(self->arena, "%" PRIu64 "%s", move->hosts,
+                                     !first ? ""
+                                     : one  ? " host"
+                                            : " hosts");
+    return version_same(move->from, move->to)
+               ? arena_printf(self->arena, "%s %s on %s", hosts, one ? "stays" : "stay", move->to)
+               : arena_printf(self->arena, "%s %s from %s to %s", hosts, one ? "goes" : "go", move->from,
+                              move->to);
+}
+
+/* "90 hosts go from 3 to 2, 4 stay on 1" */
+static const char *say_moves(const struct undo *self)
+{
+    const char *text = "";
+    for (int staying = 0; staying < 2; staying++)
+        for (const struct undo_move *move = self->moves; move != NULL; move = move->next)
+            if (version_same(move->from, move->to) == (staying == 1))
+                text = arena_printf(self->arena, "%s%s%s", text, text[0] == '\0' ? "" : ", ",
+                                    say_move(self, move, text[0] == '\0'));
+    return text;
+}
+
+const char *undo_effect(const struct undo *self)
+{
+    const uint64_t hosts = undo_hosts_on(self, self->version);
+    const char *text = self->moves == NULL ? "no host runs it" : say_moves(self);
+    uint64_t looked_at = 0, offered = 0;
+    for (const struct undo_move *move = self->moves; move != NULL; move = move->next)
+        looked_at += version_same(move->from, self->version) ? move->hosts : 0;
+    for (uint32_t i = 0; i < self->count; i++)
+        offered += self->all[i].is_meant ? plan_sum(self->all[i].plan, NODE_OFFERED) : 0;
+    if (self->is_cut && looked_at < hosts)
+        text = arena_printf(self->arena, "%" PRIu64 " hosts run it; of the first %" PRIu64 " looked at, %s",
+                            hosts, looked_at, text);
+    else if (self->is_cut)
+        text = arena_printf(self->arena, "%s; not all of the others were looked at", text);
+    return offered == 0 ? text
+                        : arena_printf(self->arena, "%s; %" PRIu64 " more may be installing %s", text,
+                                       offered, self->version);
+}
+
+/* "3 on 5 hosts (plan p3)" */
+static const char *say_choice(const struct undo *self, const struct undo_plan *plan, bool first)
+{
+    const uint64_t hosts = undo_hosts_on(self, plan->version);
+    return arena_printf(self->arena, "%s on %" PRIu64 "%s%s (plan %s)", plan->version, hosts,
+                        !first       ? ""
+                        : hosts == 1 ? " host"
+                                     : " hosts",
+                        hosts > 0 ? ""
+                                  : arena_printf(self->arena, ", and offered to %" PRIu64, plan->offered),
+                        plan->plan->plan_id);
+}
+
+const char *undo_question(const struct undo *self)
+{
+    char when[TIME_TEXT_BYTES];
+    const char *before = "";
+    if (self->is_next) {
+        time_format(undo_taken_back_ms(self->last), when);
+        before = arena_printf(self->arena, "%s took %s back at %.5s UTC on %.10s. ", undo_actor(self->last),
+                              self->last->version, when + 11, when);
+    }
+    if (self->choices[1] != NULL)
+        return arena_printf(self->arena, "%s%s, or %s?", before, say_choice(self, self->choices[1], true),
+                            say_choice(self, self->choices[0], false));
+    return self->is_next ? arena_printf(self->arena, "%sTake back %s as well?", before, self->version) : NULL;
+}
+
+const char *undo_refusal(const struct undo *self, const char *asked)
+{
+    if (self->stays != NULL)
+        return arena_printf(self->arena,
+                            "no host can leave %s: no plan names a version before it that wasn't taken back",
+                            self->stays);
+    for (uint32_t i = 0; i < self->count; i++)
+        if (asked == NULL || version_same(self->all[i].version, asked))
+            return NULL;
+    return arena_printf(self->arena, "no plan has brought %s", asked);
+}

@@ -1,0 +1,166 @@
+#include "fsm/rollout/wanted/wanted.h"
+
+#include <string.h>
+
+#include "base/check.h"
+
+/* The plans of one artifact, and the host that they are asked for. */
+struct question {
+    const struct wanted_plan *plans;
+    size_t plan_count;
+    const struct wanted_host *host;
+};
+
+bool version_same(const char *a, const char *b)
+{
+    return a != NULL && b != NULL && strcmp(a, b) == 0;
+}
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+void wanted_stage_add(struct wanted_plan *self, const struct wanted_stage *stage)
+{
+    CHECK(stage->may_have || !stage->has, "plan %s has a host that no stage may have", self->plan_id);
+    self->may_have |= stage->may_have;
+    if (!stage->has || stage->phase == STAGE_PENDING)
+        return;
+    self->has = true;
+    self->offers |= stage->phase != STAGE_HALTED;
+    self->spoke_ms = later(self->spoke_ms, stage->opened_ms);
+}
+
+/* --- what a plan says to the host --- */
+
+bool wanted_taken_back(const struct wanted_plan *plan)
+{
+    return plan->phase == PLAN_CANCELLED || (plan->phase == PLAN_ROLLED_BACK && !plan->keeps);
+}
+
+static bool concerns(const struct wanted_plan *plan)
+{
+    return plan->has && plan->phase != PLAN_CANCELLED;
+}
+
+static bool offers_now(const struct wanted_plan *plan)
+{
+    return concerns(plan) && plan->offers && !plan->halted &&
+           (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED);
+}
+
+static uint64_t last_word_ms(const struct wanted_plan *plan)
+{
+    return later(plan->retried_ms, plan->spoke_ms);
+}
+
+/* --- what holds for a version --- */
+
+static bool has_run(const struct question *all, const char *version)
+{
+    for (size_t i = 0; i < all->plan_count; i++)
+        if (all->plans[i].ran && version_same(all->plans[i].version, version))
+            return true;
+    return version_same(all->host->on, version);
+}
+
+const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t plan_count,
+                                         const char *version)
+{
+    const struct wanted_plan *by_which_it_ran = NULL, *that_may_have = NULL;
+    for (size_t i = 0; i < plan_count; i++) {
+        const struct wanted_plan *plan = &plans[i];
+        if (!version_same(plan->version, version))
+            continue;
+        if (concerns(plan))
+            return plan;
+        if (plan->ran && by_which_it_ran == NULL)
+            by_which_it_ran = plan;
+        if (plan->may_have && that_may_have == NULL)
+            that_may_have = plan;
+    }
+    return by_which_it_ran != NULL ? by_which_it_ran : that_may_have;
+}
+
+/* It wasn't taken back for this host, which hasn't given it up either. */
+static bool is_usable(const struct question *all, const char *version)
+{
+    const struct wanted_plan *plan = wanted_decider(all->plans, all->plan_count, version);
+    return version != NULL &&
+           (plan == NULL || (!wanted_taken_back(plan) && plan->failed_ms <= plan->retried_ms));
+}
+
+bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host)
+{
+    if (host->on == NULL)
+        return host->by_hand_ms == 0;
+    const struct wanted_plan *plan = wanted_decider(plans, plan_count, host->on);
+    return plan != NULL && wanted_taken_back(plan) && host->by_hand_ms <= plan->repeated_ms;
+}
+
+/* --- the decision --- */
+
+/* Its rollback brings the host to the previous version: one that ran the bad version, or came later. */
+static bool brings_back(const struct question *all, const struct wanted_plan *plan)
+{
+    const bool came_later = all->host->has_agent && all->host->enrolled_ms > plan->ended_ms;
+    return concerns(plan) && wanted_taken_back(plan) && (came_later || has_run(all, plan->version)) &&
+           is_usable(all, plan->previous_version);
+}
+
+/* An artifact's newest plan whose version can't be used says what came before it. */
+static struct wanted before_all(const struct question *all, const struct wanted_plan *waits_for)
+{
+    for (size_t i = 0; i < all->plan_count; i++) {
+        const struct wanted_plan *plan = &all->plans[i];
+        if (!is_usable(all, plan->version) && is_usable(all, plan->previous_version))
+            return (struct wanted){plan->previous_version, plan, waits_for, WANTED_TAKEN_BACK};
+    }
+    return (struct wanted){.waits_for = waits_for,
+                           .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
+}
+
+struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
+                             const struct wanted_host *host, bool all_turns)
+{
+    const struct question all = {plans, plan_count, host};
+    const bool adrift = wanted_adrift(plans, plan_count, host);
+    const struct wanted_plan *waits_for = NULL;
+    struct wanted home = {.by = NULL};
+    uint64_t home_ms = 0; /* what older plans said before counts no more */
+    for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
+        const uint64_t word_ms = last_word_ms(plan);
+        const bool is_on = version_same(host->on, plan->version);
+        if (brings_back(&all, plan) && word_ms >= home_ms) {
+            const bool keeps = host->by_hand_ms > plan->repeated_ms;
+            home = (struct wanted){.version = keeps ? NULL : plan->previous_version,
+                                   .by = plan,
+                                   .why = keeps ? WANTED_BY_HAND : WANTED_TAKEN_BACK};
+            home_ms = plan->ended_ms;
+            continue;
+        }
+        if (!concerns(plan) || wanted_taken_back(plan) || !is_usable(&all, plan->version) ||
+            (!offers_now(plan) && (!is_on || word_ms < home_ms)))
+            continue;
+        if (word_ms < home_ms)
+            break;
+        if (is_on)
+            return (struct wanted){plan->version, plan, waits_for, WANTED_RUNS_IT};
+        if (host->by_hand_ms > later(plan->started_ms, plan->retried_ms) && !adrift)
+            return (struct wanted){NULL, plan, waits_for, WANTED_BY_HAND};
+        if (plan->had_turn || all_turns || (waits_for != NULL && plan->phase == PLAN_COMPLETED))
+            return (struct wanted){plan->version, plan, waits_for, WANTED_OFFERED};
+        if (waits_for == NULL) {
+            waits_for = plan;
+            if (!adrift)
+                return (struct wanted){NULL, plan, waits_for, WANTED_WAITS};
+        }
+    }
+    if (home.by != NULL) {
+        home.waits_for = waits_for;
+        return home;
+    }
+    return adrift ? before_all(&all, waits_for)
+                  : (struct wanted){.waits_for = waits_for, .why = WANTED_NO_PLAN};
+}

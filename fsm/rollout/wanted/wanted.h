@@ -1,0 +1,91 @@
+/* Which version of an artifact a host should run, by which plan, and why.
+ *
+ * A pure function decides it from all plans at once, so it doesn't matter in which order things happened:
+ *   (1) A host runs the version of the newest plan that has opened a stage for it and wasn't taken back.
+ *   (2) After a rollback, hosts return to the plan's previous version, and stay there until an older plan opens
+ *       another stage for them or is retried.
+ *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
+ *       or a rollback.
+ *
+ * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
+#pragma once
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "fsm/rollout/record/plan.h"
+
+/** A plan that has started, as it concerns one host. */
+struct wanted_plan {
+    const char *plan_id, *version;
+    const char *previous_version; /* NULL: it has none */
+    enum plan_phase phase;
+    bool halted;          /* it offers nothing */
+    bool keeps;           /* it was rolled back, and its hosts keep what they run */
+    uint64_t started_ms;  /* its first stage opened */
+    uint64_t retried_ms;  /* 0: never */
+    uint64_t ended_ms;    /* by a rollback or `cancel`; 0: it wasn't */
+    uint64_t repeated_ms; /* the last time that it was taken back */
+
+    /* its stages: wanted_stage_add() */
+    bool may_have;     /* one of them may have the host, opened or not */
+    bool has;          /* an opened one has it */
+    bool offers;       /* one of those wasn't halted */
+    uint64_t spoke_ms; /* when it last opened one that has it */
+
+    /* what the host has made of it */
+    bool had_turn;      /* it was offered the version, or has run it */
+    bool ran;           /* it has run the version, and hasn't given it up since */
+    uint64_t failed_ms; /* it gave it up; 0: it didn't */
+};
+
+struct wanted_stage {
+    enum stage_phase phase;
+    uint64_t opened_ms;
+    bool may_have; /* its target has the host, if its share is left aside */
+    bool has;
+};
+
+struct wanted_host {
+    const char *on; /* the version that it runs, well or not; NULL: none */
+    bool has_agent;
+    uint64_t enrolled_ms;
+    uint64_t by_hand_ms; /* since when it has what somebody gave it on the host itself; 0: it hasn't */
+};
+
+enum wanted_why {
+    WANTED_NO_PLAN,     /* none has anything for it */
+    WANTED_RUNS_IT,     /* what `by` brings */
+    WANTED_OFFERED,     /* by `by` */
+    WANTED_WAITS,       /* for its turn in `waits_for` */
+    WANTED_BY_HAND,     /* somebody has changed it on the host since */
+    WANTED_TAKEN_BACK,  /* `by` took back what it has */
+    WANTED_NO_WAY_BACK, /* what it has was taken back, and nothing is known that came before */
+    WANTED_WHY_COUNT
+};
+
+struct wanted {
+    const char *version; /* NULL: what it has */
+    const struct wanted_plan *by;
+    const struct wanted_plan *waits_for; /* a newer version than `version` waits for the host's turn there */
+    enum wanted_why why;
+};
+
+/** Are both there, and the same? Also for ids of plans. */
+bool version_same(const char *a, const char *b);
+
+void wanted_stage_add(struct wanted_plan *self, const struct wanted_stage *stage);
+
+/** @param plans      those of one artifact, the newest first
+ * @param all_turns  as if the host had had its turn in each plan: what it will run in the end
+ * @return           points into `plans` */
+struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
+                             const struct wanted_host *host, bool all_turns);
+/** Does the host run nothing, or what was taken back; and was that not done by hand since? */
+bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
+/** The plan that decides about a version on this host. NULL: none does. */
+const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t plan_count,
+                                         const char *version);
+/** Was the plan taken back, so that its hosts leave its version? */
+bool wanted_taken_back(const struct wanted_plan *plan);

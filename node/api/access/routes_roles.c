@@ -1,0 +1,51 @@
+/* Roles: who has which, and who asks. Their changes are rows of the table. */
+#include <string.h>
+
+#include "fsm/access/roles.h"
+#include "fsm/person_spellings.h"
+#include "node/api/routes.h"
+#include "node/http/body.h"
+#include "node/http/router.h"
+
+enum error_code whoami_get(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    return view_whoami(view, request->principal, request->credential, out, error);
+}
+
+enum error_code role_list(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    return view_roles(view, request->parsed, out, error);
+}
+
+/** Refuses what the cluster's level can't carry out. A node of an earlier release would stop at a role that it doesn't
+ * know, so that must not reach the log. */
+static enum error_code check_level(struct request *request, struct reader reader,
+                                   const struct role_change *change, struct error *error)
+{
+    const uint32_t level = reader_meta(reader)->level;
+    if (change->role >= ROLE_RESPONDER && level < LEVEL_IDENTITY)
+        return error_set(error, ERROR_CONFLICT,
+                         "the role %s needs level %u, and the cluster is at %u: autonomy ha level",
+                         role_names[change->role], LEVEL_IDENTITY, level);
+    const char *spelling =
+        role_change_respell(reader, &request->decoded, change, strcmp(request->route->method, "PUT") == 0);
+    if (spelling != NULL)
+        return error_set(error, ERROR_CONFLICT,
+                         "write the name as \"%s\": until the cluster is at level %u, a role change applies "
+                         "to one spelling only",
+                         spelling, LEVEL_SPELLINGS);
+    return ERROR_OK;
+}
+
+enum error_code role_check(struct request *request, struct error *error)
+{
+    struct role_change change;
+    struct view *view = NULL;
+    if (proof_check(request, error) != ERROR_OK ||
+        schema_from_json(&role_change_schema, request->json, &request->decoded, &change, error) != ERROR_OK ||
+        service_view(request->service, &view, error) != ERROR_OK)
+        return error->code;
+    const enum error_code code = check_level(request, view_reader(view), &change, error);
+    service_view_close(request->service, view);
+    return code;
+}

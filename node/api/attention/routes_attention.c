@@ -1,0 +1,237 @@
+/* A walk serves each request that came before it began, and later ones while the state stays the same. So however many
+ * consoles ask, each waits for one walk of its own at most, and nothing is done while nobody asks. */
+#include "node/api/attention/routes_attention.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "fsm/attention/attention.h"
+#include "node/flags/local_switches.h"
+#include "node/http/body.h"
+#include "node/http/flow.h"
+#include "node/http/status.h"
+
+#define PAGES_KEPT     4u    /* of artifacts: people search for different things */
+#define BEHIND_MS      2000u /* a state that may be older isn't the cluster's any more */
+#define SWITCHES_BYTES (LOCAL_ACTS_MAX * 1024u * 1024u)
+
+/* Which state a walk has seen, and when. */
+struct stamp {
+    uint64_t generation, index;
+    uint8_t digest[DIGEST_BYTES];
+    struct attention_time time; /* all 0: there was no walk */
+};
+
+struct kept_page {
+    struct stamp stamp;
+    char *question;
+    json_t *json;
+};
+
+struct surveys {
+    uint64_t stale_after_ms;
+    struct stamp stamp;
+    struct attention_survey *survey;
+    struct kept_page pages[PAGES_KEPT];
+    uint32_t next_page;
+};
+
+struct question {
+    uint64_t index; /* what was applied when it came */
+    const struct page *page;
+};
+
+struct surveys *surveys_new(uint64_t stale_after_ms)
+{
+    struct surveys *self = memory_zero(1, sizeof *self);
+    self->stale_after_ms = stale_after_ms;
+    return self;
+}
+
+static void forget_page(struct kept_page *page)
+{
+    free(page->question);
+    json_decref(page->json);
+}
+
+void surveys_free(struct surveys *self)
+{
+    if (self == NULL)
+        return;
+    attention_survey_free(self->survey);
+    for (size_t i = 0; i < PAGES_KEPT; i++)
+        forget_page(&self->pages[i]);
+    free(self);
+}
+
+/* --- is a walk new enough? --- */
+
+static struct stamp stamp_now(struct request *request, struct view *view)
+{
+    const struct store_meta *meta = reader_meta(view_reader(view));
+    const uint64_t wall_ms = service_wall_ms(request->service);
+    struct stamp stamp = {.generation = meta->generation, .index = meta->index};
+    memcpy(stamp.digest, meta->digest, DIGEST_BYTES);
+    stamp.time.now_ms = wall_ms > view_wall_ms(view) ? wall_ms : view_wall_ms(view);
+    stamp.time.holds_until_ms = UINT64_MAX;
+    return stamp;
+}
+
+/* The outcome has what a confirmed read or a long poll has waited for. */
+static bool stamp_serves(const struct stamp *kept, const struct stamp *now, const struct request *request)
+{
+    const struct question *question = request->parsed;
+    if (now->time.now_ms < kept->time.now_ms || now->time.now_ms >= kept->time.holds_until_ms ||
+        kept->generation != now->generation)
+        return false;
+    if (kept->index >= now->index)
+        return memcmp(kept->digest, now->digest, DIGEST_BYTES) == 0;
+    return kept->index >= question->index && kept->index >= request->outcome.index;
+}
+
+static struct question *note_question(struct request *request)
+{
+    struct question *question = arena_new(&request->arena, sizeof *question);
+    struct error ignored = {0}; /* the read says so, if there is still no state by then */
+    struct view *view = NULL;
+    question->index = UINT64_MAX;
+    if (service_view(request->service, &view, &ignored) == ERROR_OK) {
+        question->index = view_index(view);
+        service_view_close(request->service, view);
+    }
+    request->parsed = question;
+    return question;
+}
+
+/* --- what only this node knows --- */
+
+static void see_nodes(struct request *request, const struct service_status *status,
+                      struct attention_cluster *out)
+{
+    for (uint32_t i = 0; i < status->consensus.member_count; i++) {
+        const struct consensus_member *member = &status->consensus.members[i];
+        const bool was_heard = member->heard_ms < status->wall_ms;
+        out->nodes[out->node_count++] = (struct attention_node){
+            .name = status_name(request, status, member->node_id),
+            .votes = member->role == MEMBER_VOTER,
+            .reachable = member->node_id == status->consensus.node_id || member->connected,
+            .away_ms =
+                (was_heard ? status->wall_ms - member->heard_ms : status->started_wall_ms) / 1000 * 1000};
+    }
+}
+
+static bool is_behind(struct request *request, const struct service_status *status)
+{
+    const struct consensus_status *consensus = &status->consensus;
+    const bool lags = consensus->role != CONSENSUS_LEADER && status->replay_lag_ms > BEHIND_MS;
+    return consensus->fetching || consensus->state_lost || lags || !service_caught_up(request->service) ||
+           flow_age_ms(request) > BEHIND_MS;
+}
+
+static struct attention_cluster see_cluster(struct request *request, struct view *view, struct arena *arena)
+{
+    struct service_status *status = arena_new(&request->arena, sizeof *status);
+    struct switch_local *acts = arena_new(arena, LOCAL_ACTS_MAX * sizeof *acts);
+    service_update_status(request->service);
+    service_status(request->service, status);
+    struct attention_cluster cluster = {
+        .name = status->name,
+        .outside = text_given(status->removed)  ? status->removed
+                   : text_given(status->fenced) ? status->fenced
+                                                : NULL,
+        .has_majority = status->consensus.quorum && status->quorum_loss_reason[0] == '\0',
+        .has_leader = status->consensus.leader_id != 0,
+        .takes_changes = status->cluster_write_ready,
+        .lost_ms = status->last_lost_ms > status->last_restored_ms ? status->last_lost_ms : 0,
+        .stale_after_ms = server_surveys(request->server)->stale_after_ms,
+        .is_behind = is_behind(request, status),
+        .is_copy = status->copy,
+        .disk_full = status->consensus.disk_full,
+        .local_acts = acts,
+        .local_act_count =
+            local_switches_holding(server_local_switches(request->server), view_reader(view), arena, acts)};
+    if (time_parse(status->leader_acquired_at, &cluster.leader_ms) != 0)
+        cluster.leader_ms = 0;
+    see_nodes(request, status, &cluster);
+    return cluster;
+}
+
+/* --- the routes --- */
+
+enum error_code attention_check(struct request *request, struct error *error)
+{
+    (void)error;
+    (void)note_question(request);
+    return ERROR_OK;
+}
+
+enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    struct surveys *self = server_surveys(request->server);
+    struct stamp now = stamp_now(request, view);
+    struct arena arena;
+    if (!stamp_serves(&self->stamp, &now, request)) {
+        struct attention_survey *survey = NULL;
+        const enum error_code code = attention_survey_new(view, &now.time, &survey, error);
+        if (code != ERROR_OK)
+            return code;
+        attention_survey_free(self->survey);
+        self->survey = survey;
+        self->stamp = now;
+    }
+    arena_init(&arena, SWITCHES_BYTES);
+    const struct attention_cluster cluster = see_cluster(request, view, &arena);
+    request->answer.index = self->stamp.index;
+    *out = attention_json(self->survey, &cluster, now.time.now_ms);
+    arena_done(&arena);
+    return ERROR_OK;
+}
+
+enum error_code artifact_list_check(struct request *request, struct error *error)
+{
+    const enum error_code code = query_page(request, error);
+    const struct page *page = request->parsed;
+    if (code != ERROR_OK)
+        return code;
+    if (page->find != NULL && strlen(page->find) > NAME_BYTES_MAX)
+        return error_set(error, ERROR_INVALID, "find: longer than %u bytes", NAME_BYTES_MAX);
+    note_question(request)->page = page;
+    return ERROR_OK;
+}
+
+/* Where the answer to this question is kept, or will be. */
+static struct kept_page *page_of(struct surveys *self, const char *question)
+{
+    for (size_t i = 0; i < PAGES_KEPT; i++)
+        if (self->pages[i].question != NULL && strcmp(self->pages[i].question, question) == 0)
+            return &self->pages[i];
+    struct kept_page *page = &self->pages[self->next_page++ % PAGES_KEPT];
+    forget_page(page);
+    *page = (struct kept_page){.question = text_copy(question)};
+    return page;
+}
+
+enum error_code artifact_list(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    const struct question *question = request->parsed;
+    const char *cursor = question->page->cursor == NULL ? "" : question->page->cursor;
+    struct kept_page *kept =
+        page_of(server_surveys(request->server),
+                arena_printf(&request->arena, "%u %zu %s%s", question->page->limit, strlen(cursor), cursor,
+                             question->page->find == NULL ? "" : question->page->find));
+    struct stamp now = stamp_now(request, view);
+    if (!stamp_serves(&kept->stamp, &now, request)) {
+        json_t *json = NULL;
+        const enum error_code code = view_artifacts(view, question->page, &now.time, &json, error);
+        if (code != ERROR_OK)
+            return code;
+        json_decref(kept->json);
+        kept->json = json;
+        kept->stamp = now;
+    }
+    request->answer.index = kept->stamp.index;
+    *out = json_deep_copy(kept->json); /* the answer goes to another thread */
+    return ERROR_OK;
+}

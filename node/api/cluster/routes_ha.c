@@ -1,0 +1,347 @@
+/* The cluster as this node sees it, and the acts on it. The reads never wait for anyone. */
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/schema/schema.h"
+#include "fsm/cluster/leadership.h"
+#include "node/api/answers.h"
+#include "node/api/routes.h"
+#include "node/http/body.h"
+#include "node/http/flow.h"
+#include "node/http/problem.h"
+#include "node/http/router.h"
+#include "node/http/status.h"
+
+static const char *role_of(const struct service_status *node)
+{
+    const struct consensus_status *status = &node->consensus;
+    if (status->role == CONSENSUS_LEADER)
+        return "leader";
+    for (uint32_t i = 0; i < status->member_count; i++)
+        if (status->members[i].node_id == status->node_id && status->members[i].role != MEMBER_VOTER)
+            return status->members[i].role == MEMBER_STANDBY ? "standby" : "spare";
+    return status->role == CONSENSUS_CANDIDATE ? "candidate" : "follower";
+}
+
+/* Voters beside the leader: those that may follow it. While none is known, those beside this node. */
+static json_int_t replica_count(const struct consensus_status *status)
+{
+    uint64_t leader_id = status->leader_id != 0 ? status->leader_id : status->node_id;
+    json_int_t count = 0;
+    for (uint32_t i = 0; i < status->member_count; i++)
+        if (status->members[i].role == MEMBER_VOTER && status->members[i].node_id != leader_id)
+            count++;
+    return count;
+}
+
+/* --- what this node knows: tables of answers --- */
+
+static const char *const lag_names[] = {"ok", "warning", "critical"};
+static const char *const quorum_names[] = {"healthy", "degraded", "lost"};
+static const char *const role_names[] = {"leader", "candidate", "follower", "standby", "spare"};
+
+#define HOLDER(ROW)                                                                                          \
+    ROW(TEXT, "holder_id", status_text(node->leader_name), OR_NULL)                                          \
+    ROW(COUNT, "epoch", status_u64(node->consensus.term), .help = "its raft term")                           \
+    ROW(TIME, "acquired_at", status_text(node->leader_acquired_at), OR_NULL)
+static const struct field holder_fields[] = {HOLDER(DESCRIBED)};
+static const struct schema holder_shape = SHAPE("leader", holder_fields);
+static json_t *holder(const struct service_status *node)
+{
+    json_t *json = json_object();
+    HOLDER(SHOWN)
+    return json;
+}
+
+#define AUTHORITY(ROW)                                                                                       \
+    ROW(YES_NO, "write_ready", json_boolean(node->cluster_write_ready))                                      \
+    ROW(COUNT, "sync_replica_count", json_integer(node->sync_replica_count))
+static const struct field authority_fields[] = {AUTHORITY(DESCRIBED)};
+static const struct schema authority_shape = SHAPE("write authority", authority_fields);
+static json_t *authority(const struct service_status *node)
+{
+    json_t *json = json_object();
+    AUTHORITY(SHOWN)
+    return json;
+}
+
+#define REPLICATION(ROW)                                                                                     \
+    ROW(WORD, "lag_status", status_text(node->lag_status), lag_names, OR_NULL)                               \
+    ROW(COUNT, "max_write_lag_ms", status_u64(node->write_lag_ms), OR_NULL)                                  \
+    ROW(COUNT, "max_replay_lag_ms", status_u64(node->replay_lag_ms), OR_NULL)                                \
+    ROW(COUNT, "replica_count", json_integer(replica_count(&node->consensus)))
+static const struct field replication_fields[] = {REPLICATION(DESCRIBED)};
+static const struct schema replication_shape = SHAPE("replication", replication_fields);
+static json_t *replication(const struct service_status *node)
+{
+    json_t *json = json_object();
+    REPLICATION(SHOWN)
+    return json;
+}
+
+#define MEMBER(ROW)                                                                                          \
+    ROW(TEXT, "name", status_text(status_name(request, node, row->node_id)), OR_NULL)                        \
+    ROW(WORD, "role", json_string(member_role_names[row->role]), member_role_names)                          \
+    ROW(TEXT, "url", status_text(url), OR_NULL)                                                              \
+    ROW(TEXT, "address", status_text(row->address), OR_NULL)                                                 \
+    ROW(YES_NO, "reachable", json_boolean(self || row->connected))                                           \
+    ROW(COUNT, "applied_index",                                                                              \
+        status_u64(self || row->applied_index != 0 ? row->applied_index : UINT64_MAX),                       \
+        .help = "null: this node doesn't know", OR_NULL)                                                     \
+    ROW(YES_NO, "leader", json_boolean(row->node_id == node->consensus.leader_id))                           \
+    ROW(TEXT, "version", status_text(version), OR_NULL)
+static const struct field member_fields[] = {MEMBER(DESCRIBED)};
+static const struct schema member_shape = SHAPE("member", member_fields);
+static const struct field member_page_fields[] = SHAPE_PAGE(member_shape);
+const struct schema ha_member_page_shape = SHAPE("member page", member_page_fields);
+
+static json_t *member(struct request *request, const struct service_status *node,
+                      const struct consensus_member *row)
+{
+    const bool self = row->node_id == node->consensus.node_id;
+    const char *url = "", *version = "";
+    for (uint32_t i = 0; i < node->member_count; i++)
+        if (node->members[i].node_id == row->node_id) {
+            url = node->members[i].url;
+            version = node->members[i].version;
+        }
+    json_t *json = json_object();
+    MEMBER(SHOWN)
+    return json;
+}
+
+static json_t *members(struct request *request, const struct service_status *node)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < node->consensus.member_count; i++)
+        json_array_append_new(list, member(request, node, &node->consensus.members[i]));
+    return list;
+}
+
+#define STATUS(ROW)                                                                                          \
+    ROW(TEXT, "node_id", status_text(node->name), OR_NULL)                                                   \
+    ROW(TEXT, "member_id", json_string(id), .help = "16 hex digits; unlike the name, never used again")      \
+    ROW(WORD, "role", json_string(role_of(node)), role_names)                                                \
+    ROW(YES_NO, "session_lock_held", json_boolean(status_leads(node)))                                       \
+    ROW(YES_NO, "write_ready", json_boolean(node->write_ready))                                              \
+    ROW(TIME, "queried_at", status_time(node->wall_ms))                                                      \
+    ROW(COUNT, "term", status_u64(status->term))                                                             \
+    ROW(COUNT, "commit_index", status_u64(status->commit_index))                                             \
+    ROW(COUNT, "applied_index", status_u64(node->digest_index))                                              \
+    ROW(COUNT, "snapshot_index", status_u64(status->snapshot_index))                                         \
+    ROW(TEXT, "state_digest", json_string(digest), .help = "at applied_index, as hex: equal on every node")  \
+    ROW(TEXT, "cluster_id", status_text(status->cluster_id), OR_NULL)                                        \
+    ROW(COUNT, "generation", status_u64(status->generation),                                                 \
+        .help = "of the cluster: 1, and one more each time a quorum was forced")                             \
+    ROW(TEXT, "founding", status_text(node->founding), OR_NULL,                                              \
+        .help = "the id of a node that is about to make a new cluster; zeros: it is returning to one")       \
+    ROW(TEXT, "fenced", status_text(node->fenced), OR_NULL,                                                  \
+        .help = "why this node takes part in nothing more, until it joins anew")                             \
+    ROW(TEXT, "removed", status_text(node->removed), OR_NULL,                                                \
+        .help = "set when members refuse this node as removed: how it comes back")                           \
+    ROW(TEXT, "copy", status_text(node->copy ? SERVICE_COPY : ""), OR_NULL,                                  \
+        .help = "set for a copy that was made to be looked at: what that means, and what ends it")           \
+    ROW(COUNT, "break_glass", status_u64(node->break_glass),                                                 \
+        .help = "how many took a role for a while, and nobody else has looked at it yet")                    \
+    ROW(YES_NO, "disk_full", json_boolean(status->disk_full), .help = "so that it refuses changes")          \
+    ROW(TIME, "certificate_ends_at", status_time(server_certificate_end_ms(request->server)), OR_NULL,       \
+        .help = "of tls.certificate; without one, of the node's own, which it renews")                       \
+    ROW(STRUCT, "leader", holder(node), holder_shape)                                                        \
+    ROW(STRUCT, "quorum", authority(node), authority_shape)                                                  \
+    ROW(STRUCT, "replication", replication(node), replication_shape)                                         \
+    ROW(LIST, "members", members(request, node), member_shape)
+static const struct field status_fields[] = {STATUS(DESCRIBED)};
+const struct schema ha_status_shape = SHAPE("node status", status_fields);
+
+void ha_status(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    const struct consensus_status *status = &node->consensus;
+    char digest[2 * DIGEST_BYTES + 1], id[17];
+    snprintf(id, sizeof id, "%016" PRIx64, status->node_id);
+    hex_encode(node->digest, DIGEST_BYTES, digest);
+    json_t *json = json_object();
+    STATUS(SHOWN)
+    answer_json(request, 200, json);
+}
+
+#define QUORUM(ROW)                                                                                          \
+    ROW(YES_NO, "write_ready", json_boolean(node->cluster_write_ready), .help = "of the cluster")            \
+    ROW(COUNT, "sync_replica_count", json_integer(node->sync_replica_count))                                 \
+    ROW(WORD, "lag_status", status_text(node->lag_status), lag_names,                                        \
+        .help = "of the best possible successor", OR_NULL)                                                   \
+    ROW(WORD, "quorum_health", status_text(node->quorum_health), quorum_names, OR_NULL)                      \
+    ROW(YES_NO, "write_block_active", json_boolean(!node->cluster_write_ready))                              \
+    ROW(YES_NO, "can_accept_protected_writes", json_boolean(node->cluster_write_ready))                      \
+    ROW(TEXT, "quorum_loss_reason", json_string(node->quorum_loss_reason), .help = "empty: it isn't lost")   \
+    ROW(TEXT, "quorum_warning", json_string(node->quorum_warning),                                           \
+        .help = "why it is degraded; empty: it isn't")                                                       \
+    ROW(TIME, "last_lost_at", status_time(node->last_lost_ms), OR_NULL)                                      \
+    ROW(TIME, "last_restored_at", status_time(node->last_restored_ms), OR_NULL)                              \
+    ROW(COUNT, "detected_loss_count", status_u64(node->detected_loss_count), OR_NULL)                        \
+    ROW(TIME, "queried_at", status_time(node->wall_ms))
+static const struct field quorum_fields[] = {QUORUM(DESCRIBED)};
+const struct schema ha_quorum_shape = SHAPE("quorum", quorum_fields);
+
+void ha_quorum(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    json_t *json = json_object();
+    QUORUM(SHOWN)
+    answer_json(request, 200, json);
+}
+
+/* --- lists --- */
+
+void ha_members(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    const char *outside = node->removed != NULL && node->removed[0] != '\0' ? node->removed : node->fenced;
+    if (outside != NULL && outside[0] != '\0') /* it knows who they were: another node knows who they are */
+        problem_answer(request, 503, "unavailable", "%s", outside);
+    else
+        status_items(request, members(request, node));
+}
+
+/* Leadership history, newest first, as far as this node has applied it. */
+void ha_epochs(struct request *request)
+{
+    struct error error = {0};
+    struct view *view = NULL;
+    json_t *items = NULL;
+    uint64_t limit = 0;
+    if (query_u64(request, "limit", &limit, &error) != ERROR_OK ||
+        service_view(request->service, &view, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    request->answer.index = view_index(view);
+    enum error_code code = view_epochs(view, (uint32_t)limit, &items, &error);
+    service_view_close(request->service, view);
+    if (code != ERROR_OK)
+        problem_error(request, &error);
+    else
+        status_items(request, items);
+}
+
+enum error_code ha_level(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    (void)request;
+    return view_level(view, out, error);
+}
+
+enum error_code ha_migration(struct request *request, struct view *view, json_t **out, struct error *error)
+{
+    (void)request;
+    return view_migration(view, out, error);
+}
+
+/* --- acts --- */
+
+struct failover_body {
+    const char *reason, *target_node;
+    bool rollback;
+};
+#define AT(member) ((uint32_t)offsetof(struct failover_body, member))
+static const struct field failover_fields[] = {
+    {.name = "reason", .type = FIELD_TEXT, .offset = AT(reason), .required = true, .max = REASON_BYTES_MAX},
+    {.name = "target_node",
+     .type = FIELD_NAME,
+     .offset = AT(target_node),
+     .help = "the voter to hand over to; absent: whoever is furthest"},
+    {.name = "rollback", .type = FIELD_BOOL, .offset = AT(rollback)}, /* between nodes only */
+};
+static const struct schema forwarded_schema = SCHEMA("failover", struct failover_body, failover_fields);
+const struct schema failover_schema = {
+    .name = "failover", .bytes = sizeof(struct failover_body), .fields = failover_fields, .field_count = 2};
+
+void ha_failover(struct request *request)
+{
+    if (body_take(request, request->forwarded ? &forwarded_schema : &failover_schema) != NULL)
+        request_act(request, SERVICE_FAILOVER, request->json, flow_act_answer);
+}
+
+static const struct field rehearse_fields[] = {
+    {.name = "reason", .type = FIELD_TEXT, .max = REASON_BYTES_MAX},
+};
+const struct schema rehearse_schema = {
+    .name = "rehearse", .bytes = sizeof(const char *), .fields = rehearse_fields, .field_count = 1};
+
+static const char *const strategy_names[] = {"promote-leader", "manual-reconcile", "resync-node"};
+struct recover_body {
+    uint32_t strategy;
+    const char *reason, *node;
+    bool force;
+};
+#undef AT
+#define AT(name_of_it) ((uint32_t)offsetof(struct recover_body, name_of_it))
+static const struct field recover_fields[] = {
+    {.name = "strategy",
+     .type = FIELD_ENUM,
+     .offset = AT(strategy),
+     .required = true,
+     .names = strategy_names,
+     .names_count = sizeof strategy_names / sizeof strategy_names[0]},
+    {.name = "reason", .type = FIELD_TEXT, .offset = AT(reason), .required = true, .max = REASON_BYTES_MAX},
+    {.name = "node",
+     .type = FIELD_NAME,
+     .offset = AT(node),
+     .help = "of resync-node: a name or 16 hex digits"},
+    {.name = "force", .type = FIELD_BOOL, .offset = AT(force), .help = "though nothing was found"},
+};
+const struct schema recover_schema = SCHEMA("split brain recovery", struct recover_body, recover_fields);
+
+void ha_recover(struct request *request)
+{
+    const struct recover_body *body = body_take(request, request->route->body);
+    if (body == NULL)
+        return;
+    const bool looks_only = strcmp(strategy_names[body->strategy], "manual-reconcile") == 0;
+    request_act(request, looks_only ? SERVICE_RECONCILE : SERVICE_RECOVER, request->json, flow_act_answer);
+}
+
+struct change_body {
+    const char *member, *replacement, *reason;
+    uint32_t role;
+    bool force, dry_run;
+};
+static const char *const changed_roles[] = {"standby", "voter"};
+#undef AT
+#define AT(name_of_it) ((uint32_t)offsetof(struct change_body, name_of_it))
+#define MEMBER_ROW                                                                                           \
+    {                                                                                                        \
+        .name = "member", .type = FIELD_NAME, .offset = AT(member), .required = true                         \
+    }
+#define CHANGE_ROWS                                                                                          \
+    {.name = "reason", .type = FIELD_TEXT, .offset = AT(reason), .required = true, .max = REASON_BYTES_MAX}, \
+        {.name = "force",                                                                                    \
+         .type = FIELD_BOOL,                                                                                 \
+         .offset = AT(force),                                                                                \
+         .help = "also where every voter that is left would be needed while another is out of contact"},     \
+    {                                                                                                        \
+        .name = "dry_run", .type = FIELD_BOOL, .offset = AT(dry_run),                                        \
+        .help = "says what would happen, and changes nothing"                                                \
+    }
+static const struct field role_fields[] = {
+    MEMBER_ROW,
+    {.name = "role",
+     .type = FIELD_ENUM,
+     .offset = AT(role),
+     .required = true,
+     .names = changed_roles,
+     .names_count = 2},
+    CHANGE_ROWS,
+};
+const struct schema role_schema = SCHEMA("role", struct change_body, role_fields);
+static const struct field remove_fields[] = {
+    MEMBER_ROW,
+    CHANGE_ROWS,
+    {.name = "replacement",
+     .type = FIELD_NAME,
+     .offset = AT(replacement),
+     .help = "a member that becomes a voter in its place"},
+};
+const struct schema remove_schema = SCHEMA("removal", struct change_body, remove_fields);

@@ -1,0 +1,152 @@
+/* Between nodes: the authority, addresses, and checkpoints of the state for a node that has fallen behind. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "base/crypto/authority.h"
+#include "node/api/routes.h"
+#include "node/http/body.h"
+#include "node/http/flow.h"
+#include "node/http/problem.h"
+#include "node/http/range.h"
+#include "node/http/router.h"
+#include "node/http/status.h"
+
+struct rejoin_body {
+    const char *cluster_id;
+    uint64_t generation, node_id;
+    const char **urls;
+    size_t url_count;
+};
+#define AT(member) ((uint32_t)offsetof(struct rejoin_body, member))
+static const struct field rejoin_fields[] = {
+    {.name = "cluster_id",
+     .type = FIELD_TEXT,
+     .offset = AT(cluster_id),
+     .required = true,
+     .max = CLUSTER_ID_BYTES - 1},
+    {.name = "generation", .type = FIELD_U64, .offset = AT(generation), .required = true, .min = 1},
+    {.name = "node_id", .type = FIELD_U64, .offset = AT(node_id), .required = true, .min = 1},
+    {.name = "urls",
+     .type = FIELD_TEXTS,
+     .offset = AT(urls),
+     .count_offset = AT(url_count),
+     .required = true,
+     .max = NODES_MAX},
+};
+const struct schema rejoin_schema = SCHEMA("rejoin", struct rejoin_body, rejoin_fields);
+
+struct offer_body {
+    const char *authority;
+};
+static const struct field offer_fields[] = {
+    {.name = "authority",
+     .type = FIELD_TEXT,
+     .offset = offsetof(struct offer_body, authority),
+     .required = true,
+     .max = 16384},
+};
+const struct schema offer_schema = SCHEMA("offer", struct offer_body, offer_fields);
+
+struct renew_body {
+    const char *reason;
+};
+static const struct field renew_fields[] = {
+    {.name = "reason",
+     .type = FIELD_TEXT,
+     .offset = offsetof(struct renew_body, reason),
+     .required = true,
+     .max = REASON_BYTES_MAX},
+};
+const struct schema renew_schema = SCHEMA("renew", struct renew_body, renew_fields);
+
+/* For a member that has missed the last one. */
+void internal_authority(struct request *request)
+{
+    const struct authority *authority = server_authority(request->server);
+    struct bytes pem;
+    if (authority == NULL) {
+        problem_answer(request, 409, "conflict", "this node runs with `security: off`");
+        return;
+    }
+    bytes_init(&pem, 0);
+    authority_write(authority, &pem);
+    answer_json(request, 200, json_pack("{s:s%}", "authority", pem.data, pem.length));
+    bytes_forget(&pem);
+}
+
+/* For a member that finds no others where they were. */
+void internal_addresses(struct request *request)
+{
+    const struct consensus_status *status = &status_take(request)->consensus;
+    json_t *members = json_array();
+    for (uint32_t i = 0; i < status->member_count; i++)
+        if (status->members[i].reached_at[0] != '\0')
+            json_array_append_new(members,
+                                  json_pack("{s:I, s:s}", "node_id", (json_int_t)status->members[i].node_id,
+                                            "address", status->members[i].reached_at));
+    answer_json(request, 200,
+                json_pack("{s:s, s:I, s:o}", "cluster_id", status->cluster_id, "generation",
+                          (json_int_t)status->generation, "members", members));
+}
+
+void internal_checkpoint(struct request *request)
+{
+    request_checkpoint(request, flow_act_answer);
+}
+
+/* --- files, with ranges --- */
+
+static void answer_file(struct request *request, int fd, uint64_t file_bytes)
+{
+    struct range range;
+    bool partial = false;
+    char text[80];
+    const char *wanted = request_header(request, "Range");
+    answer_header(request, "Accept-Ranges", "bytes");
+    if (!range_read(wanted, file_bytes, &range, &partial)) {
+        close(fd);
+        snprintf(text, sizeof(text), "bytes */%" PRIu64, file_bytes);
+        answer_header(request, "Content-Range", text);
+        problem_answer(request, 416, "range_not_satisfiable", "the file has %" PRIu64 " bytes", file_bytes);
+        return;
+    }
+    if (partial) {
+        snprintf(text, sizeof(text), "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, range.first, range.last,
+                 file_bytes);
+        answer_header(request, "Content-Range", text);
+    }
+    uint64_t bytes = file_bytes > 0 ? range.last - range.first + 1 : 0;
+    answer_descriptor(request, partial ? 206 : 200, "application/octet-stream", fd, range.first, bytes);
+}
+
+void internal_checkpoint_file(struct request *request)
+{
+    struct error error = {0};
+    struct bytes path;
+    struct stat about;
+    bytes_init(&path, 0);
+    enum error_code code =
+        service_checkpoint_file(request->service, request_parameter(request, "checkpoint_id"),
+                                request_parameter(request, "file"), &path, &error);
+    char *name = arena_text(&request->arena, code == ERROR_OK ? (const char *)path.data : "", path.length);
+    bytes_done(&path);
+    if (code != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    int fd = open(name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0 || fstat(fd, &about) != 0 || !S_ISREG(about.st_mode)) {
+        if (fd >= 0)
+            close(fd);
+        problem_answer(request, 404, "not_found", "file %s of checkpoint %s is gone",
+                       request_parameter(request, "file"), request_parameter(request, "checkpoint_id"));
+        return;
+    }
+    answer_file(request, fd, (uint64_t)about.st_size);
+}

@@ -1,0 +1,100 @@
+/* Flags as files of the flagd format: GET exports all, POST imports some. */
+#include "base/schema/shape.h"
+#include "fsm/flags/flag.h"
+#include "node/api/routes.h"
+#include "node/flags/definition.h"
+#include "node/http/body.h"
+#include "node/http/flow.h"
+#include "node/http/problem.h"
+
+#define COMPARED_BYTES_MAX (4u * 1024u * 1024u) /* one flag of the state, unpacked */
+
+static const struct field file_fields[] = {
+    {.name = "flags",
+     .type = FIELD_VALUE,
+     .required = true,
+     .help = "by key: state, variants, defaultVariant, targeting, metadata, safe, description, owner, tags"},
+    {.name = "$evaluators", .type = FIELD_VALUE, .help = "rules that several flags name by $ref"},
+    {.name = "metadata", .type = FIELD_VALUE, .help = "of all flags of the file"},
+    {.name = "$schema", .type = FIELD_VALUE, .help = "for editors"},
+    {.name = "reason",
+     .type = FIELD_TEXT,
+     .max = REASON_BYTES_MAX,
+     .help = "needed where a flag is defined anew"},
+};
+const struct schema flag_file_schema = SHAPE("flag file", file_fields);
+
+static const struct field exported_fields[] = {
+    SHAPE_TEXT("$schema"),
+    SHAPE_ANY("flags", .help = "by key"),
+    SHAPE_ANY("$evaluators", .help = "rules that several flags name by $ref", OR_LEFT_OUT),
+};
+const struct schema exported_flags_shape = SHAPE("exported flags", exported_fields);
+
+/* The file becomes what the command takes. */
+enum error_code definitions_check(struct request *request, struct error *error)
+{
+    bool dry_run = false;
+    json_t *flags = NULL;
+    enum error_code code = query_bool(request, "dry_run", &dry_run, error);
+    if (code == ERROR_OK)
+        code = definitions_read(request->json, &flags, error);
+    if (code != ERROR_OK)
+        return code;
+    json_t *reason = json_incref(json_object_get(request->json, "reason"));
+    json_object_clear(request->json);
+    json_object_set_new(request->json, "flags", flags);
+    if (reason != NULL)
+        json_object_set_new(request->json, "reason", reason);
+    if (json_array_size(flags) == 0) { /* nothing to commit: it is answered like a dry run */
+        request->parsed = arena_new(&request->arena, sizeof(struct flags_import));
+        return ERROR_OK;
+    }
+    if (dry_run)
+        request->parsed = flow_command(request, "flags.import", error);
+    return !dry_run || request->parsed != NULL ? ERROR_OK : error->code;
+}
+
+enum error_code definitions_trial(struct request *request, struct view *view, json_t **out,
+                                  struct error *error)
+{
+    const struct flags_import *import = request->parsed;
+    json_t *flags = json_array();
+    for (size_t i = 0; i < import->flag_count; i++) {
+        struct arena arena;
+        uint64_t version;
+        arena_init(&arena, COMPARED_BYTES_MAX);
+        const enum flag_imported what =
+            flag_import_compare(view_reader(view), &import->flags[i], &arena, &version);
+        struct flag_obstacle found = {.code = RESULT_OK};
+        if (what != FLAG_IMPORT_SAME)
+            found = flag_define_obstacle(view_reader(view), &import->flags[i], &arena);
+        if (found.code != RESULT_OK) {
+            problem_answer(request, result_status(found.code), result_name(found.code), "%s", found.why);
+            arena_done(&arena);
+            json_decref(flags);
+            *out = NULL;
+            return ERROR_OK;
+        }
+        json_array_append_new(flags, json_pack("{s:s, s:s, s:I}", "key", import->flags[i].key, "outcome",
+                                               flag_import_names[what], "version", (json_int_t)version));
+        arena_done(&arena);
+    }
+    *out = json_pack("{s:o}", "flags", flags);
+    const enum error_code code = view_result(view, error);
+    if (code != ERROR_OK)
+        json_decref(*out);
+    return code;
+}
+
+enum error_code definitions_export(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
+{
+    json_t *all;
+    (void)request;
+    if (view_flags_all(view, &all, error) != ERROR_OK)
+        return error->code;
+    *out = definitions_file(all);
+    json_decref(all);
+    return ERROR_OK;
+}

@@ -1,0 +1,250 @@
+/* Kill switches that are activated at this node without waiting for the others, and what nodes tell each other of them. */
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/schema/shape.h"
+#include "fsm/flags/kill_switch.h"
+#include "node/api/routes.h"
+#include "node/flags/local_switches.h"
+#include "node/http/access.h"
+#include "node/http/body.h"
+#include "node/http/flow.h"
+#include "node/http/problem.h"
+#include "node/http/status.h"
+#include "node/http/stream.h"
+
+#define SWITCH_ARENA_BYTES (1024u * 1024u)
+
+struct local_activation {
+    const char *name, *reason;
+};
+static const struct field activation_fields[] = {
+    ROW(local_activation, name, FIELD_NAME, .required = true),
+    ROW(local_activation, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+};
+const struct schema local_activation_schema =
+    SCHEMA("local activation request", struct local_activation, activation_fields);
+
+struct told_acts {
+    struct switch_local *acts;
+    size_t act_count;
+};
+static const struct field told_fields[] = {
+    ROW(told_acts, acts, FIELD_LIST, .count_offset = offsetof(struct told_acts, act_count),
+        .schema = &switch_local_schema, .required = true, .min = 1, .max = LOCAL_ACTS_MAX),
+};
+const struct schema told_acts_schema = SCHEMA("local activations", struct told_acts, told_fields);
+
+static const struct field done_fields[] = {
+    SHAPE_TEXT("name"),
+    SHAPE_TEXT("act_id", .help = "under which it will be on record"),
+    SHAPE_TIME("activated_at"),
+};
+const struct schema local_activation_shape = SHAPE("activated here", done_fields);
+static const struct field reach_fields[] = {
+    SHAPE_TEXT("name"),
+    SHAPE_TEXT("node", .help = "that answers"),
+    SHAPE_YES_NO("active", .help = "for whoever asks this node"),
+    SHAPE_COUNT("clients", .help = "that keep a connection to this node, to hear of changed flags"),
+    SHAPE_COUNT("behind", .help = "of them: haven't fetched the latest flags yet"),
+    SHAPE_COUNT("hosts", .help = "whose agents ask this node"),
+    SHAPE_COUNT("hosts_behind", .help = "of them: lack the latest flags"),
+    SHAPE_TEXTS("lagging", .help = "up to ten of those"),
+    SHAPE_TEXTS("heard", .help = "with names=true: all hosts that ask this node"),
+    SHAPE_COUNT("index"),
+};
+const struct schema switch_reach_shape = SHAPE("kill switch reach", reach_fields);
+static const struct field taken_fields[] = {SHAPE_COUNT("taken")};
+const struct schema told_acts_shape = SHAPE("activations taken", taken_fields);
+
+static bool holds_here(struct request *request, struct view *view, const char *name)
+{
+    struct switch_local acts[LOCAL_ACTS_MAX];
+    struct arena arena;
+    bool found = false;
+    arena_init(&arena, SWITCH_ARENA_BYTES);
+    const uint32_t count =
+        local_switches_holding(server_local_switches(request->server), view_reader(view), &arena, acts);
+    for (uint32_t i = 0; i < count; i++)
+        found = found || strcmp(acts[i].name, name) == 0;
+    arena_done(&arena);
+    return found;
+}
+
+struct seen {
+    bool active; /* also when it is only here */
+    uint32_t level;
+    uint64_t reset_asked_ms;
+};
+
+/* @return false: answered */
+static bool read_switch(struct request *request, const char *name, struct seen *seen)
+{
+    struct error error = {0};
+    struct view *view = NULL;
+    struct arena arena;
+    struct kill_switch found = {0};
+    if (service_view(request->service, &view, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return false;
+    }
+    arena_init(&arena, SWITCH_ARENA_BYTES);
+    const bool exists = name_valid(name) && kill_switch_read(view_reader(view), name, &arena, &found);
+    seen->active = found.active || (exists && holds_here(request, view, name));
+    seen->reset_asked_ms = found.reset_asked_ms;
+    seen->level = reader_meta(view_reader(view))->level;
+    arena_done(&arena);
+    request->answer.index = view_index(view);
+    service_view_close(request->service, view);
+    if (!exists)
+        problem_answer(request, 404, "kill_switch_not_found", "there is no kill switch \"%.128s\"", name);
+    return exists;
+}
+
+static void activate(struct request *request)
+{
+    const struct local_activation *given = request->parsed;
+    struct seen seen;
+    struct error error = {0};
+    if (!read_switch(request, given->name, &seen) ||
+        !access_covers(request, "switch.activate", &(struct switch_activate){.name = given->name}))
+        return;
+    if (seen.level < 2) {
+        problem_answer(request, 409, "level_not_reached",
+                       "this cluster is at level %u; a kill switch can be activated without a quorum from "
+                       "level 2 on",
+                       seen.level);
+        return;
+    }
+    const uint64_t now_ms = service_wall_ms(request->service);
+    char act_id[33];
+    random_id(act_id);
+    const struct switch_local act = {.act_id = act_id,
+                                     .name = given->name,
+                                     .reason = given->reason,
+                                     .actor = request->principal,
+                                     /* a slow clock here mustn't put it before a reset that is known */
+                                     .at_ms = now_ms > seen.reset_asked_ms ? now_ms : seen.reset_asked_ms};
+    if (local_switches_add(server_local_switches(request->server), &act, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    stream_hub_walk(server_streams(request->server));
+    service_wake(request->service);
+    json_t *answer = schema_to_json(&switch_local_schema, &act);
+    answer_json(request, 200,
+                json_pack("{s:s, s:s, s:O}", "name", act.name, "act_id", act.act_id, "activated_at",
+                          json_object_get(answer, "at")));
+    json_decref(answer);
+}
+
+void switch_activate_here(struct request *request)
+{
+    request->parsed = body_take(request, &local_activation_schema);
+    if (request->parsed != NULL)
+        request_lane(request, LANE_SCAN, activate);
+}
+
+/* What this state has on record already is no news. */
+static enum error_code take_news(struct request *request, struct error *error)
+{
+    const struct told_acts *told = request->parsed;
+    struct view *view = NULL;
+    enum error_code code = service_view(request->service, &view, error);
+    if (code != ERROR_OK)
+        return code;
+    for (size_t i = 0; code == ERROR_OK && i < told->act_count; i++)
+        if (switch_local_counts(view_reader(view), &told->acts[i]))
+            code = local_switches_add(server_local_switches(request->server), &told->acts[i], error);
+    service_view_close(request->service, view);
+    return code;
+}
+
+static void take_told(struct request *request)
+{
+    const struct told_acts *told = request->parsed;
+    struct error error = {0};
+    if (take_news(request, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    stream_hub_walk(server_streams(request->server));
+    service_wake(request->service);
+    answer_json(request, 200, json_pack("{s:I}", "taken", (json_int_t)told->act_count));
+}
+
+void internal_switches(struct request *request)
+{
+    request->parsed = body_take(request, &told_acts_schema);
+    if (request->parsed != NULL)
+        request_lane(request, LANE_SCAN, take_told);
+}
+
+static void ask_hosts(struct request *request);
+
+/* The loop may know of less than the view had: then the hosts are counted again. */
+static void on_hosts(struct request *request)
+{
+    json_t *answer = request->json, *hosts = request->act_json;
+    if (request->outcome.error != ERROR_OK || hosts == NULL || request->act_status >= 400) {
+        flow_act_answer(request);
+        return;
+    }
+    if (json_integer_value(json_object_get(hosts, "index")) <
+        json_integer_value(json_object_get(answer, "index"))) {
+        json_decref(hosts);
+        request->act_json = NULL;
+        ask_hosts(request);
+        return;
+    }
+    const struct stream_reach reach = stream_hub_reach(server_streams(request->server));
+    json_object_update(answer, hosts);
+    json_object_set_new(answer, "node", json_string(status_take(request)->name));
+    json_object_set_new(answer, "clients", json_integer(reach.clients));
+    json_object_set_new(answer, "behind", json_integer(reach.behind));
+    answer_json(request, 200, json_incref(answer));
+}
+
+static void ask_hosts(struct request *request)
+{
+    json_t *body = json_pack("{s:b}", "names", (int)(request->parsed != NULL));
+    request_act(request, SERVICE_REACH, body, on_hosts);
+    json_decref(body);
+}
+
+void switch_reach(struct request *request)
+{
+    const char *name = request_parameter(request, "name");
+    struct seen seen;
+    struct error error = {0};
+    bool names = false;
+    if (query_bool(request, "names", &names, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    if (!read_switch(request, name, &seen))
+        return;
+    request->parsed = names ? name : NULL;
+    request->json = json_pack("{s:s, s:b, s:I}", "name", name, "active", (int)seen.active, "index",
+                              (json_int_t)request->answer.index);
+    ask_hosts(request);
+}
+
+bool switch_answer_fate(struct request *request)
+{
+    struct error error;
+    struct view *view = NULL;
+    json_t *json = NULL;
+    if (service_view(request->service, &view, &error) != ERROR_OK)
+        return false;
+    const enum error_code code = view_switch(view, request_parameter(request, "name"), &json, &error);
+    service_view_close(request->service, view);
+    const bool done = code == ERROR_OK && !json_is_true(json_object_get(json, "active"));
+    if (done) {
+        json_object_set_new(json, "index", json_integer((json_int_t)request->outcome.index));
+        answer_json(request, 200, json);
+    } else if (code == ERROR_OK) {
+        json_decref(json);
+    }
+    return done;
+}

@@ -1,0 +1,177 @@
+#!/usr/bin/env python3
+"""Flags on the hosts of real agents: programs there get what a node would answer, kill switches arrive, and nothing old turns anything on."""
+import contextlib
+import http.client
+import json
+import os
+import socket
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from edge import Host, edgectl, steady
+from harness import PEOPLE, Cluster, Node, cli, cli_env, main, wait_for
+from network import free_port
+from agent.test_edge_fleet import enrol
+from flags.test_flags import FILE, RESET, define, set_flag
+
+PATH = "/ofrep/v1/evaluate/flags"
+STAFF = {"targetingKey": "u1", "email": "ann@example.com"}
+CONTEXTS: list[dict[str, Any]] = [{}, STAFF, *({"targetingKey": f"user-{i}"} for i in range(20))]
+CAREFUL: dict[str, Any] = {"flags": {**FILE["flags"], "new-checkout": {**FILE["flags"]["new-checkout"], "on_lease_loss": "safe"}},
+                           "$evaluators": FILE["$evaluators"]}
+
+
+class Programs:
+    """Whoever asks the agent of this host."""
+
+    def __init__(self, host: Host, port: int) -> None:
+        self.host, self.port = host, port
+
+    def ask(self, context: dict[str, Any], key: str = "", headers: dict[str, str] | None = None) -> tuple[int, Any, str]:
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=10)
+        connection.request("POST", PATH + (f"/{key}" if key else ""), json.dumps({"context": context}), headers or {})
+        answer = connection.getresponse()
+        text = answer.read()
+        return answer.status, json.loads(text) if text else None, answer.headers.get("ETag", "")
+
+    def value(self, key: str, context: dict[str, Any]) -> Any:
+        try:
+            status, answer, _ = self.ask(context, key)
+        except OSError:
+            return None  # the agent isn't there yet
+        return answer.get("value") if status == 200 else None
+
+    def file(self) -> Any:
+        return json.loads((self.host.state / "flags.json").read_text())
+
+
+@contextlib.contextmanager
+def cluster_and_host(nodes: int, urls: slice = slice(None)) -> Iterator[tuple[Cluster, Programs]]:
+    with Cluster(nodes) as cluster:
+        for person in PEOPLE if cluster.security else ():
+            assert cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status in (200, 201)
+        port = free_port()
+        with Host([node.url for node in cluster.nodes[urls]], flags={"listen": f"127.0.0.1:{port}"}, **enrol(cluster, "web-1")) as host:
+            yield cluster, Programs(host, port)
+
+
+def by_node(node: Node, context: dict[str, Any]) -> Any:
+    return node.ask("POST", PATH, {"context": context}).json()["flags"]
+
+
+def told(answers: list[dict[str, Any]]) -> list[tuple[Any, ...]]:
+    return [(a["key"], a["reason"], a.get("value"), a["metadata"].get("killSwitch"), a["metadata"].get("team")) for a in answers]
+
+
+def assert_alike(cluster: Cluster, programs: Programs) -> None:
+    """For everybody, as soon as the host has the newest file."""
+    for context in CONTEXTS:
+        wanted = told(by_node(cluster.nodes[0], context))
+        wait_for("the host to answer as a node does", lambda c=context, w=wanted: told(programs.ask(c)[1]["flags"]) == w)
+
+
+def test_host_answers_as_a_node_does() -> None:
+    """Targeting, shares, a setting, a kill switch and their ends: the same answers, over TCP and over the agent's socket."""
+    with cluster_and_host(1) as (cluster, programs):
+        define(cluster, FILE)
+        wait_for("flags on the host", lambda: programs.value("greeting", {}) == "hi")
+        assert_alike(cluster, programs)
+        set_flag(cluster, "new-checkout", True)
+        set_flag(cluster, "greeting", "good evening")
+        assert_alike(cluster, programs)
+        env = cli_env(cluster)
+        cli(env, "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors")
+        reached = json.loads(cli(env, "kill-switch", "status", "DISABLE_NEW", "--wait", "30s", "--output", "json").stdout)["nodes"][0]
+        assert (reached["hosts"], reached["hosts_behind"], reached["lagging"]) == (1, 0, []), reached
+        assert programs.value("new-checkout", STAFF) is False, "the host is counted, and doesn't have it"
+        killed = programs.file()["flags"]["new-checkout"]  # what any reader of the format makes of it
+        assert "targeting" not in killed and killed["variants"][killed["defaultVariant"]] is False, killed
+        assert_alike(cluster, programs)
+        assert cluster.client().change("POST", "/v1/kill-switches/DISABLE_NEW/reset", RESET).status == 200
+        assert_alike(cluster, programs)
+
+        status, _, tag = programs.ask(STAFF)
+        assert status == 200 and programs.ask(STAFF, headers={"If-None-Match": tag})[0] == 304
+        assert programs.ask({}, "nope")[0] == 404 and programs.ask({"targetingKey": 1})[0] == 400
+        with socket.socket(socket.AF_UNIX) as local:
+            local.connect(str(programs.host.state / "ctl.sock"))
+            body = json.dumps({"context": STAFF}).encode()
+            head = f"POST {PATH}/greeting HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: {len(body)}\r\n\r\n"
+            local.sendall(head.encode() + body)
+            assert b'"good evening"' in b"".join(iter(lambda: local.recv(65536), b""))
+        assert "flags" in edgectl(programs.host, "doctor")
+
+
+def test_local_kill_switch_reaches_hosts_without_a_quorum() -> None:
+    """Two of three nodes are dead. A switch that is activated at the third one turns flags off on its hosts, and neither an agent that starts
+    anew nor anything but the reset turns them on again."""
+    with cluster_and_host(3, slice(2, 3)) as (cluster, programs):
+        define(cluster, FILE)
+        wait_for("flags on the host", lambda: programs.value("new-checkout", STAFF) is True)
+        for other in cluster.nodes[:2]:
+            other.kill()
+        node = cluster.nodes[2]
+        wait_for("the loss to be noticed", lambda: node.ask("GET", "/v1/flags/greeting").status == 503)
+        assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate-here", {"reason": "errors"}).status == 200
+        wait_for("safe values on the host", lambda: programs.value("new-checkout", STAFF) is False)
+        programs.host.kill()
+        programs.host.start()
+        wait_for("the agent again", lambda: programs.value("new-checkout", STAFF) is False)
+        for other in cluster.nodes[:2]:
+            other.start()
+        cluster.wait_ready()
+        assert steady(lambda: programs.value("new-checkout", STAFF) is False)
+        path = "/v1/kill-switches/DISABLE_NEW"
+        wait_for("the activation on record", lambda: (switch := node.ask("GET", path).json()).get("active") and "local" not in switch)
+        assert cluster.client().change("POST", f"{path}/reset", RESET).status == 200
+        wait_for("the new checkout again", lambda: programs.value("new-checkout", STAFF) is True)
+
+
+def test_same_kill_switch_reaches_hosts_again() -> None:
+    """A switch is activated, reset, and activated once more, when two of three nodes are dead: the host has seen the very same news before."""
+    with cluster_and_host(3, slice(2, 3)) as (cluster, programs):
+        define(cluster, FILE)
+        wait_for("flags on the host", lambda: programs.value("new-checkout", STAFF) is True)
+        path = "/v1/kill-switches/DISABLE_NEW"
+        assert cluster.client().change("POST", f"{path}/activate", {"reason": "errors"}).status == 200
+        wait_for("safe values on the host", lambda: programs.value("new-checkout", STAFF) is False)
+        assert cluster.client().change("POST", f"{path}/reset", RESET).status == 200
+        wait_for("the new checkout again", lambda: programs.value("new-checkout", STAFF) is True)
+        for other in cluster.nodes[:2]:
+            other.kill()
+        node = cluster.nodes[2]
+        wait_for("the loss to be noticed", lambda: node.ask("GET", "/v1/flags/greeting").status == 503)
+        assert node.ask("POST", f"{path}/activate-here", {"reason": "errors"}).status == 200
+        wait_for("safe values on the host again", lambda: programs.value("new-checkout", STAFF) is False)
+
+
+def test_host_that_nobody_reaches_falls_back() -> None:
+    """A host comes back after longer than its lease, and no node answers: the flag that wants it has its safe value, the others hold. With the
+    nodes back everything is as they say."""
+    with cluster_and_host(1) as (cluster, programs):
+        define(cluster, CAREFUL)
+        wait_for("flags on the host", lambda: programs.value("new-checkout", STAFF) is True)
+        set_flag(cluster, "greeting", "good evening")
+        wait_for("the setting", lambda: programs.value("greeting", {}) == "good evening")
+        programs.host.stop()
+        cluster.nodes[0].kill()
+        long_ago = time.time() - 3600
+        os.utime(programs.host.state / "flags.json", (long_ago, long_ago))
+        programs.host.start()
+        wait_for("the safe value", lambda: programs.value("new-checkout", STAFF) is False)
+        assert programs.value("greeting", {}) == "good evening"
+        assert "safe values hold" in edgectl(programs.host, "doctor", code=1)
+        assert programs.file()["flags"]["new-checkout"]["defaultVariant"] == "off"
+        cluster.nodes[0].start()
+        cluster.wait_ready()
+        env = cli_env(cluster)  # the node knows no host yet: it mustn't say that all of them have the switch
+        cli(env, "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors", "--timeout", "30s")
+        cli(env, "kill-switch", "status", "DISABLE_NEW", "--wait", "60s", timeout_s=90)
+        assert programs.value("new-checkout", STAFF) is False and not programs.ask(STAFF, "new-checkout")[1]["metadata"].get("leaseLost")
+        assert cluster.client().change("POST", "/v1/kill-switches/DISABLE_NEW/reset", RESET).status == 200
+        wait_for("its rule again", lambda: programs.value("new-checkout", STAFF) is True)
+
+
+if __name__ == "__main__":
+    main(globals())

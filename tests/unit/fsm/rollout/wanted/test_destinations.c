@@ -1,0 +1,329 @@
+/* Whatever names the destination of a rollback names the version that hosts run afterwards. Views do so at levels 3 and 4,
+ * answers and records from level 4 on. */
+#include "fsm/attention/attention.h"
+#include "fsm/rollout/wanted/destinations.h"
+#include "fsm/trail/record_text.h"
+#include "support/fleet_fixture.h"
+#include "support/preview_fixture.h"
+
+#define ALL    "[{\"stage_id\": \"all\"}]"
+#define MANUAL "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"manual\"}]}]"
+#define THREE  "{\"stage_id\": \"three\", \"target\": {\"nodes\": [\"h0\", \"h1\", \"h2\"]}}"
+
+static bool stores_destinations(const struct fleet *fleet)
+{
+    return fixture_describe(fleet->fixture).level >= LEVEL_DESTINATIONS;
+}
+
+static void roll_out(struct fleet *fleet, const char *plan_id, const char *version, const char *previous,
+                     const char *stages)
+{
+    publish(fleet->fixture, plan_id, version, previous, stages);
+    fleet_prove(fleet);
+}
+
+/* Eight hosts run version 2, by the plan "old". */
+static void start_fleet(struct fleet *fleet, struct fixture *fixture)
+{
+    fleet_start(fleet, fixture);
+    roll_out(fleet, "old", "2", "1", ALL);
+}
+
+/* @return the answer's message */
+static const char *roll_back(struct fleet *fleet, const char *plan_id, const char *more)
+{
+    pass_time(fleet->fixture, 1000);
+    const struct result result = run(fleet->fixture, "rollout.recover",
+                                     "{\"plan_id\": \"%s\", \"reason\": \"r\"" ROLLBACK "%s}", plan_id, more);
+    assert_result(result, RESULT_OK);
+    return fixture_text(fleet->fixture, result, "message");
+}
+
+/* Takes the JSON. */
+static const char *read_member(const struct fleet *fleet, json_t *json, const char *path)
+{
+    const json_t *value = json_at(json, path);
+    char *dump = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
+    assert_non_null(dump);
+    const char *text = fixture_copy(fleet->fixture, json_is_string(value) ? json_string_value(value) : dump);
+    free(dump);
+    json_decref(json);
+    return text;
+}
+
+/* Of the plan "p", as GET shows it. */
+static void assert_shown(const struct fleet *fleet, const char *path, const char *expected)
+{
+    json_t *plan = plan_get(fleet->fixture, "p");
+    struct view *view = view_open(fleet->fixture->fsm);
+    attention_describe_plan(view, view_wall_ms(view), plan);
+    view_close(view);
+    assert_string_equal(read_member(fleet, plan, path), expected);
+}
+
+static void assert_dry_run(const struct fleet *fleet, const char *expected)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    struct view *view = view_open(fleet->fixture->fsm);
+    assert_int_equal(view_preview(view, "rollout_plan", "p", "rollback", &json, &error), ERROR_OK);
+    view_close(view);
+    assert_string_equal(read_member(fleet, json, "message"), expected);
+}
+
+static const struct audit_record *find_newest(const struct fleet *fleet, const char *event_name)
+{
+    const struct fixture_records *records = fixture_records(fleet->fixture, &(struct audit_filter){0});
+    for (uint32_t i = records->count; i > 0; i--)
+        if (strcmp(records->rows[i - 1].event_name, event_name) == 0)
+            return &records->rows[i - 1];
+    fail_msg("there is no record %s", event_name);
+    return NULL;
+}
+
+static void assert_recorded(const struct fleet *fleet, const char *level_3, const char *level_4)
+{
+    assert_string_equal(record_text(find_newest(fleet, "rollout.recovered"), &fleet->fixture->arena),
+                        stores_destinations(fleet) ? level_4 : level_3);
+}
+
+/* Goal: without previous_version hosts go to the older plan's version, and the rollback runs until they are there. */
+static void older_plan_supplies_the_destination(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", NULL, ALL);
+    assert_shown(&fleet, "rollback_to", "2");
+    assert_dry_run(&fleet, "version 2 would be offered to 8 hosts");
+    assert_string_equal(
+        roll_back(&fleet, "p", ""),
+        stores_destinations(&fleet)
+            ? "version 2 is back on 0 of 8 nodes; 8 have not answered yet, 0 wait for the offer, 0 failed"
+            : "the plan names no artifact.previous_version, so version 3 stays on 8 nodes, but for "
+              "hosts that an older plan has another one for");
+    assert_recorded(&fleet, "Plan p was rolled back: r", "Plan p was rolled back to 2: r");
+    assert_shown(&fleet, "revert.state", "running");
+    assert_shown(&fleet, "revert.policy", "revert");
+    assert_shown(&fleet, "condition", "rolling_back");
+    fleet.hosts[5].silent = true;
+    fleet_settle(&fleet);
+    assert_shown(&fleet, "revert.state", "running");
+    assert_shown(
+        &fleet, "revert.message",
+        "version 2 is back on 7 of 8 nodes; 1 have not answered yet, 0 wait for the offer, 0 failed");
+    fleet.hosts[5].silent = false;
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+    assert_shown(&fleet, "revert.converged", "true");
+    assert_shown(&fleet, "text", "was rolled back by oncall@example.com; 8 hosts went back to 2");
+}
+
+/* Goal: a withdrawn previous_version is named nowhere, also while the rollback is stuck. */
+static void withdrawn_version_is_skipped(void **state)
+{
+    struct fleet fleet;
+    struct error error = {0};
+    json_t *stuck = NULL;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", "2", MANUAL);
+    (void)roll_back(&fleet, "old", "");
+    assert_non_null(strstr(preview_run(*state, "rollout.gate.approve",
+                                       "{\"plan_id\": \"p\", \"stage_id\": \"all\", \"reason\": \"r\"}")
+                               .text,
+                           "A rollback would lead to 1."));
+    assert_shown(&fleet, "rollback_to", "1");
+    assert_dry_run(&fleet, "version 1 would be offered to 8 hosts");
+    assert_non_null(strstr(roll_back(&fleet, "p", ""), stores_destinations(&fleet)
+                                                           ? "version 1 is back"
+                                                           : "version 2 is back on 0 of 8 nodes; 8 have"));
+    assert_recorded(&fleet, "Plan p was rolled back to 2: r", "Plan p was rolled back to 1: r");
+    struct view *view = view_open(fleet.fixture->fsm);
+    assert_int_equal(view_stuck(view, 1, view_wall_ms(view) + 3600000, &stuck, &error), ERROR_OK);
+    view_close(view);
+    assert_non_null(strstr(read_member(&fleet, stuck, "stuck_plans"), "going back to version 1: 8 nodes"));
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "1"), 8);
+    assert_shown(&fleet, "revert.version", "1");
+}
+
+/* Goal: hosts of one plan may differ, and then no single version is named.
+ * Method: only three hosts had version 3 before they all got 4. */
+static void hosts_have_different_destinations(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "few", "3", "2", "[" THREE "]");
+    roll_out(&fleet, "p", "4", NULL, ALL);
+    assert_shown(&fleet, "rollback_to", "null");
+    assert_dry_run(&fleet, "the destinations would be: 3 hosts to 3, 5 hosts to 2");
+    (void)roll_back(&fleet, "p", "");
+    assert_recorded(&fleet, "Plan p was rolled back: r",
+                    "Plan p was rolled back (3 hosts to 3, 5 hosts to 2): r");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "3"), 3);
+    assert_int_equal(fleet_on(&fleet, "2"), 5);
+    assert_shown(&fleet, "revert.version", "null");
+    assert_shown(&fleet, "revert.destinations",
+                 "[{\"version\":\"3\",\"hosts\":3},{\"version\":\"2\",\"hosts\":5}]");
+}
+
+/* Goal: the plan still says where its rollback led after hosts have moved on. */
+static void destination_outlives_later_plans(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", NULL, ALL);
+    (void)roll_back(&fleet, "p", "");
+    fleet_settle(&fleet);
+    (void)roll_back(&fleet, "old", "");
+    fleet_settle(&fleet);
+    roll_out(&fleet, "new", "4", "1", ALL);
+    assert_int_equal(fleet_on(&fleet, "4"), 8);
+    assert_shown(&fleet, "revert.version", "2");
+    assert_shown(&fleet, "revert.state", "done");
+}
+
+/* Goal: if previous_version was withdrawn and nothing came before it, hosts stay, and everything says so. */
+static void hosts_without_a_destination_stay(void **state)
+{
+    struct fleet fleet;
+    fleet_start(&fleet, *state);
+    roll_out(&fleet, "old", "2", NULL, ALL);
+    roll_out(&fleet, "p", "3", "2", ALL);
+    (void)roll_back(&fleet, "old", "");
+    assert_shown(&fleet, "rollback_to", "null");
+    assert_dry_run(&fleet, "version 3 would stay on 8 hosts: there is no version to go back to, or another "
+                           "plan has the same one");
+    (void)roll_back(&fleet, "p", "");
+    assert_recorded(&fleet, "Plan p was rolled back to 2: r",
+                    "Plan p was rolled back (8 hosts left on 3): r");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "3"), 8);
+    assert_shown(&fleet, "revert.version", "null");
+    assert_shown(&fleet, "revert.state", "done");
+    assert_shown(&fleet, "revert.converged", "false");
+}
+
+/* Goal: a host that installs a cancelled plan's version late keeps the revert running, so that a watch waits for it. */
+static void cancelled_plan_shows_its_revert(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    publish(*state, "p", "3", NULL, MANUAL);
+    tick(*state);
+    assert_true(fleet_sync(&fleet, &fleet.hosts[0])); /* it installs, and hasn't reported yet */
+    act(*state, "p", "rollout.cancel", "");
+    assert_true(fleet_sync(&fleet, &fleet.hosts[0]));
+    assert_shown(&fleet, "revert.state", "running");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+    assert_shown(&fleet, "revert.converged", "true");
+}
+
+/* Goal: a monitor's rollback has "failed" only if no host can go back. */
+static void monitor_rolls_back_to_an_older_plan(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", NULL, MANUAL ", \"monitor\": {}");
+    assert_result(run(*state, "monitor.start",
+                      "{\"plan_id\": \"p\", \"stage_id\": \"all\", \"settings\": {\"interval_ms\": 1000, "
+                      "\"fast_interval_ms\": 1000, \"error_rate_bps\": 2000, \"watch_ms\": 3600000}}"),
+                  RESULT_OK);
+    for (unsigned number = 1; strcmp(phase_of(*state, "p"), "active") == 0; number++) {
+        pass_time(*state, 1000);
+        assert_result(run(*state, "monitor.check",
+                          "{\"plan_id\": \"p\", \"watch\": 1, \"number\": %u, \"sums\": {\"hosts\": 8, "
+                          "\"errors\": 500, "
+                          "\"requests\": 1000}}",
+                          number),
+                      RESULT_OK);
+    }
+    assert_string_equal(audit_field(find_newest(&fleet, "monitor.decision"), "status"),
+                        stores_destinations(&fleet) ? "executed" : "failed");
+    if (stores_destinations(&fleet))
+        assert_string_equal(audit_field(find_newest(&fleet, "rollout.recovered"), "previous_version"), "2");
+    assert_shown(&fleet, "revert.state", "running");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+}
+
+/* Goal: a plan without previous_version has a real wave: it keeps its pace, and doesn't wait for a host without an agent. */
+static void wave_needs_no_previous_version(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", NULL, "[" THREE ", {\"stage_id\": \"all\"}]");
+    assert_result(report(*state, "no-agent", "activated"), RESULT_OK);
+    fleet.hosts[0].silent = true;
+    (void)roll_back(&fleet, "p", ", \"pace\": \"staged\"");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 2);
+    fleet.hosts[0].silent = false;
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+    assert_shown(&fleet, "revert.state", "done");
+    assert_shown(&fleet, "revert.failed", "1");
+}
+
+/* Goal: the work is bounded, and hosts beyond the budget are reported instead of guessed. */
+static void budget_limits_the_hosts_checked(void **state)
+{
+    struct fixture *fixture = *state;
+    struct fleet fleet;
+    struct plan plan;
+    start_fleet(&fleet, fixture);
+    roll_out(&fleet, "p", "3", NULL, ALL);
+    struct view *view = view_open(fixture->fsm);
+    assert_true(plan_read(view_reader(view), "p", &fixture->arena, &plan));
+    const struct destinations where =
+        destinations_find(view_reader(view), &plan, DESTINATIONS_IF_NOW, 3, &fixture->arena);
+    view_close(view);
+    assert_string_equal(destinations_detail(&where, &plan, &fixture->arena),
+                        "3 hosts to 2, 5 more not checked");
+}
+
+static void failed_revert_is_no_success(void **state)
+{
+    struct fleet fleet;
+    start_fleet(&fleet, *state);
+    roll_out(&fleet, "p", "3", "2", ALL);
+    fleet.broken = "2";
+    roll_back(&fleet, "p", "");
+    fleet_prove(&fleet);
+    assert_shown(&fleet, "revert.failed", "8");
+    assert_int_equal(find_newest(&fleet, "rollout.node.reverted")->outcome,
+                     stores_destinations(&fleet) ? AUDIT_FAILURE : AUDIT_SUCCESS);
+}
+
+static int set_up_level_3(void **state)
+{
+    fixture_set_up(state);
+    fixture_found(*state, LEVEL_WANTED);
+    return 0;
+}
+
+static int set_up_level_4(void **state)
+{
+    fixture_set_up(state);
+    fixture_found(*state, LEVEL_DESTINATIONS);
+    return 0;
+}
+
+#define AT_LEVEL(level, name)                                                                                \
+    {                                                                                                        \
+#name " at level " #level, name, set_up_level_##level, plan_tear_down, NULL                          \
+    }
+#define AT_BOTH(name) AT_LEVEL(3, name), AT_LEVEL(4, name)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        AT_BOTH(older_plan_supplies_the_destination), AT_BOTH(withdrawn_version_is_skipped),
+        AT_BOTH(hosts_have_different_destinations),   AT_BOTH(destination_outlives_later_plans),
+        AT_BOTH(hosts_without_a_destination_stay),    AT_BOTH(cancelled_plan_shows_its_revert),
+        AT_BOTH(monitor_rolls_back_to_an_older_plan), AT_LEVEL(4, wave_needs_no_previous_version),
+        AT_LEVEL(4, budget_limits_the_hosts_checked), AT_BOTH(failed_revert_is_no_success),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

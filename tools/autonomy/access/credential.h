@@ -1,0 +1,12 @@
+/* Tokens and certificates, as several commands handle them. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+/** Makes a token and puts its digest on record. @param out  it, when the record is there */
+enum cli_exit credential_issue(struct cli *cli, const char *who, const char *reason, char *out,
+                               size_t out_bytes);
+/** @param id  or a name: all that are his */
+enum cli_exit credential_revoke(struct cli *cli, const char *id, const char *reason, struct json_t **answer);
+/** One line on stderr, if a node has said that the token of this command ends soon. */
+void credential_warn(const struct cli *cli);

@@ -1,0 +1,443 @@
+/* `autonomy login`, `autonomy logout`: who you are to the cluster, kept for the commands to come. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <termios.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "base/crypto/authority.h"
+#include "base/crypto/credential_id.h"
+#include "base/crypto/jwt.h"
+#include "base/disk/file.h"
+#include "base/hash.h"
+#include "base/net/http_call.h"
+#include "tools/autonomy/access/access_commands.h"
+#include "tools/autonomy/access/credential.h"
+#include "tools/autonomy/access/login_sso.h"
+#include "tools/autonomy/cli/config.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/progress.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/user_identity.h"
+
+#define TOKEN_BYTES_MAX 512u
+#define CLOCKS_APART_S  3600 /* less is no reason: a certificate holds from a day before it was made */
+#define CONNECT_MS      10000u
+
+const struct flag with_sign_on[] = {
+    {.name = "sso", .type = FLAG_SWITCH, .help = "sign in at the cluster's issuer, in your browser"},
+    {.name = "device",
+     .type = FLAG_SWITCH,
+     .help =
+         "like --sso, with a code for a browser on any device; the default over SSH or without a display"},
+    {.name = "issuer", .type = FLAG_WORD, .value = "NAME", .help = "for --sso, if the cluster has several"},
+    {.name = "callback-port",
+     .type = FLAG_NUMBER,
+     .value = "PORT",
+     .help = "for --sso: where on 127.0.0.1 the browser returns, if the issuer insists on one port"},
+    {.name = "jwt-file", .type = FLAG_PATH, .value = "FILE", .help = "a job's JWT; else AUTONOMY_JWT"},
+    {0}};
+
+/* --- the cluster's authority --- */
+
+struct look {
+    CURL *curl;
+    struct bytes pem; /* none: whom this system believes */
+    char pin[AUTHORITY_PIN_BYTES];
+    bool believed; /* by this system, before anybody was asked */
+    bool reached;
+    struct bytes hosts; /* in its certificate */
+    struct error error;
+};
+
+/** After the handshake, and before anything is sent. */
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
+static int on_reached(void *context, char *remote, char *local, int remote_port, int local_port)
+{
+    struct look *look = context;
+    (void)remote, (void)local, (void)remote_port, (void)local_port;
+    look->reached = true;
+    if (look->believed)
+        return CURL_PREREQFUNC_ABORT;
+    (void)!http_call_authority(look->curl, &look->pem, look->pin, &look->error);
+    http_call_hosts(look->curl, &look->hosts);
+    return CURL_PREREQFUNC_ABORT;
+}
+
+/** @param believed  only if this system believes the other end already */
+static CURLcode reach(const char *url, bool believed, struct look *look, char why[CURL_ERROR_SIZE])
+{
+    look->believed = believed;
+    look->curl = http_call_prepare(NULL, &(struct http_call){.url = url,
+                                                             .protocols = "https",
+                                                             .trust = believed ? TRUST_HOST : TRUST_KEY,
+                                                             .check = on_reached,
+                                                             .check_context = look,
+                                                             .proxy = true,
+                                                             .connect_ms = CONNECT_MS,
+                                                             .fault = why});
+    const CURLcode code = curl_easy_perform(look->curl);
+    curl_easy_cleanup(look->curl);
+    return code;
+}
+
+/** @param pinned  somebody knows the right authority: this system's word doesn't count */
+static enum error_code fetch_authority(const char *url, bool pinned, struct look *look)
+{
+    char why[CURL_ERROR_SIZE] = "";
+    CURLcode code = pinned ? CURLE_PEER_FAILED_VERIFICATION : reach(url, true, look, why);
+    if (!look->reached && code == CURLE_PEER_FAILED_VERIFICATION)
+        code = reach(url, false, look, why);
+    if (look->reached && look->error.code != ERROR_OK)
+        return error_set(
+            &look->error, ERROR_DENIED,
+            "this system doesn't believe the certificate of %s: name the file with its authority in "
+            "AUTONOMY_CA_FILE",
+            url);
+    if (look->reached)
+        return ERROR_OK;
+    return error_set(&look->error, ERROR_UNAVAILABLE, "%s: %s", url, why[0] ? why : curl_easy_strerror(code));
+}
+
+/** Somebody has to say that it is the right one: by its pin, or by looking at it. */
+static enum cli_exit believe(struct cli *cli, const char *url, const char *pin, const struct look *look)
+{
+    if (look->believed)
+        return CLI_DONE;
+    if (pin && strcmp(pin, look->pin) == 0)
+        return CLI_DONE;
+    if (pin)
+        return cli_fail(
+            cli, CLI_DENIED,
+            "the authority of %s isn't the one with this pin, but %s: this is another cluster, or "
+            "somebody in between",
+            url, look->pin);
+    if (!isatty(STDIN_FILENO) && !isatty(STDERR_FILENO))
+        return cli_fail(cli, CLI_USAGE,
+                        "--pin is required where nobody can be asked; autonomyd pin, on a node, shows it");
+    return confirm(cli,
+                   arena_printf(&cli->arena,
+                                "lets you trust %s, whose authority has the pin\n  %s\nautonomyd pin, on a "
+                                "node, shows the right one",
+                                url, look->pin),
+                   "yes");
+}
+
+/** Asks for the node's health, which needs no token. @param authority  PEM, believed as later commands believe it; NULL: anybody
+ * is, since the answer only words a message @param date  gets the node's time, or -1 */
+static CURLcode ask_health(struct cli *cli, const char *url, const struct span *authority, time_t *date)
+{
+    struct http_call call = {
+        .url = arena_printf(&cli->arena, "%s/v1/health", url), .proxy = true, .timeout_ms = CONNECT_MS};
+    struct curl_header *header = NULL;
+    char path[32];
+    const int file =
+        authority ? memfd_create("authority", MFD_CLOEXEC) : -1; /* libcurl with GnuTLS wants a file */
+    snprintf(path, sizeof path, "/proc/self/fd/%d", file);
+    call.trust = authority ? TRUST_HOST : TRUST_ANYBODY;
+    call.ca_file = authority ? path : NULL;
+    CURL *curl = http_call_prepare(NULL, &call);
+    const CURLcode code = authority && (file < 0 || !file_write(file, authority->data, authority->bytes))
+                              ? CURLE_WRITE_ERROR
+                              : curl_easy_perform(curl);
+    *date = curl_easy_header(curl, "Date", 0, CURLH_HEADER, -1, &header) == CURLHE_OK
+                ? curl_getdate(header->value, NULL)
+                : -1;
+    curl_easy_cleanup(curl);
+    if (file >= 0)
+        close(file);
+    return code;
+}
+
+/** A pin says nothing of dates and names. Later commands look at both, so a login that didn't would be of no use. */
+static enum cli_exit check_as_later(struct cli *cli, const char *url, const struct look *look)
+{
+    const struct span authority = bytes_span(&look->pem);
+    char apart[DURATION_TEXT_BYTES];
+    time_t date;
+    if (look->believed || ask_health(cli, url, &authority, &date) != CURLE_PEER_FAILED_VERIFICATION)
+        return CLI_DONE; /* another fault comes again with the token's request, which tells it */
+    (void)ask_health(cli, url, NULL, &date);
+    const time_t ahead_s = date < 0 ? 0 : time(NULL) - date;
+    const char *clocks =
+        llabs(ahead_s) < CLOCKS_APART_S
+            ? ""
+            : arena_printf(
+                  &cli->arena, "this machine's clock is %s %s the node's, so set the one that is wrong; and ",
+                  duration_about((uint64_t)llabs(ahead_s), apart), ahead_s > 0 ? "ahead of" : "behind");
+    return cli_fail(
+        cli, CLI_DENIED,
+        "%s has the right authority, but its certificate isn't valid here, so nothing was kept: %sthe URL's "
+        "host must be one of: %s",
+        url, clocks,
+        printable(cli, arena_text(&cli->arena, (const char *)look->hosts.data, look->hosts.length)));
+}
+
+/** From a file that is named, or from the node, if somebody knows it. */
+static enum cli_exit find_authority(struct cli *cli, const char *url, struct look *look)
+{
+    struct error error = {0};
+    const char *path = cli_from_environment("AUTONOMY_CA_FILE");
+    bytes_init(&look->pem, 0);
+    bytes_init(&look->hosts, 0);
+    if (path)
+        return file_read(path, &look->pem, &error) == ERROR_OK
+                   ? CLI_DONE
+                   : cli_fail(cli, CLI_USAGE, "%s", error.message);
+    const char *pin = cli_value(cli, "pin") ? cli_value(cli, "pin") : user_identity_pin();
+    if (fetch_authority(url, pin != NULL, look) != ERROR_OK)
+        return cli_fail(cli, look->reached ? CLI_DENIED : CLI_UNREACHABLE, "%s", look->error.message);
+    const enum cli_exit exit = believe(cli, url, pin, look);
+    return exit == CLI_DONE ? check_as_later(cli, url, look) : exit;
+}
+
+/* --- the token --- */
+
+/** From a file, the environment, a pipe, or typed in without being shown. */
+static enum cli_exit read_token(struct cli *cli, char out[TOKEN_BYTES_MAX])
+{
+    const char *path = cli_value(cli, "token-file"), *given = cli_from_environment("AUTONOMY_TOKEN");
+    struct termios before, silent;
+    FILE *file = path ? fopen(path, "re") : stdin;
+    if (!path && given) {
+        snprintf(out, TOKEN_BYTES_MAX, "%s", given);
+        return CLI_DONE;
+    }
+    if (!file)
+        return cli_fail(cli, CLI_USAGE, "%s can't be read", path);
+    user_identity_warn(path, cli->err);
+    const bool typed = !path && isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &before) == 0;
+    if (typed) {
+        interrupt_catch(); /* the terminal has to show again what is typed */
+        fputs("token: ", cli->err);
+        silent = before;
+        silent.c_lflag &= ~(tcflag_t)ECHO;
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+    }
+    const bool read = fgets(out, TOKEN_BYTES_MAX, file) != NULL;
+    if (typed) {
+        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+        fputc('\n', cli->err);
+        if (interrupt_release())
+            return CLI_INTERRUPTED;
+    }
+    if (path)
+        (void)fclose(file);
+    out[read ? strcspn(out, "\r\n") : 0] = '\0';
+    return out[0] ? CLI_DONE
+                  : cli_fail(cli, CLI_USAGE, "no token was given: paste the one that was issued for you");
+}
+
+/* --- logging in --- */
+
+/** With an admin's token that soon ends: gets one that stays, for whoever uses it. */
+static enum cli_exit take_own(struct cli *cli, const json_t *who, const char **owner,
+                              char token[TOKEN_BYTES_MAX])
+{
+    const char *name = cli_value(cli, "operator");
+    json_t *answer = NULL;
+    if (strncmp(*owner, PRINCIPAL_ROOT, strlen(PRINCIPAL_ROOT)) != 0 || !name)
+        return CLI_DONE;
+    enum cli_exit exit = credential_issue(cli, name, "autonomy login", token, TOKEN_BYTES_MAX);
+    if (exit == CLI_DONE &&
+        !json_is_true(json_object_get(who, "enforced"))) { /* somebody has to be the first */
+        random_id(cli->client->request_id);
+        json_t *body = json_pack("{s:s}", "reason", "the first admin");
+        exit = cli_call(cli, "PUT", arena_printf(&cli->arena, "/v1/roles/%s/admin", cli_escape(cli, name)),
+                        body, &answer);
+        json_decref(body);
+        json_decref(answer);
+    }
+    *owner = name;
+    return exit;
+}
+
+static enum cli_exit save(struct cli *cli, const char *url, const char *owner, const char *token,
+                          struct span authority)
+{
+    struct error error = {0};
+    if (user_identity_keep_authority(&cli->arena, authority, &error) != ERROR_OK ||
+        user_identity_save(&cli->arena, owner, token, &error) != ERROR_OK ||
+        config_url_save(&cli->arena, url, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_FAILED, "%s", error.message);
+    return CLI_DONE;
+}
+
+/** "You are ann@example.com until 21:14: operator (okta:sre)" */
+static void print_session(struct cli *cli, const json_t *who)
+{
+    const json_t *grants = json_object_get(who, "grants");
+    char until[16] = "?";
+    uint64_t end_ms = 0;
+    struct tm local;
+    if (time_parse(member_text(cli, who, "expires_at"), &end_ms) == 0 &&
+        localtime_r(&(time_t){(time_t)(end_ms / 1000)}, &local))
+        (void)strftime(until, sizeof until, "%H:%M", &local);
+    fprintf(cli->out, "You are %s until %s", printable(cli, member_text(cli, who, "principal")), until);
+    for (size_t i = 0; i < json_array_size(grants); i++) {
+        const char *grant = json_string_value(json_array_get(grants, i));
+        fprintf(cli->out, "%s%s", i == 0 ? ": " : ", ", printable(cli, grant ? grant : "?"));
+    }
+    fputc('\n', cli->out);
+    if (cli_from_environment("AUTONOMY_TOKEN"))
+        fputs("autonomy: warning: AUTONOMY_TOKEN is set, and later commands use it instead of this login\n",
+              cli->err);
+}
+
+/** Finds out who that is. Nothing is kept before it is good: there may be an earlier login. */
+static enum cli_exit take_office(struct cli *cli, const char *url, char token[TOKEN_BYTES_MAX],
+                                 const struct look *look, bool session)
+{
+    json_t *who = NULL;
+    snprintf(token, TOKEN_BYTES_MAX, "%s", user_identity_token());
+    user_identity_take(&cli->arena, arena_printf(&cli->arena, "%s %s", token, look->pin),
+                       cli_from_environment("AUTONOMY_CA_FILE"));
+    cli->url = url;
+    enum cli_exit exit = cli_call(cli, "GET", "/v1/whoami?consistency=stale", NULL, &who);
+    const char *owner = json_string_value(json_object_get(who, "principal"));
+    if (exit == CLI_DONE && owner)
+        exit = take_own(cli, who, &owner, token);
+    if (exit == CLI_DONE && owner)
+        exit = save(cli, url, owner, token, bytes_span(&look->pem));
+    if (exit == CLI_DONE && owner && session)
+        print_session(cli, who);
+    else if (exit == CLI_DONE && owner)
+        fprintf(cli->out, "You are %s at %s.\n", printable(cli, owner), url);
+    json_decref(who);
+    return exit;
+}
+
+/* --- a session --- */
+
+enum way { BY_TOKEN, BY_JWT, BY_SIGN_ON };
+
+static enum cli_exit choose_way(struct cli *cli, enum way *out)
+{
+    const bool sign_on = cli_on(cli, "sso") || cli_on(cli, "device"),
+               jwt = cli_value(cli, "jwt-file") != NULL,
+               token = cli_value(cli, "token-file") || cli_typed(cli, "operator") || cli_typed(cli, "for");
+    if (sign_on + jwt + token > 1)
+        return cli_fail(cli, CLI_USAGE,
+                        "choose one way to log in: --sso or --device, --jwt-file, or a token (--token-file, "
+                        "--operator, --for)");
+    if (!sign_on && (cli_value(cli, "issuer") || cli_value(cli, "callback-port")))
+        return cli_fail(cli, CLI_USAGE, "--issuer and --callback-port need --sso");
+    if (cli_number(cli, "callback-port") > UINT16_MAX)
+        return cli_fail(cli, CLI_USAGE, "--callback-port is at most %u", UINT16_MAX);
+    *out = sign_on ? BY_SIGN_ON : jwt || (!token && cli_from_environment("AUTONOMY_JWT")) ? BY_JWT : BY_TOKEN;
+    return CLI_DONE;
+}
+
+/** @param body  a new reference: that of POST /v1/login */
+static enum cli_exit read_jwt(struct cli *cli, json_t **body)
+{
+    const char *path = cli_value(cli, "jwt-file");
+    struct error error = {0};
+    struct bytes text;
+    json_t *claims = NULL;
+    char *rest = NULL;
+    bytes_init(&text, 0);
+    if (!path)
+        bytes_append_text(&text, cli_from_environment("AUTONOMY_JWT"));
+    else if (file_read(path, &text, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    bytes_append(&text, "", 1);
+    const char *jwt = strtok_r((char *)text.data, " \t\r\n", &rest);
+    if (jwt_peek(jwt ? jwt : "", &claims, &error) == ERROR_OK)
+        *body = json_pack("{s:s}", "jwt", jwt);
+    json_decref(claims);
+    bytes_forget(&text);
+    return *body ? CLI_DONE
+                 : cli_fail(cli, CLI_USAGE, "%s doesn't hold a signed JWT", path ? path : "AUTONOMY_JWT");
+}
+
+/** Trades a JWT for a token, which is in use afterwards. @param body  NULL in it: a person signs in first */
+static enum cli_exit begin_session(struct cli *cli, const char *url, const struct look *look, json_t **body)
+{
+    json_t *answer = NULL;
+    user_identity_trust(cli_from_environment("AUTONOMY_CA_FILE"), look->pin);
+    cli->url = url;
+    struct cluster_client *client = cli_client(cli);
+    if (!client)
+        return CLI_USAGE;
+    client->url_count = 1; /* the JWT goes to no fallback, which may be plain HTTP or another cluster */
+    client->member_sync = false;
+    enum cli_exit exit = *body ? CLI_DONE : sso_sign_in(cli, body);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", "/v1/login", *body, &answer);
+    if (exit == CLI_DONE)
+        user_identity_take(&cli->arena, json_string_value(json_object_get(answer, "token")), NULL);
+    json_decref(answer);
+    if (exit == CLI_DONE && !user_identity_token())
+        return cli_fail(cli, CLI_FAILED, "%s answered without a token; is an autonomyd listening there?",
+                        url);
+    return exit;
+}
+
+/* --- the commands --- */
+
+enum cli_exit run_login(struct cli *cli)
+{
+    struct look look = {0};
+    char token[TOKEN_BYTES_MAX] = "";
+    enum way way = BY_TOKEN;
+    json_t *body = NULL;
+    enum cli_exit exit = choose_way(cli, &way);
+    if (exit == CLI_DONE && way == BY_TOKEN)
+        exit = read_token(cli, token);
+    if (exit != CLI_DONE)
+        return exit;
+    user_identity_take(&cli->arena, token, NULL);
+    const char *url =
+        cli->positional_count > 0 ? args_fold_word(&cli->arena, cli->positional[0]) : user_identity_url();
+    if (!url || strncmp(url, "https://", 8) != 0)
+        return cli_fail(cli, CLI_USAGE, "%s",
+                        url ? "a cluster to log in to has a URL that begins with https://"
+                            : "the URL of a node is required: autonomy login URL");
+    exit = config_check_home(cli);
+    if (exit == CLI_DONE && way == BY_JWT)
+        exit = read_jwt(cli, &body);
+    if (exit == CLI_DONE)
+        exit = find_authority(cli, url, &look);
+    if (exit == CLI_DONE && way != BY_TOKEN)
+        exit = begin_session(cli, url, &look, &body);
+    if (exit == CLI_DONE)
+        exit = take_office(cli, url, token, &look, way != BY_TOKEN);
+    json_decref(body);
+    explicit_bzero(token, sizeof token);
+    bytes_done(&look.pem);
+    bytes_done(&look.hosts);
+    return exit;
+}
+
+enum cli_exit run_logout(struct cli *cli)
+{
+    struct error error = {0};
+    json_t *answer = NULL;
+    uint8_t digest[DIGEST_BYTES];
+    char id[CREDENTIAL_ID_BYTES];
+    if (user_identity_take_kept(&cli->arena, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_FAILED, "%s", error.message);
+    const char *token = user_identity_token();
+    if (!token)
+        return cli_fail(cli, CLI_FAILED, "nobody has logged in here");
+    const bool on_record = strncmp(token, CREDENTIAL_TOKEN_START, strlen(CREDENTIAL_TOKEN_START)) == 0;
+    hash_once(token, strlen(token), digest);
+    credential_id(digest, id);
+    const enum cli_exit exit =
+        on_record ? credential_revoke(cli, id, "autonomy logout", &answer) : CLI_DONE; /* else it ends soon */
+    json_decref(answer);
+    (void)user_identity_forget(&cli->arena);
+    fputs(exit == CLI_DENIED
+              ? "The token is forgotten here. The cluster refused to revoke it; it may have ended.\n"
+          : exit != CLI_DONE ? "The token is forgotten here, but still good: revoke it from elsewhere.\n"
+          : on_record        ? "The token is revoked and forgotten.\n"
+                             : "The token is forgotten here; it ends by itself.\n",
+          cli->out);
+    return exit;
+}

@@ -1,0 +1,191 @@
+#include "tools/autonomy/attention/attention.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/screen.h"
+#include "tools/autonomy/client/cluster_client.h"
+
+#define GREET_WAIT_MS 1000u /* whoever types only the program's name may want nothing but its help */
+#define GREET_LINES   8u
+
+static const struct {
+    const char *rank, *heading, *mark, *colour;
+} groups[] = {{"harm", "Problems", "problem", "31"},
+              {"waits", "Waiting for someone", "waiting", "33"},
+              {"held", "Kill switches that are on", "held", NULL}};
+#define GROUP_COUNT (sizeof groups / sizeof groups[0])
+
+static const char *shown(struct cli *cli, const json_t *object, const char *name)
+{
+    return printable(cli, member_text(cli, object, name));
+}
+
+static uint64_t count_of(const json_t *answer, size_t group)
+{
+    const json_int_t count =
+        json_integer_value(json_object_get(json_object_get(answer, "counts"), groups[group].rank));
+    return count > 0 ? (uint64_t)count : 0;
+}
+
+static bool is_in_group(struct cli *cli, const json_t *row, size_t group)
+{
+    return strcmp(member_text(cli, row, "rank"), groups[group].rank) == 0;
+}
+
+static void print_verdict(struct cli *cli, const json_t *answer)
+{
+    const bool is_known = json_is_true(json_object_get(json_object_get(answer, "hosts"), "known"));
+    padded_print(cli, arena_printf(&cli->arena, "%s.", shown(cli, answer, "verdict")), 0,
+                 count_of(answer, 0) > 0 ? "31"
+                 : is_known              ? "32"
+                                         : "33");
+    fprintf(cli->out, " %s\n", shown(cli, answer, "basis"));
+}
+
+/* "checkout 2.4.3 is paused on 2 hosts (for 6m)" */
+static const char *sentence_of(struct cli *cli, const json_t *row)
+{
+    const char *sentence =
+        arena_printf(&cli->arena, "%s %s", shown(cli, row, "subject"), shown(cli, row, "text"));
+    const uint64_t now_ms = clock_utc_ms();
+    char age[DURATION_TEXT_BYTES];
+    uint64_t since_ms;
+    if (time_parse(member_text(cli, row, "since"), &since_ms) != 0)
+        return sentence;
+    return arena_printf(&cli->arena, "%s (for %s)", sentence,
+                        duration_about(now_ms > since_ms ? (now_ms - since_ms) / 1000 : 0, age));
+}
+
+void attention_print_brief(struct cli *cli, const json_t *answer, uint32_t lines_max, bool with_held)
+{
+    const size_t group_count = with_held ? GROUP_COUNT : GROUP_COUNT - 1;
+    uint64_t total = 0, printed = 0;
+    size_t i;
+    json_t *row;
+    print_verdict(cli, answer);
+    for (size_t group = 0; group < group_count; group++)
+        total += count_of(answer, group);
+    const uint64_t room = total < lines_max ? total : lines_max > 2 ? lines_max - 2 : 0;
+    for (size_t group = 0; group < group_count; group++) {
+        json_array_foreach(json_object_get(answer, "items"), i, row)
+        {
+            if (printed == room || !is_in_group(cli, row, group))
+                continue;
+            padded_print(cli, groups[group].mark, 9, groups[group].colour);
+            fprintf(cli->out, "%s\n", sentence_of(cli, row));
+            printed++;
+        }
+    }
+    if (printed < total && lines_max > 1)
+        fprintf(cli->out, "... and %" PRIu64 " more: autonomy attention\n", total - printed);
+}
+
+/* --- the command --- */
+
+/* The command that shows the thing itself. @return NULL: a newer node's kind of row */
+static const char *command_for(struct cli *cli, const json_t *row)
+{
+    static const struct {
+        const char *id, *command;
+        bool takes_rest;
+    } commands[] = {{"rollout/", "rollout plan describe ", true},
+                    {"switch/", "kill-switch status ", true},
+                    {"hosts/relay", "relay status", false},
+                    {"hosts/", "fleet status", false},
+                    {"cluster/split-brain", "ha split-brain detect", false},
+                    {"cluster", "ha status", false},
+                    {"node/", "ha status", false},
+                    {"break-glass", "ha status", false}};
+    const char *id = shown(cli, row, "id");
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        const size_t length = strlen(commands[i].id);
+        if (strncmp(id, commands[i].id, length) == 0)
+            return arena_printf(&cli->arena, "autonomy %s%s", commands[i].command,
+                                commands[i].takes_rest ? cli_quoted(cli, id + length) : "");
+    }
+    return NULL;
+}
+
+static void print_group(struct cli *cli, const json_t *answer, size_t group)
+{
+    uint64_t printed = 0;
+    size_t i;
+    json_t *row;
+    if (count_of(answer, group) == 0)
+        return;
+    fputc('\n', cli->out);
+    padded_print(cli, groups[group].heading, 0, groups[group].colour);
+    fputc('\n', cli->out);
+    json_array_foreach(json_object_get(answer, "items"), i, row)
+    {
+        if (!is_in_group(cli, row, group))
+            continue;
+        const char *detail = shown(cli, row, "detail"), *command = command_for(cli, row);
+        fprintf(cli->out, "  %s\n", sentence_of(cli, row));
+        if (*detail)
+            fprintf(cli->out, "    %s\n", detail);
+        if (command)
+            fprintf(cli->out, "    see: %s\n", command);
+        printed++;
+    }
+    if (printed < count_of(answer, group))
+        fprintf(cli->out, "  ... and %" PRIu64 " more\n", count_of(answer, group) - printed);
+}
+
+enum cli_exit run_attention(struct cli *cli)
+{
+    json_t *answer = NULL;
+    const enum cli_exit exit = cli_call(cli, "GET", ATTENTION_PATH, NULL, &answer);
+    if (exit == CLI_DONE && cli->json) {
+        json_print(cli, answer);
+    } else if (exit == CLI_DONE) {
+        print_verdict(cli, answer);
+        for (size_t group = 0; group < GROUP_COUNT; group++)
+            print_group(cli, answer, group);
+    }
+    json_decref(answer);
+    return exit;
+}
+
+/* --- `autonomy` alone --- */
+
+static bool greet_with(struct cli *cli, struct cluster_client *client)
+{
+    struct cluster_answer answer;
+    client->timeout_ms = client->give_up_ms = GREET_WAIT_MS;
+    client->member_sync = false;
+    client->look = NULL;
+    cluster_client_send(client, "GET", ATTENTION_PATH, NULL, &answer);
+    const bool has_verdict =
+        answer.exit == CLI_DONE && json_is_string(json_object_get(answer.json, "verdict"));
+    const bool is_unknown =
+        answer.exit != CLI_DONE && answer.status != 404; /* an older node has no such route */
+    if (has_verdict) {
+        attention_print_brief(cli, answer.json, GREET_LINES, true);
+        fputc('\n', cli->out);
+    } else if (is_unknown) {
+        fprintf(cli->out, "The cluster's state is unknown: %s\n\n", printable(cli, answer.message));
+    }
+    cluster_answer_done(&answer);
+    return has_verdict || is_unknown;
+}
+
+bool attention_greet(struct cli *cli)
+{
+    FILE *out = cli->out;
+    for (uint32_t i = 0; i < command_count; i++) /* its flags say where the cluster is */
+        if (command_table[i].run == run_attention)
+            cli->command = &command_table[i];
+    struct cluster_client *client = cli_client(cli);
+    cli->out = cli->err; /* with the help */
+    cli->colour = screen_able(cli->err) && cli_from_environment("NO_COLOR") == NULL;
+    const bool greeted = client != NULL && !client->url_assumed && greet_with(cli, client);
+    cli->out = out;
+    cli->command = NULL;
+    return greeted;
+}

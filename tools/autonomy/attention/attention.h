@@ -1,0 +1,15 @@
+/* What needs someone, in the cluster's own sentences (GET /v1/attention): as a command, on top of `autonomy top`, and before the
+ * help of `autonomy` alone. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+/* What the node has, so that it is answered without a quorum too; the answer says so then. */
+#define ATTENTION_PATH "/v1/attention?consistency=stale"
+
+enum cli_exit run_attention(struct cli *cli);
+/** Asks briefly and writes to stderr, if a cluster is configured. Nothing fails. @return has it written? */
+bool attention_greet(struct cli *cli);
+/** The verdict with what it rests on, and a line for each row, in at most `lines_max` lines; the first is always there.
+ * @param with_held  also kill switches that are on */
+void attention_print_brief(struct cli *cli, const struct json_t *answer, uint32_t lines_max, bool with_held);

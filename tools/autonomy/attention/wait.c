@@ -1,0 +1,473 @@
+#include "tools/autonomy/attention/wait.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/screen.h"
+#include "tools/autonomy/cli/watch.h"
+#include "tools/autonomy/client/cluster_client.h"
+
+#define REQUEST_MIN_MS  2000u /* even the last look gets time for an answer */
+#define REQUEST_MAX_MS  10000u
+#define POLL_MS         500u /* a long poll ends after this, since a node's status changes without a log entry */
+#define SPINNER_COLUMNS 14u
+
+const struct flag with_wait[] = {
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .optional = true,
+     .value = "[DURATION]",
+     .fallback = "10m",
+     .help = "wait until the hosts have done it, and exit with 8 if a rollout is rolled back instead, 9 if "
+             "it fails, 10 if it is superseded, or 11 after DURATION"},
+    {0}};
+const struct flag with_wait_settled[] = {
+    {.name = "nodes",
+     .type = FLAG_WORD,
+     .names = NAMES_MEMBERS,
+     .value = "NODE,NODE",
+     .help = "also wait until these nodes have joined, answer and have caught up"},
+    {.name = "hosts",
+     .type = FLAG_WORD,
+     .names = NAMES_HOSTS,
+     .value = "HOST,HOST",
+     .help = "also wait until these hosts have enrolled, and aren't silent"},
+    {0}};
+
+struct awaited {
+    struct awaited *next;
+    enum wait_goal goal;
+    const char *name;
+};
+
+struct wait {
+    struct awaited *first;
+    const struct awaited *current;
+    uint64_t deadline_ms;
+    bool was_answered;  /* by any node, if only with a refusal */
+    uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
+    char message[2048]; /* what the last answer said */
+    char trouble[1024]; /* why the last look got no answer; "": it got one */
+};
+
+static enum cli_exit note_state(struct cli *cli, enum cli_exit exit, const char *message)
+{
+    snprintf(cli->wait->message, sizeof cli->wait->message, "%s", message);
+    utf8_mend(cli->wait->message);
+    return exit;
+}
+
+static bool member_is(struct cli *cli, const json_t *object, const char *name, const char *text)
+{
+    return strcmp(member_text(cli, object, name), text) == 0;
+}
+
+/* --- asking --- */
+
+/* Another node may be newer, or one that is restarting for its upgrade. */
+static enum cli_exit skip_old_node(struct cli *cli)
+{
+    struct cluster_client *client = cli->client;
+    struct wait *self = cli->wait;
+    for (uint32_t i = 0; i < client->url_count; i++) {
+        self->old_nodes |= (uint32_t)(client->urls[i].url == client->answered_url) << i;
+        client->urls[i].avoid_until_ms = (self->old_nodes >> i & 1) != 0 ? UINT64_MAX : 0;
+    }
+    snprintf(self->trouble, sizeof self->trouble,
+             "%s can't tell when work is finished; that needs version 0.4.0", client->answered_url);
+    if (self->old_nodes + 1 < 1u << client->url_count)
+        return CLI_UNDER_WAY;
+    (void)cli_fail(cli, CLI_FAILED, "%s", self->trouble);
+    hint_say(cli, "upgrade a node, or follow the hosts: autonomy fleet status --watch");
+    return CLI_FAILED;
+}
+
+/* @param out  a new reference, on CLI_DONE only  @return CLI_UNDER_WAY: ask again */
+static enum cli_exit ask_cluster(struct cli *cli, const char *path, json_t **out)
+{
+    struct wait *self = cli->wait;
+    struct cluster_answer answer;
+    enum cli_exit exit = CLI_UNDER_WAY;
+    cluster_client_send(cli->client, "GET", watch_path(cli, path), NULL, &answer);
+    cli->watch->index = answer.index;
+    self->was_answered |= answer.status != 0;
+    self->trouble[0] = '\0';
+    if (answer.exit == CLI_DONE && answer.json != NULL) {
+        *out = json_incref(answer.json);
+        exit = CLI_DONE;
+    } else if (strcmp(answer.code, "route_not_found") == 0 ||
+               (answer.status == 422 && strchr(path, '?') != NULL)) {
+        exit = skip_old_node(cli);
+    } else if (answer.status == 404 && self->current->goal == WAIT_HOST) {
+        (void)note_state(cli, exit,
+                         arena_printf(&cli->arena, "host %s hasn't enrolled", self->current->name));
+    } else if (answer.status != 0 && answer.status < 500 && answer.status != 429) {
+        exit = cli_call(cli, "GET", path, NULL, out); /* which explains the refusal */
+    } else if (!cli->client->stopped) {
+        snprintf(self->trouble, sizeof self->trouble, "%s", answer.message);
+        utf8_mend(self->trouble);
+    }
+    cluster_answer_done(&answer);
+    return exit;
+}
+
+/* --- what an answer means --- */
+
+static enum cli_exit judge_settled(struct cli *cli, const json_t *answer)
+{
+    const json_t *work = json_object_get(answer, "work");
+    const long long silent = json_integer_value(json_object_get(answer, "silent_hosts"));
+    const char *text = "";
+    for (size_t i = 0; i < json_array_size(work); i++)
+        text = arena_printf(&cli->arena, "%s%s%s", text, i > 0 ? "; " : "",
+                            json_string_value(json_array_get(work, i)));
+    if (!json_is_true(json_object_get(answer, "settled")))
+        return note_state(cli, CLI_UNDER_WAY, text);
+    return note_state(cli, CLI_DONE,
+                      silent == 0 ? "The cluster has settled."
+                                  : arena_printf(&cli->arena, "The cluster has settled, but %lld %s silent.",
+                                                 silent, silent == 1 ? "host is" : "hosts are"));
+}
+
+/* A confirmed read at the node itself shows that it is in contact with the leader, and has applied all changes. */
+static enum cli_exit judge_node(struct cli *cli, const json_t *status)
+{
+    const json_t *members = json_object_get(status, "members");
+    const char *name = cli->wait->current->name, *url = "";
+    struct cluster_answer answer;
+    for (size_t i = 0; i < json_array_size(members); i++)
+        if (member_is(cli, json_array_get(members, i), "name", name))
+            url = member_text(cli, json_array_get(members, i), "url");
+    if (url[0] == '\0')
+        return note_state(cli, CLI_UNDER_WAY, arena_printf(&cli->arena, "node %s hasn't joined", name));
+    cluster_client_send_to(cli->client, url, "GET", "/v1/settled", NULL, cli->client->timeout_ms, &answer);
+    const char *why = answer.status == 404 ? "it is older than 0.4.0, and can't tell" : answer.message;
+    const enum cli_exit exit =
+        answer.exit == CLI_DONE
+            ? judge_settled(cli, answer.json)
+            : note_state(cli, CLI_UNDER_WAY, arena_printf(&cli->arena, "node %s isn't ready: %s", name, why));
+    cluster_answer_done(&answer);
+    return exit;
+}
+
+static enum cli_exit judge_host(struct cli *cli, const json_t *host)
+{
+    return json_is_null(json_object_get(host, "silent_since"))
+               ? CLI_DONE
+               : note_state(cli, CLI_UNDER_WAY,
+                            arena_printf(&cli->arena, "host %s is silent", cli->wait->current->name));
+}
+
+static enum cli_exit find_plan_exit(struct cli *cli, const json_t *plan)
+{
+    const enum wait_goal goal = cli->wait->current->goal;
+    if (json_is_null(json_object_get(plan, "outcome")))
+        return CLI_UNDER_WAY;
+    if (member_is(cli, plan, "outcome", "rolled_back"))
+        return goal == WAIT_ROLLBACK ? CLI_DONE : CLI_ROLLED_BACK;
+    if (member_is(cli, plan, "outcome", "superseded"))
+        return CLI_SUPERSEDED;
+    if (goal == WAIT_ROLLBACK) {
+        const char *policy = cli_value(cli, "policy");
+        const bool may_keep = policy != NULL && strcmp(policy, "keep") == 0;
+        return may_keep && member_is(cli, plan, "outcome", "kept") ? CLI_DONE : CLI_HOSTS_FAILED;
+    }
+    return member_is(cli, plan, goal == WAIT_SKIP ? "condition" : "outcome", "completed") ? CLI_DONE
+                                                                                          : CLI_HOSTS_FAILED;
+}
+
+static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
+{
+    if (json_object_get(plan, "outcome") == NULL)
+        return skip_old_node(cli);
+    const enum cli_exit exit = find_plan_exit(cli, plan);
+    const char *subject = member_text(cli, plan, "subject"), *detail = member_text(cli, plan, "detail"),
+               *hosts = member_text(cli, plan, "awaited");
+    if (exit == CLI_SUPERSEDED)
+        return note_state(cli, exit,
+                          arena_printf(&cli->arena, "%s was superseded by a newer plan.", subject));
+    if (json_is_true(json_object_get(plan, "pending")))
+        detail = PENDING_TEXT;
+    else if (member_is(cli, plan, "condition", "completed"))
+        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on other hosts." : "";
+    const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
+                                    *detail ? " " : "", detail);
+    return note_state(cli, exit,
+                      *hosts ? arena_printf(&cli->arena, "%s Not finished: %s.", text, hosts) : text);
+}
+
+static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
+{
+    static const char *const lists[][2] = {
+        {"failed_hosts", "failed"}, {"skipped_hosts", "was skipped"}, {"current_hosts", "hasn't finished"}};
+    const char *restart_id = cli->wait->current->name; /* "": the latest */
+    if (restart_id[0] != '\0' && !member_is(cli, restart, "restart_id", restart_id))
+        return note_state(cli, CLI_SUPERSEDED, "The restart was superseded by a newer one.");
+    const char *text =
+        arena_printf(&cli->arena, "The restart of %s is %s: %s restarted, %s failed, %s skipped.",
+                     member_text(cli, restart, "artifact"), member_text(cli, restart, "phase"),
+                     member_text(cli, restart, "restarted"), member_text(cli, restart, "failed"),
+                     member_text(cli, restart, "skipped"));
+    bool is_complete = member_is(cli, restart, "phase", "completed");
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        const json_t *host = json_array_get(json_object_get(restart, lists[i][0]), 0);
+        if (host == NULL)
+            continue;
+        const char *detail = member_text(cli, host, "detail");
+        text = arena_printf(&cli->arena, "%s %s %s%s%s.", text, member_text(cli, host, "host_id"),
+                            lists[i][1], *detail ? ": " : "", detail);
+        is_complete = false;
+    }
+    return note_state(cli,
+                      member_is(cli, restart, "phase", "running") ? CLI_UNDER_WAY
+                      : is_complete                               ? CLI_DONE
+                                                                  : CLI_HOSTS_FAILED,
+                      text);
+}
+
+static const struct goal_rule {
+    const char *path, *query; /* around the name; NULL: the path has no name */
+    enum cli_exit (*judge)(struct cli *cli, const json_t *answer);
+    const char *command; /* that shows more */
+} rules[] = {
+    [WAIT_ROLLOUT] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
+    [WAIT_SKIP] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
+    [WAIT_ROLLBACK] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
+    [WAIT_RESTART] = {"/v1/restarts/", "", judge_restart, "fleet restarts describe --artifact "},
+    [WAIT_NODE] = {"/v1/ha/status", NULL, judge_node, "ha members list"},
+    [WAIT_HOST] = {"/v1/hosts/", "", judge_host, "fleet describe "},
+    [WAIT_SETTLED] = {"/v1/settled", NULL, judge_settled, "attention"},
+};
+
+static const char *name_resource(struct cli *cli)
+{
+    const struct awaited *current = cli->wait->current;
+    return rules[current->goal].query == NULL
+               ? ""
+               : cli_escape(cli, current->goal == WAIT_RESTART ? cli_value(cli, "artifact") : current->name);
+}
+
+/* --- waiting --- */
+
+static void show_progress(struct cli *cli)
+{
+    const uint32_t columns = screen_columns(cli->err);
+    const uint32_t room =
+        columns > SPINNER_COLUMNS && columns < PROGRESS_TEXT_BYTES ? columns : PROGRESS_TEXT_BYTES;
+    const char *text = cli->wait->trouble[0] ? cli->wait->trouble : cli->wait->message;
+    char *line = arena_printf(&cli->arena, "%.*s", (int)(room - SPINNER_COLUMNS), printable(cli, text));
+    utf8_mend(line);
+    progress_say(&cli->progress, "%s", line);
+}
+
+static enum cli_exit look_at_goal(struct cli *cli)
+{
+    const struct goal_rule *rule = &rules[cli->wait->current->goal];
+    json_t *answer = NULL;
+    enum cli_exit exit = ask_cluster(
+        cli,
+        arena_printf(&cli->arena, "%s%s%s", rule->path, name_resource(cli), rule->query ? rule->query : ""),
+        &answer);
+    if (exit == CLI_DONE)
+        exit = rule->judge(cli, answer);
+    json_decref(answer);
+    if (exit == CLI_UNDER_WAY)
+        show_progress(cli);
+    return exit;
+}
+
+static uint64_t choose_request_ms(const struct wait *self)
+{
+    const char *setting = cli_from_environment("AUTONOMY_TIMEOUT");
+    uint64_t request_ms = 0;
+    if (setting != NULL && typed_duration_ms(setting, &request_ms) && request_ms > 0)
+        return request_ms;
+    return clock_monotonic_ms() + REQUEST_MAX_MS < self->deadline_ms ? REQUEST_MAX_MS : REQUEST_MIN_MS;
+}
+
+static enum cli_exit await_goal(struct cli *cli)
+{
+    const uint64_t began_ms = clock_monotonic_ms(), deadline_ms = cli->wait->deadline_ms;
+    struct watch watch = {.interval_ms = POLL_MS};
+    enum cli_exit exit;
+    cli->watch = &watch;
+    cli->wait->message[0] = '\0';
+    for (;;) {
+        const uint64_t waited_ms = clock_monotonic_ms() - began_ms;
+        watch.timeout_ms = choose_request_ms(cli->wait);
+        exit = watch_look(cli, look_at_goal);
+        if (cli->wait->trouble[0])
+            members_recall(cli->client); /* an earlier look may have found other nodes */
+        if (exit != CLI_UNDER_WAY || interrupt_seen() || clock_monotonic_ms() >= deadline_ms)
+            break;
+        clock_sleep(waited_ms < WATCH_PAUSE_MS ? waited_ms : WATCH_PAUSE_MS);
+    }
+    cli->watch = NULL;
+    progress_say(&cli->progress, "%s", "");
+    if (exit != CLI_UNDER_WAY)
+        return exit;
+    return interrupt_seen() ? CLI_INTERRUPTED : cli->wait->was_answered ? CLI_UNDER_WAY : CLI_UNREACHABLE;
+}
+
+/* @return NULL: a refusal, which has been explained */
+static const char *name_outcome(enum cli_exit exit)
+{
+    static const char *const names[CLI_INTERRUPTED + 1] = {[CLI_DONE] = "done",
+                                                           [CLI_UNREACHABLE] = "unreachable",
+                                                           [CLI_ROLLED_BACK] = "rolled_back",
+                                                           [CLI_HOSTS_FAILED] = "failed",
+                                                           [CLI_SUPERSEDED] = "superseded",
+                                                           [CLI_UNDER_WAY] = "under_way",
+                                                           [CLI_INTERRUPTED] = "interrupted"};
+    return names[exit];
+}
+
+/* @return the same as JSON, a new reference; NULL after a refusal */
+static json_t *report_outcome(struct cli *cli, enum cli_exit exit)
+{
+    const struct wait *self = cli->wait;
+    const char *text = self->message;
+    if (name_outcome(exit) == NULL)
+        return NULL;
+    if (self->trouble[0])
+        text =
+            arena_printf(&cli->arena, "%s%s%s", self->trouble, *text ? "; the last answer was: " : "", text);
+    if (exit == CLI_DONE && !cli->json)
+        fprintf(cli->out, "%s\n", printable(cli, text));
+    if (exit != CLI_DONE)
+        (void)cli_fail(cli, exit, "%s%s",
+                       exit == CLI_UNDER_WAY     ? "timed out; nothing was cancelled: "
+                       : exit == CLI_INTERRUPTED ? "interrupted; nothing was cancelled: "
+                       : exit == CLI_UNREACHABLE ? "no server answered: "
+                                                 : "",
+                       text);
+    if (exit != CLI_DONE && exit != CLI_UNREACHABLE)
+        hint_say(cli, "see the details: autonomy %s%s", rules[self->current->goal].command,
+                 name_resource(cli));
+    return json_pack("{s:s, s:s}", "outcome", name_outcome(exit), "message", text);
+}
+
+/* Stops at the first goal that isn't reached. @param out  see report_outcome() */
+static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **out)
+{
+    struct wait *self = cli->wait;
+    enum cli_exit exit = CLI_DONE;
+    CHECK(self->first != NULL, "%s has nothing to wait for", cli->command->path);
+    self->deadline_ms = clock_monotonic_ms() + timeout_ms;
+    self->was_answered = cli->client->answered_url != NULL;
+    cli->client->give_up_ms = POLL_MS; /* the wait repeats a refused request itself, and says why */
+    fflush(cli->out);
+    interrupt_catch();
+    for (const struct awaited *next = self->first; next != NULL && exit == CLI_DONE; next = next->next) {
+        self->current = next;
+        exit = await_goal(cli);
+    }
+    (void)interrupt_release();
+    *out = report_outcome(cli, exit);
+    return exit;
+}
+
+void wait_add(struct cli *cli, enum wait_goal goal, const char *name)
+{
+    if (cli->wait == NULL)
+        return;
+    struct awaited **last = &cli->wait->first;
+    while (*last != NULL)
+        last = &(*last)->next;
+    *last = arena_new(&cli->arena, sizeof **last);
+    **last = (struct awaited){.goal = goal, .name = arena_printf(&cli->arena, "%s", name)};
+}
+
+/* --- after a change --- */
+
+bool wait_is_asked(const struct cli *cli)
+{
+    return cli_on(cli, "wait") && command_flag(cli->command, "wait", 0) == with_wait;
+}
+
+/* Scripts get one JSON document, so the answer to the change is held back until the outcome is known. */
+static enum cli_exit run_for_json(struct cli *cli, json_t **answer)
+{
+    FILE *out = cli->out;
+    char *text = NULL;
+    size_t bytes = 0;
+    cli->out = open_memstream(&text, &bytes);
+    CHECK(cli->out != NULL, "out of memory");
+    const enum cli_exit exit = cli->command->run(cli);
+    CHECK(fclose(cli->out) == 0, "out of memory");
+    cli->out = out;
+    *answer = json_loadb(text, bytes, 0, NULL);
+    free(text);
+    return exit;
+}
+
+enum cli_exit wait_after_change(struct cli *cli)
+{
+    json_t *answer = NULL, *outcome = NULL;
+    if (cli_on(cli, "dry-run"))
+        return cli_fail(cli, CLI_USAGE, "--dry-run changes nothing, so it doesn't take --wait");
+    cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
+    enum cli_exit exit = cli->json ? run_for_json(cli, &answer) : cli->command->run(cli);
+    if (exit == CLI_DONE && cli->wait->first == NULL)
+        exit = cli_fail(cli, CLI_FAILED, "nothing was changed, so there is nothing to wait for");
+    if (exit == CLI_DONE) {
+        cli->hinted = false;
+        exit = await_goals(cli, cli_duration_ms(cli, "wait"), &outcome);
+        if (outcome == NULL)
+            fputs("the change itself was accepted; only the wait failed\n", cli->err);
+    }
+    if (answer != NULL) {
+        json_object_set(answer, "wait", outcome != NULL ? outcome : json_null());
+        json_print(cli, answer);
+    }
+    json_decref(outcome);
+    json_decref(answer);
+    return exit;
+}
+
+/* --- autonomy wait --- */
+
+static void add_names(struct cli *cli, enum wait_goal goal, const char *list)
+{
+    json_t *names = cli_split(list != NULL ? list : "");
+    for (size_t i = 0; i < json_array_size(names); i++)
+        wait_add(cli, goal, json_string_value(json_array_get(names, i)));
+    json_decref(names);
+}
+
+static enum cli_exit run_wait(struct cli *cli, enum wait_goal goal, const char *name)
+{
+    json_t *outcome = NULL;
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
+    cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
+    add_names(cli, WAIT_HOST, cli_value(cli, "hosts"));
+    add_names(cli, WAIT_NODE, cli_value(cli, "nodes"));
+    wait_add(cli, goal, name);
+    const enum cli_exit exit = await_goals(cli, cli_duration_ms(cli, "timeout"), &outcome);
+    if (cli->json && outcome != NULL)
+        json_print(cli, outcome);
+    json_decref(outcome);
+    return exit;
+}
+
+enum cli_exit run_wait_settled(struct cli *cli)
+{
+    return run_wait(cli, WAIT_SETTLED, "");
+}
+
+enum cli_exit run_wait_plan(struct cli *cli)
+{
+    return run_wait(cli, WAIT_ROLLOUT, cli_value(cli, "plan-id"));
+}
+
+enum cli_exit run_wait_restart(struct cli *cli)
+{
+    return run_wait(cli, WAIT_RESTART, "");
+}

@@ -1,0 +1,379 @@
+/* From a command to the cluster and back: URL resolution, and what an operator is told when it fails. */
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/bytes.h"
+#include "base/check.h"
+#include "tools/autonomy/cli/config.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/watch.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/transfer.h"
+#include "tools/autonomy/client/user_identity.h"
+
+#define URL_STANDARD "http://127.0.0.1:7101" /* where a node listens unless it is told otherwise */
+#define GIVE_UP_MS                                                                                           \
+    2000u /* as long as quick commands take in all: a leader is elected by then, or there is no majority */
+
+/* No leader, no quorum: what still works, and where the reason stands. */
+static void explain_unavailable(struct cli *cli, const struct cluster_answer *answer)
+{
+    if (answer->status != 503 && answer->status != 504)
+        return;
+    if (command_flag(cli->command, "consistency", 0))
+        fprintf(cli->err, "without a quorum, --consistency stale still reads what the answering node has\n");
+}
+
+/* The server's own word for what to do instead; else the table's. */
+static const char *next_for(struct cli *cli, const struct cluster_answer *answer)
+{
+    const char *command = json_string_value(json_object_get(answer->json, "command"));
+    if (command)
+        return printable(cli, command);
+    const char *next = hint_text(cli, answer->code);
+    if (next || (answer->status != 503 && answer->status != 504))
+        return next;
+    return hint_text(cli, answer->status == 503 ? "unavailable" : "timeout");
+}
+
+static enum cli_exit not_ours(struct cli *cli, const char *who, const char *what)
+{
+    (void)cli_fail(cli, CLI_FAILED, "%s %s; is an autonomyd listening there?", who, what);
+    hint_say(cli, "check --orchestrator-url; a node's URL looks like http://127.0.0.1:7101");
+    return CLI_FAILED;
+}
+
+/* An address that is no node's. @return false: it is one */
+static bool explain_address(struct cli *cli, const struct cluster_answer *answer)
+{
+    const bool no_route = strcmp(answer->code, "route_not_found") == 0;
+    if (answer->status != 404 || (answer->json && !no_route))
+        return false;
+    const char *host = strstr(answer->url, "://") + 3;
+    const char *path = host + strcspn(host, "/");
+    if (*path) {
+        cli_fail(cli, answer->exit, "%s has a path; a node's URL ends with its port", answer->url);
+        hint_say(cli, "remove \"%s\": --orchestrator-url %.*s", path, (int)(path - answer->url), answer->url);
+    } else if (!no_route)
+        (void)not_ours(cli, answer->url,
+                       arena_printf(&cli->arena, "answered %ld, and not as a node does", answer->status));
+    return *path || !no_route;
+}
+
+/* The command line with time enough for a slow node. */
+static const char *repeat_patiently(struct cli *cli, const struct cluster_client *client)
+{
+    const uint64_t seconds = client->timeout_ms / 1000 * 4;
+    return cli_repeat(
+        cli, "timeout",
+        arena_printf(&cli->arena, "--timeout %llus", (unsigned long long)(seconds > 30 ? seconds : 30)));
+}
+
+static void explain_unreachable(struct cli *cli, const struct cluster_client *client,
+                                const struct cluster_answer *answer)
+{
+    if (answer->closed) {
+        cli_fail(cli, answer->exit, "%s", answer->message);
+        hint_say(cli, "see why in that node's log (journalctl -u autonomyd); to ask another node all the "
+                      "same: --orchestrator-url URL");
+        return;
+    }
+    if (answer->slow) {
+        cli_fail(cli, answer->exit, "no server answered in time: %s", answer->message);
+        hint_say(cli, "it may only be slow; allow more time:\n  %s", repeat_patiently(cli, client));
+        return;
+    }
+    if (client->url_assumed) {
+        cli_fail(cli, answer->exit, "no server is configured, and none answers at %s", URL_STANDARD);
+        hint_say(cli, "add --orchestrator-url http://HOST:PORT, set AUTONOMY_ORCHESTRATOR_URL, or save "
+                      "it: autonomy config set orchestrator.url http://HOST:PORT");
+        return;
+    }
+    cli_fail(cli, answer->exit, "no server answered; the last one tried: %s", answer->message);
+    for (uint32_t i = 0; i < client->url_count; i++)
+        fprintf(cli->err, "  tried %s\n", client->urls[i].url);
+    hint_say(cli, "check the service on one of these nodes (systemctl status autonomyd), or use another "
+                  "node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+}
+
+static void explain(struct cli *cli, struct cluster_client *client, bool change,
+                    const struct cluster_answer *answer)
+{
+    const char *next = next_for(cli, answer);
+    switch (answer->exit) {
+    case CLI_UNREACHABLE:
+        explain_unreachable(cli, client, answer);
+        break;
+    case CLI_INTERRUPTED:
+        if (change) /* else whoever caught it says what was done */
+            cli_fail(cli, answer->exit, "interrupted; nothing was changed");
+        break;
+    case CLI_UNKNOWN:
+        if (strcmp(answer->code, CODE_REQUEST_TOO_OLD) == 0) {
+            cli_fail(cli, answer->exit, "%s", answer->message);
+            hint_say(cli, "%s", next);
+            break;
+        }
+        cli_fail(cli, answer->exit, "outcome unknown: %s", answer->message);
+        if (!command_flag(cli->command, "request-id", 0)) {
+            hint_say(cli,
+                     "see what has become of it, and run the command again if it is missing: a token that "
+                     "nobody has seen opens nothing (autonomy rbac token list)");
+            break;
+        }
+        fprintf(cli->err, "request id %s: the change may have happened, or may still happen\n",
+                client->request_id);
+        hint_say(
+            cli, "repeat it, which is safe; --timeout allows more time:\n  %s",
+            cli_repeat(cli, "request-id", arena_printf(&cli->arena, "--request-id %s", client->request_id)));
+        break;
+    default:
+        if (explain_address(cli, answer))
+            break;
+        cli_fail(cli, answer->exit, "%s", answer->message);
+        if (change && cli_value(cli, "request-id") &&
+            (answer->status >= 500 || answer->status == 429 || answer->exit == CLI_DENIED))
+            fputs("this refusal is about this run only: an earlier run with the same request id may still "
+                  "have taken effect\n",
+                  cli->err);
+        explain_unavailable(cli, answer);
+        if (next)
+            hint_say(cli, "%s", next);
+        break;
+    }
+}
+
+static enum error_code add_urls(struct cli *cli, struct cluster_client *client, struct error *error)
+{
+    const char *list = cli->url ? cli->url : cli_value(cli, "orchestrator-url");
+    const char *fallback = getenv("AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+    if (!list)
+        list = user_identity_url();
+    if (!list) {
+        enum error_code code = config_url(&cli->arena, &list, error);
+        if (code != ERROR_OK)
+            return code;
+    }
+    if (list) {
+        enum error_code code = cluster_client_add(client, args_fold_word(&cli->arena, list), false, error);
+        if (code != ERROR_OK)
+            return code;
+    }
+    if (fallback) {
+        enum error_code code =
+            cluster_client_add(client, args_fold_word(&cli->arena, fallback), false, error);
+        if (code != ERROR_OK)
+            return error_prefix(error, "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+    }
+    members_recall(client);
+    return ERROR_OK;
+}
+
+/* While a request is under way. */
+static bool look(struct cluster_client *client, const char *url, uint64_t waited_ms)
+{
+    struct cli *cli = client->look_context;
+    char text[PROGRESS_TEXT_BYTES];
+    snprintf(text, sizeof text, "waiting for %s", url);
+    progress_turn(&cli->progress, text, waited_ms);
+    return !interrupt_seen();
+}
+
+struct cluster_client *cli_client(struct cli *cli)
+{
+    if (cli->client)
+        return cli->client;
+    struct cluster_client *client = arena_new(&cli->arena, sizeof *client);
+    struct error error = {0};
+    cluster_client_init(client, &cli->arena, cli_duration_ms(cli, "timeout"));
+    if (!cli_typed(cli, "timeout") && getenv("AUTONOMY_TIMEOUT") == NULL)
+        client->give_up_ms = GIVE_UP_MS;
+    if (add_urls(cli, client, &error) != ERROR_OK) {
+        cli_fail(cli, CLI_USAGE, "%s", error.message);
+        return NULL;
+    }
+    client->url_assumed = client->url_count == 0;
+    if (client->url_assumed && cluster_client_add(client, URL_STANDARD, false, &error) != ERROR_OK) {
+        cli_fail(cli, CLI_USAGE, "%s", error.message);
+        return NULL;
+    }
+    const char *request_id = cli_value(cli, "request-id");
+    if (request_id && (strlen(request_id) >= sizeof client->request_id || !*request_id)) {
+        cli_fail(cli, CLI_USAGE, "--request-id takes 1 to %u characters", REQUEST_ID_BYTES_MAX);
+        return NULL;
+    }
+    if (request_id)
+        snprintf(client->request_id, sizeof client->request_id, "%s", request_id);
+    client->principal = cli_value(cli, "operator");
+    client->says_who = cli_typed(cli, "operator") != NULL && !cli->url; /* of `login` it says who to become */
+    client->look = look;
+    client->look_context = cli;
+    client->member_sync = true;
+    cli->client = client;
+    return client;
+}
+
+static const char *body_text(struct cli *cli, const json_t *body)
+{
+    return body ? json_value_text(cli, body) : NULL;
+}
+
+/** With AUTONOMY_RBAC_BREAK_GLASS=1, whoever lacks the permission takes it for half an hour, and says so.
+ * @return true: the command is worth a repeat */
+static bool breaks_glass(struct cli *cli, struct cluster_client *client, const struct cluster_answer *refused)
+{
+    const char *wanted = cli_from_environment("AUTONOMY_RBAC_BREAK_GLASS"),
+               *reason = cli_value(cli, "reason");
+    if (!wanted || strcmp(wanted, "1") != 0 || strcmp(refused->code, "forbidden") != 0)
+        return false;
+    if (json_is_false(json_object_get(refused->json, "operators_may"))) {
+        fputs("no break-glass: it makes you an operator, and they may not do this either\n", cli->err);
+        return false;
+    }
+    char own_id[sizeof client->request_id];
+    struct cluster_answer answer;
+    json_t *body = json_pack("{s:s}", "reason", reason ? reason : "");
+    memcpy(own_id, client->request_id, sizeof own_id);
+    random_id(client->request_id);
+    cluster_client_send(client, "POST", "/v1/break-glass", body_text(cli, body), &answer);
+    memcpy(client->request_id, own_id, sizeof own_id);
+    const bool done = answer.exit == CLI_DONE;
+    if (done)
+        fputs("break-glass: you are an operator for half an hour, and the cluster shows it\n", cli->err);
+    else
+        fprintf(cli->err, "no break-glass: %s\n", answer.message);
+    cluster_answer_done(&answer);
+    json_decref(body);
+    return done;
+}
+
+enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, const struct json_t *body,
+                       struct json_t **out)
+{
+    struct cluster_client *client = cli_client(cli);
+    if (!client)
+        return CLI_USAGE;
+    struct cluster_answer answer;
+    bool change = transfer_is_change(method, path);
+    if (change && client->url_assumed) /* the variable with the real one may be unset */
+        fprintf(cli->err, "no server is configured: sending this to %s\n", URL_STANDARD);
+    if (change)
+        interrupt_catch(); /* whoever interrupts a change is told whether it happened */
+    if (cli->watch)
+        path = watch_path(cli, path);
+    cluster_client_send(client, method, path, body_text(cli, body), &answer);
+    if (breaks_glass(cli, client, &answer)) {
+        client->unknown_why =
+            answer.exit == CLI_UNKNOWN ? "an attempt before the break-glass got no answer" : NULL;
+        cluster_answer_done(&answer);
+        cluster_client_send(client, method, path, body_text(cli, body), &answer);
+        client->unknown_why = NULL;
+    }
+    if (change)
+        (void)interrupt_release();
+    if (!cli->progress.what[0])
+        progress_wipe(&cli->progress);
+    enum cli_exit exit = answer.exit;
+    if (exit != CLI_DONE)
+        explain(cli, client, change, &answer);
+    else if (!answer.json)
+        exit = not_ours(cli, answer.url, "answered with something that isn't JSON");
+    else {
+        *out = json_incref(answer.json);
+        if (cli->watch)
+            watch_answer(cli, answer.json, answer.index);
+    }
+    cluster_answer_done(&answer);
+    return exit;
+}
+
+enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const char **cursor,
+                       struct json_t **out)
+{
+    const char *limit = arena_printf(&cli->arena, "%llu", (unsigned long long)rows);
+    json_t *page = NULL;
+    enum cli_exit exit = cli_call(
+        cli, "GET", cli_query(cli, cli_query(cli, path, "limit", limit), "cursor", *cursor), NULL, &page);
+    if (exit != CLI_DONE)
+        return exit;
+    cli->pending |= json_is_true(json_object_get(page, "pending"));
+    json_t *items = json_is_array(page) ? page : json_object_get(page, "items");
+    const char *next = json_string_value(json_object_get(page, "next_cursor"));
+    *cursor =
+        next && *next && json_array_size(items) > 0 ? arena_text(&cli->arena, next, strlen(next)) : NULL;
+    if (json_is_array(items))
+        *out = json_incref(items);
+    else
+        exit = not_ours(cli, "the server", "answered without a list");
+    json_decref(page);
+    return exit;
+}
+
+enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out)
+{
+    json_t *rows = json_array();
+    const char *cursor = NULL;
+    enum cli_exit exit = CLI_DONE;
+    do {
+        uint64_t missing = limit > 0 ? limit - json_array_size(rows) : CLI_PAGE_ROWS;
+        json_t *page = NULL;
+        exit = cli_page(cli, path, missing < CLI_PAGE_ROWS ? missing : CLI_PAGE_ROWS, &cursor, &page);
+        if (exit == CLI_DONE)
+            json_array_extend(rows, page);
+        json_decref(page);
+    } while (exit == CLI_DONE && cursor && json_array_size(rows) < CLI_ROWS_MAX &&
+             (limit == 0 || json_array_size(rows) < limit));
+    if (exit == CLI_DONE && cursor && limit == 0) {
+        exit = cli_fail(cli, CLI_FAILED, "more than %u rows", CLI_ROWS_MAX);
+        hint_say(cli, "add filters: autonomy %s --help", cli->command->path);
+    }
+    if (exit == CLI_DONE)
+        *out = rows;
+    else
+        json_decref(rows);
+    return exit;
+}
+
+const char *cli_escape(struct cli *cli, const char *text)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._~-";
+    struct bytes out;
+    bytes_init(&out, 0);
+    for (; *text; text++) {
+        if (strchr(plain, *text))
+            bytes_append(&out, text, 1);
+        else
+            bytes_printf(&out, "%%%02X", (unsigned)(unsigned char)*text);
+    }
+    const char *copy = arena_text(&cli->arena, out.data ? (const char *)out.data : "", out.length);
+    bytes_done(&out);
+    return copy;
+}
+
+const char *cli_query(struct cli *cli, const char *path, const char *name, const char *value)
+{
+    if (!value || !*value)
+        return path;
+    return arena_printf(&cli->arena, "%s%c%s=%s", path, strchr(path, '?') ? '&' : '?', name,
+                        cli_escape(cli, value));
+}
+
+const char *cli_read_path(struct cli *cli, const char *path)
+{
+    return cli_query(cli, path, "consistency", cli_value(cli, "consistency"));
+}
+
+struct json_t *cli_split(const char *list)
+{
+    json_t *items = json_array();
+    while (*list) {
+        size_t length = strcspn(list, ",");
+        if (length > 0)
+            json_array_append_new(items, json_stringn(list, length));
+        list += length + (list[length] == ',' ? 1 : 0);
+    }
+    return items;
+}

@@ -1,0 +1,108 @@
+/* `autonomy ha level`: what behaviour the cluster is committed to, and raising it. */
+#include <jansson.h>
+#include <string.h>
+
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+
+static json_int_t number(const json_t *object, const char *name)
+{
+    return json_integer_value(json_object_get(object, name));
+}
+
+static void print_level(struct cli *cli, const json_t *level)
+{
+    static const char *const names[] = {"NAME", "ROLE", "VERSION", "UNDERSTANDS", NULL};
+    static const char *const keys[] = {"name", "role", "version", "level", NULL};
+    fprintf(cli->out, "The cluster is at level %s", member_text(cli, level, "level"));
+    if (number(level, "possible") > number(level, "level"))
+        fprintf(cli->out, " and can be raised to %s", member_text(cli, level, "possible"));
+    fputs("\n\n", cli->out);
+    rows_print(cli, json_object_get(level, "members"), names, keys, "no members");
+}
+
+enum cli_exit run_level_show(struct cli *cli)
+{
+    json_t *level = NULL;
+    const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, "/v1/ha/level"), NULL, &level);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, level);
+    else if (exit == CLI_DONE)
+        print_level(cli, level);
+    json_decref(level);
+    return exit;
+}
+
+/* The highest that any member understands: what the cluster would be at if all were upgraded. */
+static json_int_t highest(const json_t *level)
+{
+    json_int_t best = number(level, "level");
+    size_t i;
+    json_t *member;
+    json_array_foreach(json_object_get(level, "members"), i, member)
+    {
+        if (number(member, "level") > best)
+            best = number(member, "level");
+    }
+    return best;
+}
+
+/* @return CLI_DONE with what to raise to, which is the present level when there is nothing to do */
+static enum cli_exit choose(struct cli *cli, const json_t *level, json_int_t *to)
+{
+    const char *typed = cli_typed(cli, "to");
+    *to = typed ? (json_int_t)cli_number(cli, "to") : highest(level);
+    if (*to < number(level, "level"))
+        return cli_fail(cli, CLI_FAILED, "the cluster is at level %s, and a level can't be lowered",
+                        member_text(cli, level, "level"));
+    if (*to <= number(level, "possible"))
+        return CLI_DONE;
+    return cli_fail(
+        cli, CLI_FAILED,
+        "%s understands level %s by its last report, not %lld: install the newer build there, or if "
+        "it is gone for good: autonomy ha members remove %s --reason REASON",
+        member_text(cli, level, "oldest_member"), member_text(cli, level, "possible"), (long long)*to,
+        member_text(cli, level, "oldest_member"));
+}
+
+static enum cli_exit raise_to(struct cli *cli, json_int_t to)
+{
+    enum cli_exit exit = confirm(cli,
+                                 arena_printf(&cli->arena,
+                                              "raises the cluster to level %lld: no node can go back to an "
+                                              "older build afterwards",
+                                              (long long)to),
+                                 "raise");
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *answer = NULL;
+    json_t *body = json_pack("{s:I, s:s}", "level", to, "reason", cli_value(cli, "reason"));
+    exit = cli_call(cli, "POST", "/v1/ha/level", body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+enum cli_exit run_level_raise(struct cli *cli)
+{
+    json_t *level = NULL;
+    json_int_t to = 0;
+    enum cli_exit exit = cli_call(cli, "GET", "/v1/ha/level", NULL, &level);
+    if (exit != CLI_DONE)
+        return exit;
+    exit = choose(cli, level, &to);
+    const bool nothing = to == number(level, "level");
+    if (exit == CLI_DONE && !nothing && !cli_on(cli, "dry-run"))
+        exit = raise_to(cli, to);
+    else if (exit == CLI_DONE && cli->json)
+        json_print(cli, level);
+    else if (exit == CLI_DONE && nothing)
+        fprintf(cli->out,
+                "nothing to raise: the cluster is at level %lld, which is all that its members "
+                "understand by their last reports\n",
+                (long long)to);
+    else if (exit == CLI_DONE)
+        fprintf(cli->out, "the cluster would be raised from level %s to %lld\n",
+                member_text(cli, level, "level"), (long long)to);
+    json_decref(level);
+    return exit;
+}

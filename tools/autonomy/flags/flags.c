@@ -1,0 +1,282 @@
+/* `autonomy flags`. A value's type is the flag's, so it is looked up before a text is turned into JSON. */
+#include <jansson.h>
+#include <string.h>
+#include <strings.h>
+
+#include "base/bytes.h"
+#include "base/schema/schema.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/flags/flags.h"
+
+static const char *key_path(struct cli *cli, const char *key, const char *rest)
+{
+    return arena_printf(&cli->arena, "/v1/flags/%s%s", cli_escape(cli, key), rest);
+}
+
+struct json_t *flag_truth(const char *word)
+{
+    static const char *const words[] = {"true", "false", "yes", "no", "on", "off"};
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (strcasecmp(word, words[i]) == 0)
+            return json_boolean(i % 2 == 0);
+    return NULL;
+}
+
+struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *purpose)
+{
+    struct cluster_client *client = cli_client(cli);
+    struct cluster_answer answer;
+    if (client == NULL)
+        return NULL;
+    cluster_client_send(client, "GET", path, NULL, &answer);
+    progress_wipe(&cli->progress);
+    json_t *json = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
+    if (json == NULL)
+        fprintf(cli->err, "note: can't read %s: %s\n", purpose, printable(cli, answer.message));
+    cluster_answer_done(&answer);
+    return json;
+}
+
+enum cli_exit run_flags_list(struct cli *cli)
+{
+    static const char *const names[] = {"KEY",     "TYPE",   "VALUE",  "STORED",
+                                        "VERSION", "REASON", "SWITCH", NULL};
+    static const char *const members[] = {"key",     "type",   "value",  "stored",
+                                          "version", "reason", "switch", NULL};
+    json_t *flags = NULL;
+    enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/flags"), 0, &flags);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, flags);
+    else if (exit == CLI_DONE)
+        rows_print(cli, flags, names, members, "no flags");
+    json_decref(flags);
+    return exit;
+}
+
+enum cli_exit run_flags_get(struct cli *cli)
+{
+    json_t *flag = NULL;
+    enum cli_exit exit =
+        cli_call(cli, "GET", cli_read_path(cli, key_path(cli, cli->positional[0], "")), NULL, &flag);
+    return answer_print(cli, exit, flag);
+}
+
+/* @return NULL: it is no value of that type. "1" and "0" go to a bool flag as they are. */
+static json_t *literal_value(const char *type, const char *text)
+{
+    struct error error = {0};
+    json_t *value = NULL;
+    bool digit = strcmp(type, "bool") == 0 && (strcmp(text, "1") == 0 || strcmp(text, "0") == 0);
+    if (digit || strcmp(type, "string") == 0)
+        value = json_string(text);
+    else if (json_parse(span_text(text), &value, &error) != ERROR_OK)
+        value = NULL;
+    bool fits = strcmp(type, "bool") == 0      ? json_is_boolean(value) || json_is_string(value)
+                : strcmp(type, "integer") == 0 ? json_is_integer(value)
+                : strcmp(type, "object") == 0  ? json_is_object(value)
+                                               : value != NULL;
+    if (fits)
+        return value;
+    json_decref(value);
+    return NULL;
+}
+
+static const char *variant_names(struct cli *cli, json_t *variants)
+{
+    const char *names = "", *name;
+    json_t *value;
+    json_object_foreach(variants, name, value) names =
+        arena_printf(&cli->arena, "%s%s%s", names, *names ? ", " : "; or a variant: ", printable(cli, name));
+    return names;
+}
+
+/* A value of that type, else a variant's name, else a word for true or false. @return NULL after a sentence */
+static json_t *typed_value(struct cli *cli, const char *key, const char *type, json_t *variants,
+                           const char *text)
+{
+    json_t *value = literal_value(type, text), *variant = json_object_get(variants, text);
+    if (json_is_string(variant) && !json_equal(variant, value))
+        fprintf(cli->err, "note: %s takes \"%s\" literally; the variant of that name has the value \"%s\"\n",
+                key, text, printable(cli, json_string_value(variant)));
+    if (value == NULL)
+        value = json_incref(variant);
+    if (value == NULL && strcmp(type, "bool") == 0)
+        value = flag_truth(text);
+    if (value != NULL)
+        return value;
+    cli_fail(cli, CLI_USAGE, "%s is of type %s; \"%s\" is not", key, type, text);
+    hint_say(cli, "give %s%s",
+             strcmp(type, "bool") == 0      ? "true, false, 1 or 0"
+             : strcmp(type, "integer") == 0 ? "a whole number"
+             : strcmp(type, "number") == 0  ? "a number"
+                                            : "a JSON object, in single quotes: '{\"a\": 1}'",
+             variant_names(cli, variants));
+    return NULL;
+}
+
+static bool is_undefined(struct cli *cli, struct cluster_client *client, const char *key)
+{
+    struct cluster_answer answer;
+    cluster_client_send(client, "GET", key_path(cli, key, ""), NULL, &answer);
+    const bool undefined = strcmp(answer.code, "flag_not_found") == 0;
+    cluster_answer_done(&answer);
+    return undefined;
+}
+
+/* Asks for the flag's type, and reads the text as that. */
+static enum cli_exit read_change(struct cli *cli, const char *key, const char *text, json_t **value)
+{
+    json_t *flag = NULL;
+    struct cluster_client *client = cli_client(cli);
+    if (client == NULL)
+        return CLI_USAGE;
+    if (strcmp(key, "ROLLBACK_ERROR_THRESHOLD") == 0 && is_undefined(cli, client, key)) {
+        *value = json_string(text); /* the cluster defines it as a string flag */
+        return CLI_DONE;
+    }
+    enum cli_exit exit = cli_call(cli, "GET", key_path(cli, key, ""), NULL, &flag);
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *variants = json_object_get(json_object_get(flag, "definition"), "variants");
+    *value = typed_value(cli, key, member_text(cli, flag, "type"), variants, text);
+    json_decref(flag);
+    return *value ? CLI_DONE : CLI_USAGE;
+}
+
+static enum cli_exit read_changes(struct cli *cli, json_t *changes)
+{
+    for (uint32_t i = 0; i < cli->positional_count; i++) {
+        const char *text = cli->positional[i], *equals = strchr(text, '=');
+        json_t *value = NULL;
+        if (!equals || equals == text)
+            return cli_fail(cli, CLI_USAGE, "\"%s\" is no KEY=VALUE", text);
+        const char *key = arena_text(&cli->arena, text, (size_t)(equals - text));
+        if (strcmp(key, "DISABLE_NEW") == 0 && !cli_value(cli, "operator") && !user_identity_is_proven(NULL))
+            return cli_fail(
+                cli, CLI_USAGE,
+                "DISABLE_NEW is a kill switch: --operator you@example.com, or set AUTONOMY_OPERATOR");
+        enum cli_exit exit = read_change(cli, key, equals + 1, &value);
+        if (exit != CLI_DONE)
+            return exit;
+        json_array_append_new(changes, json_pack("{s:s, s:o}", "key", key, "value", value));
+    }
+    return CLI_DONE;
+}
+
+static enum cli_exit send_changes(struct cli *cli, json_t *changes, json_t **answer)
+{
+    json_t *reason = json_string(cli_value(cli, "reason"));
+    json_t *first = json_array_get(changes, 0);
+    if (cli_typed(cli, "expected-version"))
+        json_object_set_new(first, "expected_version",
+                            json_integer((json_int_t)cli_number(cli, "expected-version")));
+    enum cli_exit exit;
+    if (json_array_size(changes) == 1) {
+        const char *path = key_path(cli, json_string_value(json_object_get(first, "key")), "");
+        json_object_del(first, "key");
+        json_object_set_new(first, "reason", reason);
+        exit = cli_call(cli, "PUT", path, first, answer);
+    } else {
+        json_t *body = json_pack("{s:O, s:o}", "changes", changes, "reason", reason);
+        exit = cli_call(cli, "POST", "/v1/flags", body, answer);
+        json_decref(body);
+    }
+    return exit;
+}
+
+static void print_changes(struct cli *cli, const json_t *answer)
+{
+    static const char *const names[] = {"KEY", "VALUE", "VERSION", NULL};
+    static const char *const members[] = {"key", "value", "version", NULL};
+    const json_t *changes = json_object_get(answer, "changes");
+    if (changes)
+        rows_print(cli, changes, names, members, NULL);
+    else
+        object_print(cli, answer);
+}
+
+/* Not in `flags set new_pay --reason turn off`. */
+static bool words_are_adjacent(const struct cli *cli)
+{
+    for (uint32_t i = 1; i < cli->argument_count; i++)
+        if (cli->arguments[i] == cli->positional[1])
+            return cli->arguments[i - 1] == cli->positional[0];
+    return false;
+}
+
+enum cli_exit run_flags_set(struct cli *cli)
+{
+    json_t *changes = json_array(), *answer = NULL;
+    if (cli->positional_count == 2 && words_are_adjacent(cli) && !strchr(cli->positional[0], '=') &&
+        !strchr(cli->positional[1], '=')) { /* KEY VALUE */
+        cli->positional[0] = arena_printf(&cli->arena, "%s=%s", cli->positional[0], cli->positional[1]);
+        cli->positional_count = 1;
+    }
+    if (cli_typed(cli, "expected-version") && cli->positional_count > 1) {
+        json_decref(changes);
+        return cli_fail(cli, CLI_USAGE, "--expected-version goes with one flag, not with %u",
+                        cli->positional_count);
+    }
+    enum cli_exit exit = read_changes(cli, changes);
+    if (exit == CLI_DONE)
+        exit = send_changes(cli, changes, &answer);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, answer);
+    else if (exit == CLI_DONE)
+        print_changes(cli, answer);
+    json_decref(answer);
+    json_decref(changes);
+    return exit;
+}
+
+enum cli_exit run_flags_define(struct cli *cli)
+{
+    const char *key = cli->positional[0], *type = cli_value(cli, "type");
+    json_t *fallback = typed_value(cli, key, type, NULL, cli_value(cli, "default"));
+    json_t *safe = fallback ? typed_value(cli, key, type, NULL, cli_value(cli, "safe")) : NULL;
+    json_t *answer = NULL;
+    if (!safe) {
+        json_decref(fallback);
+        return CLI_USAGE;
+    }
+    json_t *body =
+        json_pack("{s:s, s:o, s:o, s:s*, s:s*}", "type", type, "default", fallback, "safe", safe,
+                  "description", cli_value(cli, "description"), "reason", cli_value(cli, "reason"));
+    enum cli_exit exit = cli_call(cli, "PUT", key_path(cli, key, "/definition"), body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+static json_t *removal(struct cli *cli)
+{
+    json_t *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    if (cli_typed(cli, "expected-version"))
+        json_object_set_new(body, "expected_version",
+                            json_integer((json_int_t)cli_number(cli, "expected-version")));
+    return body;
+}
+
+static enum cli_exit remove_at(struct cli *cli, const char *rest)
+{
+    json_t *body = removal(cli), *answer = NULL;
+    enum cli_exit exit = cli_call(cli, "DELETE", key_path(cli, cli->positional[0], rest), body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+enum cli_exit run_flags_unset(struct cli *cli)
+{
+    return remove_at(cli, "/value");
+}
+
+enum cli_exit run_flags_delete(struct cli *cli)
+{
+    const char *key = cli->positional[0];
+    enum cli_exit exit =
+        confirm(cli, arena_printf(&cli->arena, "deletes flag \"%s\" for good, with what is set", key), key);
+    return exit == CLI_DONE ? remove_at(cli, "") : exit;
+}

@@ -1,0 +1,227 @@
+/* `autonomy kill-switch status`: where a kill switch holds, and which programs and hosts know it. Each member is asked directly, so
+ * one that is cut off or dead doesn't hide the others. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/client/cluster_client.h"
+
+#define ASK_MS            1000u /* one node */
+#define BALANCER_ROUNDS   4u    /* so many times as many tries as there are members */
+#define PAUSE_MS          100u
+#define MISSING_PAUSE_MS  1000u /* the whole fleet is read each time */
+#define MISSING_NAMED_MAX 10u
+
+/* The URL that was named, unless it is a member's own. */
+static const char *balancer_url(struct cli *cli, const json_t *members)
+{
+    const char *named = cli_client(cli)->urls[0].url;
+    json_t *member;
+    size_t i;
+    json_array_foreach(members, i, member)
+    {
+        const char *url = json_string_value(json_object_get(member, "url"));
+        if (url != NULL && strcmp(url, named) == 0)
+            return NULL;
+    }
+    return named;
+}
+
+/* A load balancer may be the only way to the members: it is asked until this one answers. @return NULL: it didn't */
+static json_t *ask_balancer(struct cli *cli, const json_t *members, const json_t *member, const char *path)
+{
+    const char *url = balancer_url(cli, members);
+    json_t *row = NULL;
+    bool answers = url != NULL;
+    for (size_t i = 0; answers && row == NULL && i < BALANCER_ROUNDS * json_array_size(members); i++) {
+        struct cluster_answer answer;
+        cluster_client_done(cli_client(cli)); /* a connection that is kept may always lead to the same node */
+        cluster_client_send_to(cli_client(cli), url, "GET", path, NULL, ASK_MS, &answer);
+        answers = answer.status != 0;
+        if (answer.exit == CLI_DONE &&
+            json_equal(json_object_get(answer.json, "node"), json_object_get(member, "name")))
+            row = json_incref(answer.json);
+        cluster_answer_done(&answer);
+    }
+    return row;
+}
+
+/* What the member says, or a row that says why nobody knows. */
+static json_t *ask(struct cli *cli, const json_t *members, const json_t *member, const char *path)
+{
+    struct cluster_answer answer;
+    const char *url = json_string_value(json_object_get(member, "url"));
+    cluster_client_send_to(cli_client(cli), url != NULL ? url : "", "GET", path, NULL, ASK_MS, &answer);
+    json_t *row = answer.exit == CLI_DONE ? json_incref(answer.json)
+                  : answer.status == 0    ? ask_balancer(cli, members, member, path)
+                                          : NULL;
+    if (row == NULL)
+        row = json_pack("{s:s}", "problem", answer.message);
+    json_object_set(row, "node", json_object_get(member, "name"));
+    cluster_answer_done(&answer);
+    return row;
+}
+
+static bool has_it(const json_t *row, bool active)
+{
+    return json_object_get(row, "problem") == NULL &&
+           json_is_true(json_object_get(row, "active")) == active &&
+           json_integer_value(json_object_get(row, "behind")) == 0 &&
+           json_integer_value(json_object_get(row, "hosts_behind")) == 0;
+}
+
+/* At one node is enough: then the others should say so, too. */
+static bool is_active(const json_t *rows)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        if (json_is_true(json_object_get(row, "active")))
+            return true; /* it can only be turned on without the others */
+    }
+    return false;
+}
+
+static bool nodes_have_it(const json_t *rows)
+{
+    const bool active = is_active(rows);
+    size_t i;
+    json_t *row;
+    json_array_foreach(rows, i, row)
+    {
+        if (!has_it(row, active))
+            return false;
+    }
+    return true;
+}
+
+/* What all of them say together. */
+struct answers {
+    json_t *rows, *missing; /* hosts that no node hears at the moment; up to MISSING_NAMED_MAX */
+    json_int_t silent;      /* hosts that are on record as silent: they may be gone for good */
+    bool everywhere;
+};
+
+/* Hosts by name: one that has changed nodes is heard by both for a while. */
+static json_t *hosts_heard(struct cli *cli, const json_t *members, const char *path)
+{
+    json_t *heard = json_object(), *member, *name;
+    size_t i, j;
+    json_array_foreach(members, i, member)
+    {
+        json_t *row = ask(cli, members, member, arena_printf(&cli->arena, "%s?names=true", path));
+        json_array_foreach(json_object_get(row, "heard"), j, name)
+            json_object_set_new(heard, json_string_value(name), json_true());
+        json_decref(row);
+    }
+    return heard;
+}
+
+/* Every host on record asks some node, but for the silent ones. */
+static void look_for_hosts(struct cli *cli, const json_t *members, const char *path, struct answers *out)
+{
+    json_t *hosts = NULL, *host;
+    size_t i;
+    out->everywhere = cli_list(cli, "/v1/hosts?consistency=stale", 0, &hosts) == CLI_DONE;
+    json_t *heard = json_array_size(hosts) > 0 ? hosts_heard(cli, members, path) : NULL;
+    json_array_foreach(hosts, i, host)
+    {
+        json_t *name = json_object_get(host, "host_id");
+        if (json_is_string(json_object_get(host, "silent_since"))) {
+            out->silent++;
+        } else if (json_object_get(heard, json_string_value(name)) == NULL) {
+            out->everywhere = false;
+            if (json_array_size(out->missing) < MISSING_NAMED_MAX)
+                json_array_append(out->missing, name);
+        }
+    }
+    json_decref(heard);
+    json_decref(hosts);
+}
+
+static struct answers ask_all(struct cli *cli, const json_t *members, const char *path)
+{
+    struct answers answers = {.rows = json_array(), .missing = json_array()};
+    const size_t count = json_array_size(members);
+    uint16_t
+        first; /* in a fixed order, a round robin would send each web client's next request to the same node */
+    random_bytes(&first, sizeof first);
+    for (size_t i = 0; i < count; i++)
+        json_array_append_new(answers.rows, json_null());
+    for (size_t i = first; i < first + count; i++)
+        json_array_set_new(answers.rows, i % count,
+                           ask(cli, members, json_array_get(members, i % count), path));
+    if (nodes_have_it(answers.rows))
+        look_for_hosts(cli, members, path, &answers);
+    return answers;
+}
+
+static void answers_done(struct answers *self)
+{
+    json_decref(self->rows);
+    json_decref(self->missing);
+}
+
+static void print(struct cli *cli, const struct answers *answers)
+{
+    static const char *const names[] = {"NODE",   "ACTIVE", "CLIENTS", "BEHIND", "HOSTS",
+                                        "BEHIND", "WHICH",  "PROBLEM", NULL};
+    static const char *const members[] = {"node",         "active",  "clients", "behind", "hosts",
+                                          "hosts_behind", "lagging", "problem", NULL};
+    if (cli->json) {
+        json_t *answer = json_pack("{s:b, s:b, s:I, s:O, s:O}", "active", (int)is_active(answers->rows),
+                                   "everywhere", (int)answers->everywhere, "silent_hosts", answers->silent,
+                                   "missing_hosts", answers->missing, "nodes", answers->rows);
+        json_print(cli, answer);
+        json_decref(answer);
+        return;
+    }
+    sentences_print(cli, answers->rows, names, members, "no members");
+    for (size_t i = 0; i < json_array_size(answers->missing); i++)
+        fprintf(cli->out, "%s is on record, and no node hears it; it should ask within half a minute\n",
+                json_string_value(json_array_get(answers->missing, i)));
+    if (answers->silent > 0)
+        fprintf(cli->out,
+                "%" JSON_INTEGER_FORMAT
+                " silent hosts may lack it: see `autonomy fleet list`; `autonomy fleet remove` forgets one\n",
+                answers->silent);
+}
+
+static enum cli_exit show(struct cli *cli, const char *name, const char *path, const json_t *members)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + cli_duration_ms(cli, "wait");
+    struct answers answers = ask_all(cli, members, path);
+    while (!answers.everywhere && clock_monotonic_ms() < until_ms && !interrupt_seen()) {
+        progress_say(&cli->progress, "waiting until all nodes, clients and hosts have %s", name);
+        clock_sleep(json_array_size(answers.missing) > 0 ? MISSING_PAUSE_MS : PAUSE_MS);
+        answers_done(&answers);
+        answers = ask_all(cli, members, path);
+    }
+    progress_say(&cli->progress, "%s", "");
+    print(cli, &answers);
+    answers_done(&answers);
+    return answers.everywhere || cli_typed(cli, "wait") == NULL
+               ? CLI_DONE
+               : cli_fail(cli, CLI_FAILED, "not everybody has it yet");
+}
+
+enum cli_exit run_switch_status(struct cli *cli)
+{
+    const char *name = cli->positional[0];
+    const char *path = arena_printf(&cli->arena, "/v1/kill-switches/%s/reach", cli_escape(cli, name));
+    json_t *one = NULL, *status = NULL;
+    enum cli_exit exit = cli_call(cli, "GET", path, NULL, &one); /* is there such a switch? */
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "GET", "/v1/ha/status", NULL, &status);
+    if (exit == CLI_DONE)
+        exit = show(cli, name, path, json_object_get(status, "members"));
+    json_decref(status);
+    json_decref(one);
+    return exit;
+}

@@ -1,0 +1,364 @@
+/* `autonomy fleet`: the hosts that run an agent, and what each has. */
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/hash.h"
+#include "base/limits.h"
+#include "tools/autonomy/access/credential.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/user_identity.h"
+
+static enum cli_exit hosts_get(struct cli *cli, json_t **out)
+{
+    return cli_list(cli, cli_read_path(cli, "/v1/hosts"), 0, out);
+}
+
+#define NOBODY "no host has asked yet: install an agent (edge.md)"
+
+/* Why there is no artifact to show. */
+static const char *explain_empty(struct cli *cli, size_t hosts)
+{
+    if (hosts == 0)
+        return NOBODY;
+    return arena_printf(
+        &cli->arena,
+        "%zu %s an agent, and no artifact yet; to roll one out, see: autonomy rollout plan create --help",
+        hosts, hosts == 1 ? "host has" : "hosts have");
+}
+
+static const char *state_text(struct cli *cli, const json_t *artifact)
+{
+    const char *state = member_text(cli, artifact, "state");
+    if (strcmp(state, "changing") == 0 && member_text(cli, artifact, "waits")[0] != '\0')
+        return "waiting";
+    return strcmp(state, "by_hand") == 0 ? "by hand" : state;
+}
+
+enum cli_exit run_fleet_list(struct cli *cli)
+{
+    static const char *const names[] = {"HOST", "ARTIFACT", "VERSION", "WANTED", "STATE", "SINCE", NULL};
+    json_t *hosts = NULL, *host, *artifact;
+    size_t i, j;
+    const enum cli_exit exit = hosts_get(cli, &hosts);
+    struct table table;
+    if (exit != CLI_DONE)
+        return exit;
+    if (cli->json) {
+        json_print(cli, hosts);
+        json_decref(hosts);
+        return exit;
+    }
+    table_begin(&table, cli, names);
+    json_array_foreach(hosts, i, host)
+    {
+        const json_t *artifacts = json_object_get(host, "artifacts");
+        json_array_foreach(artifacts, j, artifact)
+        {
+            table_cell(&table, member_text(cli, host, "host_id"));
+            table_cell(&table, member_text(cli, artifact, "name"));
+            table_cell(&table, member_text(cli, artifact, "version"));
+            table_cell(&table, member_text(cli, artifact, "wanted_version"));
+            table_cell(&table,
+                       member_text(cli, host, "silent_since")[0] ? "silent" : state_text(cli, artifact));
+            table_cell(&table, member_text(cli, artifact, "since"));
+        }
+        if (json_array_size(artifacts) == 0)
+            for (uint32_t column = 0; column < table.columns; column++)
+                table_cell(&table, column == 0 ? member_text(cli, host, "host_id") : NULL);
+    }
+    table_print(&table, NOBODY);
+    pending_print(cli);
+    json_decref(hosts);
+    return exit;
+}
+
+/* --- in sums --- */
+
+/* One row: hosts that run this version of this artifact. */
+static json_t *row_of(json_t *rows, const json_t *artifact)
+{
+    const char *name = json_string_value(json_object_get(artifact, "name"));
+    const char *version = json_string_value(json_object_get(artifact, "version"));
+    json_t *row;
+    size_t i;
+    version = version == NULL ? "none" : version;
+    json_array_foreach(rows, i, row)
+    {
+        if (strcmp(json_string_value(json_object_get(row, "artifact")), name) == 0 &&
+            strcmp(json_string_value(json_object_get(row, "version")), version) == 0)
+            return row;
+    }
+    row = json_pack("{s:s, s:s, s:i, s:i, s:i, s:i}", "artifact", name, "version", version, "hosts", 0,
+                    "changing", 0, "failed", 0, "silent", 0);
+    json_array_append_new(rows, row);
+    return row;
+}
+
+static void count(json_t *row, const char *member)
+{
+    json_object_set_new(row, member, json_integer(json_integer_value(json_object_get(row, member)) + 1));
+}
+
+/* [{cluster_id, hosts}]: the other clusters that hosts follow. */
+static json_t *count_unadopted(const json_t *hosts)
+{
+    json_t *by_id = json_object(), *rows = json_array(), *host;
+    size_t i;
+    json_array_foreach(hosts, i, host)
+    {
+        const char *id = json_string_value(json_object_get(host, "follows_cluster"));
+        if (!name_valid(id)) /* it goes into a command that people paste */
+            continue;
+        if (json_object_get(by_id, id) == NULL) {
+            json_object_set_new(by_id, id, json_pack("{s:s, s:i}", "cluster_id", id, "hosts", 0));
+            json_array_append(rows, json_object_get(by_id, id));
+        }
+        count(json_object_get(by_id, id), "hosts");
+    }
+    json_decref(by_id);
+    return rows;
+}
+
+static void print_unadopted(struct cli *cli, const json_t *rows)
+{
+    json_t *row;
+    size_t i;
+    json_array_foreach(rows, i, row)
+    {
+        const bool one = json_integer_value(json_object_get(row, "hosts")) == 1;
+        fprintf(cli->out,
+                "\n%s %s another cluster, and %s nothing from this one. If this one takes its place, check "
+                "the plans, then:\n"
+                "  autonomy fleet adopt %s --reason \"restored from a backup\"\n",
+                member_text(cli, row, "hosts"), one ? "host follows" : "hosts follow", one ? "gets" : "get",
+                member_text(cli, row, "cluster_id"));
+    }
+}
+
+enum cli_exit run_fleet_status(struct cli *cli)
+{
+    static const char *const names[] = {"ARTIFACT", "VERSION", "HOSTS", "CHANGING", "FAILED", "SILENT", NULL};
+    static const char *const members[] = {"artifact", "version", "hosts", "changing",
+                                          "failed",   "silent",  NULL};
+    json_t *hosts = NULL, *host, *artifact;
+    size_t i, j;
+    const enum cli_exit exit = hosts_get(cli, &hosts);
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *rows = json_array(), *unadopted = count_unadopted(hosts);
+    json_array_foreach(hosts, i, host)
+    {
+        json_array_foreach(json_object_get(host, "artifacts"), j, artifact)
+        {
+            const char *state = member_text(cli, host, "silent_since")[0] != '\0'
+                                    ? "silent"
+                                    : json_string_value(json_object_get(artifact, "state"));
+            json_t *row = row_of(rows, artifact);
+            count(row, "hosts");
+            state = strcmp(state, "pending") == 0 ? "changing" : state;
+            if (strcmp(state, "changing") == 0 || strcmp(state, "failed") == 0 ||
+                strcmp(state, "silent") == 0)
+                count(row, state);
+        }
+    }
+    if (cli->json) {
+        json_t *whole = json_pack("{s:i, s:O, s:O, s:b}", "hosts", (int)json_array_size(hosts), "artifacts",
+                                  rows, "to_adopt", unadopted, "pending", cli->pending);
+        json_print(cli, whole);
+        json_decref(whole);
+    } else {
+        rows_print(cli, rows, names, members, explain_empty(cli, json_array_size(hosts)));
+        print_unadopted(cli, unadopted);
+        pending_print(cli);
+    }
+    json_decref(unadopted);
+    json_decref(rows);
+    json_decref(hosts);
+    return exit;
+}
+
+/* --- one host --- */
+
+static const char *host_path(struct cli *cli)
+{
+    return arena_printf(&cli->arena, "/v1/hosts/%s", cli_escape(cli, cli->positional[0]));
+}
+
+static void put_in_words(struct cli *cli, json_t *artifact)
+{
+    const char *waits = member_text(cli, artifact, "waits"), *detail = member_text(cli, artifact, "detail");
+    const char *state = state_text(cli, artifact);
+    if (waits[0] != '\0')
+        json_object_set_new(artifact, "detail",
+                            json_sprintf("%s%s%s%s", strcmp(state, "waiting") == 0 ? "" : "a restart waits: ",
+                                         waits, detail[0] != '\0' ? "; " : "", detail));
+    json_object_set_new(artifact, "state", json_string(state));
+}
+
+enum cli_exit run_fleet_describe(struct cli *cli)
+{
+    static const char *const names[] = {"ARTIFACT", "VERSION", "WANTED", "STATE",
+                                        "PLAN",     "DETAIL",  "WHY",    NULL};
+    static const char *const members[] = {"name", "version", "wanted_version", "state", "plan_id", "detail",
+                                          "why",  NULL};
+    json_t *answer = NULL, *artifact;
+    size_t i;
+    const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, host_path(cli)), NULL, &answer);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    json_t *artifacts = json_incref(json_object_get(answer, "artifacts"));
+    json_array_foreach(artifacts, i, artifact) put_in_words(cli, artifact);
+    json_object_del(answer, "artifacts");
+    (void)answer_print(cli, exit, answer);
+    rows_print(cli, artifacts, names, members, "the host has no artifacts");
+    json_decref(artifacts);
+    return exit;
+}
+
+enum cli_exit run_fleet_remove(struct cli *cli)
+{
+    const char *host = cli->positional[0];
+    json_t *answer = NULL;
+    enum cli_exit exit = confirm(cli, arena_printf(&cli->arena, "forgets host \"%s\"", host), host);
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    exit = cli_call(cli, "DELETE", host_path(cli), body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+enum cli_exit run_fleet_adopt(struct cli *cli)
+{
+    const char *cluster_id = cli->positional[0];
+    json_t *answer = NULL;
+    enum cli_exit exit = confirm(
+        cli,
+        arena_printf(&cli->arena, "lets hosts that have followed cluster %s follow this one", cluster_id),
+        "adopt");
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *body = json_pack("{s:s, s:s}", "cluster_id", cluster_id, "reason", cli_value(cli, "reason"));
+    exit = cli_call(cli, "POST", "/v1/fleet/adopt", body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+/* --- a new host --- */
+
+#define TOKEN_BYTES 128u
+
+/* "region=eu,site=lab" as a YAML map; NULL after a refusal. */
+static const char *labels_yaml(struct cli *cli)
+{
+    char *text = arena_printf(&cli->arena, "%s", cli_value(cli, "labels") ? cli_value(cli, "labels") : ""),
+         *rest;
+    const char *yaml = "";
+    for (const char *pair = strtok_r(text, ",", &rest); pair != NULL; pair = strtok_r(NULL, ",", &rest)) {
+        const char *equals = strchr(pair, '=');
+        if (equals == NULL || equals == pair || strpbrk(pair, "\"\\'\n") != NULL)
+            return NULL;
+        yaml = arena_printf(&cli->arena, "%s%s\"%.*s\": \"%s\"", yaml, yaml[0] == '\0' ? "" : ", ",
+                            (int)(equals - pair), pair, equals + 1);
+    }
+    return yaml;
+}
+
+/* A token of the host's own, which may do what an agent does. */
+static enum cli_exit enrol(struct cli *cli, const char *host, char token[TOKEN_BYTES])
+{
+    const char *who = arena_printf(&cli->arena, PRINCIPAL_HOST "%s", host);
+    const char *reason = arena_printf(&cli->arena, "the agent of host %s", host);
+    const char *path = arena_printf(&cli->arena, "/v1/roles/%s/agent", cli_escape(cli, who));
+    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", reason);
+    enum cli_exit exit = cli_call(cli, "PUT", path, body, &answer);
+    json_decref(body);
+    json_decref(answer);
+    if (cli->client)
+        random_id(cli->client->request_id); /* the token is a change of its own */
+    return exit == CLI_DONE ? credential_issue(cli, who, reason, token, TOKEN_BYTES) : exit;
+}
+
+#define SETTINGS   "/etc/autonomy/edged.yaml"
+#define TOKEN_LINE "token_file: /etc/autonomy/edged.token"
+
+/* Only the host knows whether it is set up: the package's own file names no URLs. */
+#define IS_SET_UP "grep -qs '^[^#]*urls' " SETTINGS
+
+static void print_stop(FILE *out, const char *what)
+{
+    fprintf(out,
+            "{ echo 'Nothing was changed: " SETTINGS
+            " %s. Mend or remove that file, then run this again.' >&2; exit 1; }\n",
+            what);
+}
+
+/* Settings that stay must fit the new token, or the host would lose one that works. @param patterns  for grep: the nodes' URLs */
+static void print_checks(FILE *out, const char *host, const char *patterns, bool proven)
+{
+    fputs("if " IS_SET_UP "; then\n", out);
+    fprintf(out, "! grep '^name:' " SETTINGS " | grep -qvE '^name:[^[:alnum:]]*%s([^[:alnum:]._-]|$)' ||\n",
+            host);
+    print_stop(out, "gives this host another name");
+    if (patterns[0]) { /* a cluster that was founded a moment ago has no URL on record */
+        fprintf(out, "grep -qF%s " SETTINGS " ||\n", patterns);
+        print_stop(out, "names no node of this cluster");
+    }
+    if (proven) {
+        fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n", out);
+        print_stop(out, "lacks the line " TOKEN_LINE);
+    }
+    fputs("fi\n", out);
+}
+
+static void print_settings(FILE *out, const char *host, const char *labels, const char *urls, bool proven)
+{
+    fprintf(out, "if " IS_SET_UP "; then\necho 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
+            labels[0] ? ", also the labels: change those there, then restart edged" : "");
+    fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\nfi\n", host,
+            labels, urls, proven ? TOKEN_LINE "\n" : "");
+}
+
+enum cli_exit run_fleet_add(struct cli *cli)
+{
+    const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "", *patterns = "";
+    char token[TOKEN_BYTES] = "";
+    json_t *members = NULL, *member;
+    size_t i;
+    if (!name_valid(host))
+        return cli_fail(cli, CLI_USAGE, "\"%s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}", host);
+    if (labels == NULL)
+        return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,... without quotes");
+    enum cli_exit exit = cli_list(cli, "/v1/ha/members", 0, &members);
+    if (exit != CLI_DONE)
+        return exit;
+    json_array_foreach(members, i, member)
+    {
+        const char *url = member_text(cli, member, "url");
+        if (url[0] == '\0' || strpbrk(url, "'\"\n") != NULL) /* it goes into a script for root */
+            continue;
+        urls = arena_printf(&cli->arena, "%s%s\"%s\"", urls, urls[0] == '\0' ? "" : ", ", url);
+        patterns = arena_printf(&cli->arena, "%s -e '%s'", patterns, url);
+    }
+    json_decref(members);
+    if (urls[0] == '\0' &&
+        strchr(cli->client->answered_url, '\n') == NULL) /* founded a moment ago: no URL is on record yet */
+        urls = arena_printf(&cli->arena, "\"%s\"", cli->client->answered_url);
+    const bool proven = user_identity_is_proven(NULL);
+    if (proven && (exit = enrol(cli, host, token)) != CLI_DONE)
+        return exit;
+    fputs("set -e\ninstall -d -m 755 /etc/autonomy\n", cli->out);
+    print_checks(cli->out, host, patterns, proven);
+    if (proven) {
+        const char *pin = user_identity_authority_pin(&cli->arena);
+        fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
+                pin ? pin : "");
+    }
+    print_settings(cli->out, host, labels, urls, proven);
+    fputs("systemctl enable --now edged\n", cli->out);
+    explicit_bzero(token, sizeof token);
+    return CLI_DONE;
+}

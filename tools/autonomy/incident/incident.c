@@ -1,0 +1,368 @@
+/* `autonomy incident open`, `note`, `attach` and `close`, and which incident a command means. */
+#include "tools/autonomy/incident/incident.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "base/archive/tarball.h"
+#include "base/clock.h"
+#include "base/disk/file.h"
+#include "base/schema/schema.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/client/cluster_client.h"
+
+#define OPEN_ONES          "/v1/incidents?state=open"
+#define LOOKS_BACK_MS      3600000u /* as the cluster does without `since` */
+#define FOUND_MAX          48u      /* of an incident's 64 attachments; the others are left for people */
+#define MANIFEST_BYTES_MAX (16u << 20)
+
+/* --- which incident --- */
+
+/* Makes a flag part of the line that a hint prints: when that is typed again, it must mean the same. */
+static void add_to_line(struct cli *cli, const char *flag, const char *value)
+{
+    const char **line = arena_new(&cli->arena, (cli->argument_count + 2) * sizeof *line);
+    uint32_t at = 0;
+    while (at < cli->argument_count && strcmp(cli->arguments[at], "--") != 0)
+        at++;
+    memcpy((void *)line, (const void *)cli->arguments, at * sizeof *line);
+    line[at] = flag;
+    line[at + 1] = value;
+    memcpy((void *)(line + at + 2), (const void *)(cli->arguments + at),
+           (cli->argument_count - at) * sizeof *line);
+    cli->arguments = line;
+    cli->argument_count += 2;
+}
+
+static enum cli_exit refuse_choice(struct cli *cli, const json_t *open)
+{
+    const char *lines = "";
+    const json_t *one;
+    size_t i;
+    if (json_array_size(open) == 0) {
+        (void)cli_fail(cli, CLI_FAILED, "no incident is open");
+        hint_say(cli, "open one: autonomy incident open TITLE; or name a closed one with --incident NUMBER");
+        return CLI_FAILED;
+    }
+    json_array_foreach(open, i, one) lines =
+        arena_printf(&cli->arena, "%s\n  %s  %s", lines, member_text(cli, one, "id"),
+                     printable(cli, member_text(cli, one, "title")));
+    (void)cli_fail(cli, CLI_FAILED, "%zu incidents are open:%s", json_array_size(open), lines);
+    hint_say(cli, "say which: %s", cli_repeat(cli, NULL, "--incident NUMBER"));
+    return CLI_FAILED;
+}
+
+static enum cli_exit find_number(struct cli *cli, bool or_newest, const char **out)
+{
+    json_t *rows = NULL;
+    enum cli_exit exit = cli_list(cli, cli_read_path(cli, OPEN_ONES), 0, &rows);
+    if (exit == CLI_DONE && json_array_size(rows) == 0 && or_newest) {
+        json_decref(rows);
+        rows = NULL;
+        exit = cli_list(cli, cli_read_path(cli, "/v1/incidents"), 1, &rows);
+    }
+    if (exit == CLI_DONE && json_array_size(rows) != 1)
+        exit = refuse_choice(cli, rows);
+    if (exit == CLI_DONE)
+        *out = arena_printf(&cli->arena, "%s", member_text(cli, json_array_get(rows, 0), "id"));
+    json_decref(rows);
+    return exit;
+}
+
+enum cli_exit incident_path(struct cli *cli, bool or_newest, const char **out)
+{
+    const char *number = cli_value(cli, "incident");
+    const enum cli_exit exit = number != NULL ? CLI_DONE : find_number(cli, or_newest, &number);
+    if (exit != CLI_DONE)
+        return exit;
+    if (!or_newest && !cli_on(cli, "incident"))
+        add_to_line(cli, "--incident", number);
+    *out = arena_printf(&cli->arena, "/v1/incidents/%s", cli_escape(cli, number));
+    return CLI_DONE;
+}
+
+/* Sends a change to the incident that is meant. @param body  taken over */
+static enum cli_exit send_change(struct cli *cli, const char *verb, json_t *body, json_t **out)
+{
+    const char *path = NULL;
+    enum cli_exit exit = incident_path(cli, false, &path);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", arena_printf(&cli->arena, "%s/%s", path, verb), body, out);
+    json_decref(body);
+    return exit;
+}
+
+/* Asks without telling anybody of a failure; the caller lets go of `out`. */
+static bool ask_quietly(struct cli *cli, const char *path, struct cluster_answer *out)
+{
+    cluster_client_send(cli->client, "GET", path, NULL, out);
+    return out->exit == CLI_DONE;
+}
+
+/* --- opening --- */
+
+/* The records that name what belongs to an incident. */
+static const struct {
+    const char *event_name;
+    const char *key, *value; /* what a field must say; NULL: anything */
+    const char *kind;
+    bool is_gone;
+} signs[] = {
+    {"rollout.recovered", "strategy", "rollback", "plan", false},
+    {"rollout.stage.halted", NULL, NULL, "plan", false},
+    {"monitor.decision", "decision", "escalate", "plan", false},
+    {"killswitch.activated", NULL, NULL, "switch", false},
+    {"killswitch.deleted", NULL, NULL, "switch", true},
+};
+#define SIGN_COUNT (sizeof signs / sizeof signs[0])
+
+/* @param found  what was named, newest first; false for what is gone since */
+static void note_sign(struct cli *cli, const json_t *record, json_t *found)
+{
+    const char *resource = member_text(cli, record, "resource");
+    for (size_t i = 0; i < SIGN_COUNT; i++) {
+        if (strcmp(member_text(cli, record, "event_name"), signs[i].event_name) != 0 ||
+            (signs[i].key != NULL &&
+             strcmp(member_text(cli, json_object_get(record, "fields"), signs[i].key), signs[i].value) != 0))
+            continue;
+        const char *name =
+            arena_printf(&cli->arena, "%s/%.*s", signs[i].kind, (int)strcspn(resource, "/"), resource);
+        if (json_object_get(found, name) == NULL)
+            json_object_set_new(found, name, json_boolean(!signs[i].is_gone));
+    }
+}
+
+/* An incident is opened even if this fails: what belongs to it can be attached later. */
+static void search_trail(struct cli *cli, json_t *attach)
+{
+    char hour_ago[TIME_TEXT_BYTES];
+    const char *since = cli_value(cli, "since"), *name;
+    const char *path = "/v1/audit?outcome=success&limit=1000&event_type=";
+    struct cluster_answer answer;
+    json_t *found = json_object(), *one;
+    size_t i, count = 0;
+    time_format(clock_utc_ms() - LOOKS_BACK_MS, hour_ago);
+    for (i = 0; i < SIGN_COUNT; i++)
+        path = arena_printf(&cli->arena, "%s%s%s", path, i > 0 ? "," : "", signs[i].event_name);
+    if (!ask_quietly(cli, cli_query(cli, path, "start_time", since ? since : hour_ago), &answer))
+        fprintf(cli->err, "warning: the audit trail wasn't searched: %s\n", printable(cli, answer.message));
+    json_array_foreach(json_object_get(answer.json, "items"), i, one) note_sign(cli, one, found);
+    json_object_foreach(found, name, one)
+    {
+        if (json_is_true(one) && ++count <= FOUND_MAX)
+            json_array_insert_new(attach, 0, json_string(name));
+    }
+    if (count > FOUND_MAX || json_is_string(json_object_get(answer.json, "next_cursor")))
+        fputs("warning: too much has happened since then; only the newest of it is attached\n", cli->err);
+    cluster_answer_done(&answer);
+    json_decref(found);
+}
+
+enum cli_exit run_incident_open(struct cli *cli)
+{
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
+    json_t *attach = json_array(), *answer = NULL;
+    if (!cli_on(cli, "no-search"))
+        search_trail(cli, attach);
+    for (uint32_t i = 0; i < cli->given_count; i++)
+        if (strcmp(cli->given[i].flag->name, "attach") == 0)
+            json_array_append_new(attach, json_string(cli->given[i].value));
+    json_t *body = json_pack("{s:s, s:s*, s:o}", "title", cli->positional[0], "since",
+                             cli_value(cli, "since"), "attach", attach);
+    const enum cli_exit exit = cli_call(cli, "POST", "/v1/incidents", body, &answer);
+    json_decref(body);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    const char *attached = incident_attached_text(cli, answer), *id = member_text(cli, answer, "id");
+    fprintf(cli->out, "Incident %s is open, and begins at %s.\n", id, member_text(cli, answer, "since"));
+    if (*attached != '\0')
+        fprintf(cli->out, "Attached: %s\n", printable(cli, attached));
+    else
+        fputs("Nothing is attached yet: autonomy incident attach plan/ID switch/NAME\n", cli->out);
+    fprintf(cli->out, "See what is missing: autonomy incident check %s\n", id);
+    json_decref(answer);
+    return exit;
+}
+
+/* --- notes --- */
+
+/* Nothing was written, so the note needs its time, and the number as this node knows it. */
+static void say_to_repeat(struct cli *cli, uint64_t typed_ms)
+{
+    char at[TIME_TEXT_BYTES];
+    struct cluster_answer answer = {0};
+    time_format(typed_ms, at);
+    if (!cli_on(cli, "at"))
+        add_to_line(cli, "--at", at);
+    if (!cli_on(cli, "incident") && ask_quietly(cli, OPEN_ONES "&consistency=stale", &answer)) {
+        const json_t *open = json_object_get(answer.json, "items");
+        if (json_array_size(open) == 1)
+            add_to_line(cli, "--incident", member_text(cli, json_array_get(open, 0), "id"));
+    }
+    hint_say(cli, "keep this line, and run it when the cluster takes changes again:\n  %s",
+             cli_repeat(cli, NULL, NULL));
+    cluster_answer_done(&answer);
+}
+
+enum cli_exit run_incident_note(struct cli *cli)
+{
+    const uint64_t typed_ms = clock_utc_ms();
+    struct cluster_answer probe;
+    json_t *answer = NULL;
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
+    /* A change without a quorum may end with an unknown outcome; a read doesn't. */
+    const bool is_down = !ask_quietly(cli, OPEN_ONES "&limit=1", &probe) && probe.exit != CLI_DENIED &&
+                         (probe.status == 0 || probe.status == 503 || probe.status == 504);
+    enum cli_exit exit =
+        is_down ? cli_fail(cli, probe.exit, "the note wasn't written: %s", probe.message) : CLI_DONE;
+    cluster_answer_done(&probe);
+    if (is_down) {
+        say_to_repeat(cli, typed_ms);
+        return exit;
+    }
+    exit = send_change(cli, "notes",
+                       json_pack("{s:s, s:s*}", "text", cli->positional[0], "at", cli_value(cli, "at")),
+                       &answer);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    fprintf(cli->out, "Noted in incident %s, at %s.\n", member_text(cli, answer, "id"),
+            member_text(cli, answer, "at"));
+    json_decref(answer);
+    return exit;
+}
+
+/* --- attaching --- */
+
+/* When a support bundle was made, as its manifest says; null for any other file. */
+static json_t *bundle_time(const char *path)
+{
+    struct bytes text;
+    struct error error = {0};
+    json_t *manifest = NULL;
+    uint64_t made_ms;
+    bytes_init(&text, MANIFEST_BYTES_MAX);
+    if (tarball_read(path, "manifest.json", &text, &error) == ERROR_OK)
+        (void)!json_parse(bytes_span(&text), &manifest, &error);
+    const char *made = json_string_value(json_object_get(manifest, "created_at"));
+    json_t *time =
+        made != NULL && time_parse(made, &made_ms) == 0 && json_is_array(json_object_get(manifest, "files"))
+            ? json_string(made)
+            : json_null();
+    json_decref(manifest);
+    bytes_done(&text);
+    return time;
+}
+
+static enum cli_exit add_file(struct cli *cli, const char *path, json_t *files)
+{
+    char sha256[2 * DIGEST_BYTES + 1];
+    struct error error = {0};
+    uint64_t bytes = 0;
+    if (file_digest(path, sha256, &bytes, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_FAILED, "%s", error.message);
+    const char *slash = strrchr(path, '/');
+    json_array_append_new(files,
+                          json_pack("{s:s, s:I, s:s, s:o}", "name",
+                                    arena_printf(&cli->arena, "%s", slash ? slash + 1 : path), "size",
+                                    (json_int_t)bytes, "sha256", sha256, "bundle_made", bundle_time(path)));
+    return CLI_DONE;
+}
+
+enum cli_exit run_incident_attach(struct cli *cli)
+{
+    json_t *attach = json_array(), *files = json_array(), *answer = NULL;
+    json_t *body = json_pack("{s:o, s:o}", "attach", attach, "files", files);
+    enum cli_exit exit = CLI_DONE;
+    for (uint32_t i = 0; i < cli->positional_count; i++)
+        json_array_append_new(attach, json_string(cli->positional[i]));
+    for (uint32_t i = 0; i < cli->given_count && exit == CLI_DONE; i++)
+        if (strcmp(cli->given[i].flag->name, "file") == 0)
+            exit = add_file(cli, cli->given[i].value, files);
+    if (exit == CLI_DONE && json_array_size(attach) + json_array_size(files) == 0)
+        exit =
+            cli_fail(cli, CLI_USAGE, "name what to attach, or a --file\nexample: %s", cli->command->example);
+    if (exit == CLI_DONE)
+        exit = send_change(cli, "attachments", json_incref(body), &answer);
+    json_decref(body);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    fprintf(cli->out, "Incident %s has: %s\n", member_text(cli, answer, "id"),
+            printable(cli, incident_attached_text(cli, answer)));
+    json_decref(answer);
+    return exit;
+}
+
+enum cli_exit incident_attach_bundle(struct cli *cli, const char *file)
+{
+    const char *number = cli_value(cli, "incident");
+    json_t *files = json_array(), *answer = NULL;
+    enum cli_exit exit = add_file(cli, file, files);
+    if (exit == CLI_DONE)
+        exit = send_change(cli, "attachments", json_pack("{s:O}", "files", files), &answer);
+    if (exit == CLI_DONE)
+        fprintf(cli->out, "attached to incident %s\n", member_text(cli, answer, "id"));
+    else
+        hint_say(cli, "the bundle is written; attach it later: autonomy incident attach --file %s%s%s",
+                 cli_quoted(cli, file), number ? " --incident " : "", number ? number : "");
+    json_decref(answer);
+    json_decref(files);
+    return exit;
+}
+
+/* --- closing --- */
+
+/* Lists the checks that aren't met, and asks why. @param reason  stays NULL if there are none */
+static enum cli_exit ask_for_reason(struct cli *cli, const char *path, const char **reason)
+{
+    json_t *incident = NULL, *check;
+    size_t i, lacking = 0;
+    const enum cli_exit exit = cli_call(cli, "GET", path, NULL, &incident);
+    if (exit != CLI_DONE)
+        return exit;
+    json_array_foreach(json_object_get(incident, "checks"), i, check)
+    {
+        if (cli_on(cli, "cause") && strcmp(member_text(cli, check, "name"), "cause") == 0)
+            json_object_set_new(check, "answer", json_string("met"));
+        lacking += incident_check_lacks(check);
+    }
+    const bool asks = lacking > 0 && !json_is_string(json_object_get(incident, "closed"));
+    if (asks)
+        incident_checks_print(cli, cli->err, incident, true);
+    json_decref(incident);
+    if (!asks)
+        return CLI_DONE;
+    *reason = confirm_ask(cli, "Why do you close it all the same? ");
+    if (*reason != NULL && utf8_valid(*reason, strlen(*reason)) && !text_is_blank(*reason)) {
+        add_to_line(cli, "--reason", *reason);
+        return CLI_DONE;
+    }
+    (void)cli_fail(cli, CLI_FAILED, "%zu %s met, so closing needs a reason; nothing was changed", lacking,
+                   lacking == 1 ? "check isn't" : "checks aren't");
+    hint_say(cli, "%s", cli_repeat(cli, "reason", "--reason REASON"));
+    return CLI_FAILED;
+}
+
+enum cli_exit run_incident_close(struct cli *cli)
+{
+    const char *path = NULL, *reason = cli_value(cli, "reason");
+    json_t *answer = NULL;
+    enum cli_exit exit = incident_path(cli, false, &path);
+    if (exit == CLI_DONE && reason == NULL)
+        exit = ask_for_reason(cli, path, &reason);
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *body = json_pack("{s:s*, s:s*}", "cause", cli_value(cli, "cause"), "reason", reason);
+    exit = cli_call(cli, "POST", arena_printf(&cli->arena, "%s/close", path), body, &answer);
+    json_decref(body);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    const char *id = member_text(cli, answer, "id");
+    fprintf(cli->out, "Incident %s is closed. The record has these answers:\n", id);
+    incident_checks_print(cli, cli->out, answer, false);
+    fprintf(cli->out, "For the report: autonomy incident show %s --format markdown\n", id);
+    json_decref(answer);
+    return exit;
+}

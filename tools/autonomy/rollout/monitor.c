@@ -1,0 +1,100 @@
+/* `monitor list`, `describe`, `stop`, `acknowledge`: what health monitors do, and ending a watch. */
+#include "tools/autonomy/rollout/monitor.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+
+void monitor_mark_unmeasured(json_t *row)
+{
+    const char *decision = json_string_value(json_object_get(row, "decision"));
+    if (!json_is_true(json_object_get(row, "unmeasured")))
+        return;
+    if (decision == NULL || strcmp(decision, monitor_decision_names[MONITOR_HEALTHY]) == 0)
+        (void)json_object_set_new(row, "decision", json_string("unmeasured"));
+    if (json_integer_value(json_object_get(row, "requests")) == 0) {
+        (void)json_object_set_new(row, "errors", json_null());
+        (void)json_object_set_new(row, "requests", json_null());
+    }
+}
+
+enum cli_exit run_monitor_list(struct cli *cli)
+{
+    static const char *const names[] = {"PLAN",   "STAGE",      "STATE",  "DECISION",
+                                        "CHECKS", "NEXT CHECK", "REASON", NULL};
+    static const char *const members[] = {"plan_id", "stage_id",      "state",  "decision",
+                                          "checks",  "next_check_at", "reason", NULL};
+    json_t *monitors = NULL;
+    const enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/monitors"), 0, &monitors);
+    for (size_t i = 0; !cli->json && i < json_array_size(monitors); i++)
+        monitor_mark_unmeasured(json_array_get(monitors, i));
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, monitors);
+    else if (exit == CLI_DONE)
+        sentences_print(cli, monitors, names, members, "no plan has been watched by a health monitor");
+    json_decref(monitors);
+    return exit;
+}
+
+static const char *path_of(struct cli *cli, const char *verb)
+{
+    return arena_printf(&cli->arena, "/v1/monitors/%s%s", cli_escape(cli, cli->positional[0]), verb);
+}
+
+static void print_monitor(struct cli *cli, json_t *monitor)
+{
+    static const struct label labels[] = {{"Plan ID", "plan_id", NULL},
+                                          {"Stage", "stage_id", NULL},
+                                          {"Artifact", "artifact", NULL},
+                                          {"Version", "version", NULL},
+                                          {"State", "state", NULL},
+                                          {"Decision", "decision", NULL},
+                                          {"Reason", "reason", NULL},
+                                          {"Checks", "checks", NULL},
+                                          {"Next Check At", "next_check_at", NULL},
+                                          {"Watch Until", "watch_until", NULL},
+                                          {"Ended At", "ended_at", NULL},
+                                          {"Ended By", "ended_by", NULL},
+                                          {"Kill Switch", "kill_switch", NULL}};
+    static const char *const names[] = {"TIME", "DECISION", "ERRORS", "REQUESTS", "PROBE OK", "FAILED", NULL};
+    static const char *const members[] = {"time",     "decision", "errors", "requests",
+                                          "probe_ok", "failed",   NULL};
+    json_t *checks = json_object_get(monitor, "recent_checks");
+    monitor_mark_unmeasured(monitor);
+    for (size_t i = 0; i < json_array_size(checks); i++)
+        monitor_mark_unmeasured(json_array_get(checks, i));
+    labels_print(cli, monitor, "", 16, labels, sizeof labels / sizeof labels[0]);
+    fputs("\nSettings:\n", cli->out);
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_object_get(monitor, "settings"), name, value)
+        label_print(cli, "  ", 24, name, member_text(cli, json_object_get(monitor, "settings"), name));
+    fputc('\n', cli->out);
+    rows_print(cli, checks, names, members, "no check yet");
+}
+
+enum cli_exit run_monitor_describe(struct cli *cli)
+{
+    json_t *monitor = NULL;
+    const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, path_of(cli, "")), NULL, &monitor);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, monitor);
+    else if (exit == CLI_DONE)
+        print_monitor(cli, monitor);
+    json_decref(monitor);
+    return exit;
+}
+
+/* stop, acknowledge: the command's last word. */
+enum cli_exit run_monitor_end(struct cli *cli)
+{
+    json_t *answer = NULL;
+    const char *verb = strrchr(cli->command->path, ' ') + 1;
+    json_t *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    const enum cli_exit exit =
+        cli_call(cli, "POST", path_of(cli, arena_printf(&cli->arena, "/%s", verb)), body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}

@@ -1,0 +1,11 @@
+/* Parts of a plan as people read them, in tables. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+/** "active", or "active, halted". */
+const char *plan_phase_text(struct cli *cli, const struct json_t *plan);
+/** "time_soak 10m passed, manual waiting"; of a plan that isn't running yet without the state. */
+const char *plan_gates_text(struct cli *cli, const struct json_t *gates);
+/** "5%", "site=lab, rack=2", "edge-1, edge-2" */
+const char *plan_target_text(struct cli *cli, const struct json_t *target);

@@ -1,0 +1,310 @@
+/* `autonomy rollout`: plans, gates, and the verbs that stop them. */
+#include <jansson.h>
+#include <string.h>
+
+#include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/watch.h"
+#include "tools/autonomy/rollout/plan_text.h"
+
+/* A body of the flags that were given; members are named like the flags, with '_' for '-'. */
+static json_t *body_of(struct cli *cli, const char *const *flags)
+{
+    json_t *body = json_object();
+    for (; *flags; flags++) {
+        const char *value = cli_value(cli, *flags);
+        char *member = arena_text(&cli->arena, *flags, strlen(*flags));
+        for (char *at = member; *at; at++)
+            *at = *at == '-' ? '_' : *at;
+        if (value)
+            json_object_set_new(body, member, json_string(value));
+    }
+    return body;
+}
+
+/* Lets go of the body. */
+static enum cli_exit send_body(struct cli *cli, const char *method, const char *path, json_t *body)
+{
+    json_t *answer = NULL;
+    enum cli_exit exit = cli_call(cli, method, path, body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+static enum cli_exit post(struct cli *cli, const char *path, const char *const *flags)
+{
+    return send_body(cli, "POST", path, body_of(cli, flags));
+}
+
+static const char *plan_path(struct cli *cli, const char *rest)
+{
+    return arena_printf(&cli->arena, "/v1/rollouts/%s%s", cli_escape(cli, cli_value(cli, "plan-id")), rest);
+}
+
+enum cli_exit run_plan_verb(struct cli *cli)
+{
+    static const char *const flags[] = {"reason", NULL};
+    const char *verb = strrchr(cli->command->path, ' ') + 1;
+    const char *plan_id = cli_value(cli, "plan-id");
+    if (strcmp(verb, "cancel") == 0) {
+        enum cli_exit exit =
+            confirm(cli, arena_printf(&cli->arena, "cancels plan \"%s\" for good", plan_id), plan_id);
+        if (exit != CLI_DONE)
+            return exit;
+    }
+    wait_add(cli, WAIT_ROLLOUT, plan_id);
+    return post(cli, plan_path(cli, arena_printf(&cli->arena, "/%s", verb)), flags);
+}
+
+enum cli_exit run_plan_delete(struct cli *cli)
+{
+    static const char *const flags[] = {"reason", NULL};
+    return send_body(cli, "DELETE", plan_path(cli, ""), body_of(cli, flags));
+}
+
+static void print_plans(struct cli *cli, const json_t *plans)
+{
+    static const char *const names[] = {"PLAN", "ARTIFACT", "VERSION", "PHASE", "STAGE", "UPDATED", NULL};
+    struct table table;
+    size_t i;
+    json_t *plan;
+    table_begin(&table, cli, names);
+    json_array_foreach(plans, i, plan)
+    {
+        table_cell(&table, member_text(cli, plan, "plan_id"));
+        table_cell(&table, member_text(cli, plan, "artifact"));
+        table_cell(&table, member_text(cli, plan, "version"));
+        table_cell(&table, plan_phase_text(cli, plan));
+        table_cell(&table, member_text(cli, plan, "current_stage_id"));
+        table_cell(&table, member_text(cli, plan, "updated_at"));
+    }
+    table_print(&table, "no plans");
+}
+
+enum cli_exit run_plan_list(struct cli *cli)
+{
+    json_t *plans = NULL;
+    const char *path = cli_query(cli, cli_read_path(cli, "/v1/rollouts"), "phase", cli_value(cli, "phase"));
+    enum cli_exit exit = cli_list(cli, path, cli_number(cli, "limit"), &plans);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, plans);
+    else if (exit == CLI_DONE)
+        print_plans(cli, plans);
+    json_decref(plans);
+    return exit;
+}
+
+static void print_stages(struct cli *cli, const json_t *plan)
+{
+    static const char *const names[] = {"STAGE",     "PHASE",  "TARGET", "HOSTS",
+                                        "ACTIVATED", "FAILED", "GATES",  NULL};
+    struct table table;
+    size_t i;
+    json_t *stage;
+    table_begin(&table, cli, names);
+    json_array_foreach(json_object_get(plan, "stages"), i, stage)
+    {
+        const json_t *nodes = json_object_get(stage, "nodes");
+        table_cell(&table, member_text(cli, stage, "stage_id"));
+        table_cell(&table, member_text(cli, stage, "stage_phase"));
+        table_cell(&table, plan_target_text(cli, json_object_get(stage, "target")));
+        table_cell(&table, member_text(cli, nodes, "total"));
+        table_cell(&table, member_text(cli, nodes, "activated"));
+        table_cell(&table, member_text(cli, nodes, "failed"));
+        table_cell(&table, plan_gates_text(cli, json_object_get(stage, "gates")));
+    }
+    fputc('\n', cli->out);
+    table_print(&table, NULL);
+    json_array_foreach(json_object_get(plan, "stages"), i, stage) if (json_object_get(stage, "no_host"))
+        fprintf(cli->out, "stage %s waits for a host: %s\n", member_text(cli, stage, "stage_id"),
+                member_text(cli, stage, "no_host"));
+}
+
+static void print_nodes(struct cli *cli, const json_t *plan)
+{
+    static const char *const names[] = {"HOST", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
+    static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
+                                          "updated_at", "detail", NULL};
+    const json_t *nodes = json_object_get(plan, "nodes");
+    if (json_array_size(nodes) == 0)
+        return;
+    fputc('\n', cli->out);
+    rows_print(cli, nodes, names, members, NULL);
+    if (json_is_true(json_object_get(plan, "nodes_cut")))
+        fprintf(cli->out, "the first %zu of %s hosts\n", json_array_size(nodes),
+                member_text(cli, plan, "nodes_total"));
+}
+
+/* "gate closed, watching: degrade (2 of 3 checks failed)" */
+static const char *monitor_text(struct cli *cli, const json_t *monitor)
+{
+    const char *gate = member_text(cli, monitor, "gate"), *state = member_text(cli, monitor, "state");
+    if (!*state)
+        return arena_printf(&cli->arena, "gate %s; no stage has been watched yet", gate);
+    return arena_printf(&cli->arena, "gate %s, %s: %s (%s)", gate, state,
+                        member_text(cli, monitor, "decision"), member_text(cli, monitor, "reason"));
+}
+
+static void print_plan(struct cli *cli, const json_t *plan)
+{
+    static const struct label labels[] = {{"Plan ID", "plan_id", NULL},
+                                          {"Phase", "phase", NULL},
+                                          {"Halted", "halted", NULL},
+                                          {"Current Stage", "current_stage_id", NULL},
+                                          {"Created At", "created_at", NULL},
+                                          {"Created By", "created_by", NULL},
+                                          {"Published At", "published_at", NULL},
+                                          {"Start At", "start_at", NULL},
+                                          {"Updated At", "updated_at", NULL},
+                                          {"Ended At", "ended_at", NULL},
+                                          {"Reason", "reason", NULL},
+                                          {"Last Actor", "last_actor", NULL},
+                                          {"Last Reason", "last_reason", NULL}};
+    static const struct label revert[] = {{"State", "state", NULL},         {"Version", "version", NULL},
+                                          {"Pace", "pace", NULL},           {"Hosts", "nodes", NULL},
+                                          {"Offered", "offered", NULL},     {"Silent", "silent", NULL},
+                                          {"Reverted", "reverted", NULL},   {"Failed", "failed", NULL},
+                                          {"Converged", "converged", NULL}, {"Message", "message", NULL}};
+    const json_t *artifact = json_object_get(plan, "artifact"), *wave = json_object_get(plan, "revert");
+    labels_print(cli, plan, "", 16, labels, sizeof labels / sizeof labels[0]);
+    label_print(cli, "", 16, "Artifact",
+                arena_printf(&cli->arena, "%s %s", member_text(cli, artifact, "name"),
+                             member_text(cli, artifact, "version")));
+    label_print(cli, "", 16, "Previous Version", member_text(cli, artifact, "previous_version"));
+    if (json_is_object(json_object_get(plan, "monitor")))
+        label_print(cli, "", 16, "Monitor", monitor_text(cli, json_object_get(plan, "monitor")));
+    print_stages(cli, plan);
+    if (json_is_object(wave)) {
+        fputs("\nRevert:\n", cli->out);
+        labels_print(cli, wave, "  ", 14, revert, sizeof revert / sizeof revert[0]);
+    }
+    print_nodes(cli, plan);
+    cli->pending = json_is_true(json_object_get(plan, "pending"));
+    pending_print(cli);
+}
+
+/* Nobody will touch it any more: a watch of it ends. */
+static bool is_over(struct cli *cli, const json_t *plan)
+{
+    const char *phase = member_text(cli, plan, "phase");
+    return (strcmp(phase, "completed") == 0 || strcmp(phase, "cancelled") == 0 ||
+            strcmp(phase, "rolled_back") == 0) &&
+           strcmp(member_text(cli, json_object_get(plan, "revert"), "state"), "running") != 0 &&
+           !json_is_true(json_object_get(plan, "pending"));
+}
+
+enum cli_exit run_plan_describe(struct cli *cli)
+{
+    json_t *plan = NULL;
+    enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, plan_path(cli, "")), NULL, &plan);
+    if (exit == CLI_DONE && cli->watch)
+        cli->watch->over = is_over(cli, plan);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, plan);
+    else if (exit == CLI_DONE)
+        print_plan(cli, plan);
+    json_decref(plan);
+    return exit;
+}
+
+enum cli_exit run_plan_nodes(struct cli *cli)
+{
+    static const char *const names[] = {"HOST", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
+    static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
+                                          "updated_at", "detail", NULL};
+    json_t *nodes = NULL;
+    const char *path =
+        cli_query(cli, cli_read_path(cli, plan_path(cli, "/nodes")), "state", cli_value(cli, "state"));
+    enum cli_exit exit = cli_list(cli, path, cli_number(cli, "limit"), &nodes);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, nodes);
+    else if (exit == CLI_DONE)
+        rows_print(cli, nodes, names, members, cli->pending ? "no hosts yet" : "no hosts");
+    pending_print(cli);
+    json_decref(nodes);
+    return exit;
+}
+
+enum cli_exit run_stuck(struct cli *cli)
+{
+    static const char *const names[] = {"PLAN", "PHASE", "CURRENT STAGE", "STUCK SINCE", "REASON", NULL};
+    static const char *const members[] = {"plan_id",     "phase",        "current_stage_id",
+                                          "stuck_since", "stuck_reason", NULL};
+    json_t *answer = NULL;
+    uint64_t seconds = cli_duration_ms(cli, "threshold") / 1000;
+    const char *text = arena_printf(&cli->arena, "%llu", (unsigned long long)seconds);
+    const char *path = cli_query(cli, "/v1/rollouts/stuck", "threshold_seconds", text);
+    enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, path), NULL, &answer);
+    if (exit == CLI_DONE && cli->json)
+        json_print(cli, answer);
+    else if (exit == CLI_DONE)
+        rows_print(cli, json_object_get(answer, "stuck_plans"), names, members, "no plan is stuck");
+    if (exit == CLI_DONE && json_is_true(json_object_get(answer, "more")))
+        fprintf(cli->err,
+                "there are more: these are the longest-standing ones. A longer --threshold shows fewer\n");
+    json_decref(answer);
+    return exit;
+}
+
+enum cli_exit run_gate_approve(struct cli *cli)
+{
+    static const char *const flags[] = {"reason", NULL};
+    const char *rest =
+        arena_printf(&cli->arena, "/stages/%s/gates/approve", cli_escape(cli, cli_value(cli, "stage-id")));
+    return post(cli, plan_path(cli, rest), flags);
+}
+
+enum cli_exit run_halt(struct cli *cli)
+{
+    static const char *const flags[] = {"stage-id", "reason", NULL};
+    const char *plan_id = cli_value(cli, "plan-id"), *stage_id = cli_value(cli, "stage-id");
+    const char *effect =
+        stage_id ? arena_printf(&cli->arena, "halts stage \"%s\" of plan \"%s\" for good", stage_id, plan_id)
+                 : arena_printf(&cli->arena, "halts the current stage of plan \"%s\" for good", plan_id);
+    enum cli_exit exit = confirm(cli, effect, plan_id);
+    return exit == CLI_DONE ? post(cli, plan_path(cli, "/halt"), flags) : exit;
+}
+
+void put_wave_seconds(struct cli *cli, json_t *body)
+{
+    if (cli_value(cli, "wave-timeout"))
+        json_object_set_new(body, "wave_seconds",
+                            json_integer((json_int_t)((cli_duration_ms(cli, "wave-timeout") + 999) / 1000)));
+}
+
+/* skip_failed acts on the stage that is current now. */
+static enum cli_exit preview_skip(struct cli *cli, const char *plan_id)
+{
+    json_t *plan = NULL;
+    enum cli_exit exit = cli_call(cli, "GET", plan_path(cli, ""), NULL, &plan);
+    if (exit != CLI_DONE)
+        return exit;
+    const char *resource =
+        arena_printf(&cli->arena, "%s/%s", plan_id, member_text(cli, plan, "current_stage_id"));
+    json_decref(plan);
+    return rollback_show_preview(cli, "rollout_stage", resource, "skip_failed");
+}
+
+enum cli_exit run_recover(struct cli *cli)
+{
+    static const char *const flags[] = {"strategy", "reason", "pace", "policy", NULL};
+    const char *plan_id = cli_value(cli, "plan-id"), *strategy = cli_value(cli, "strategy");
+    bool rollback = strcmp(strategy, "rollback") == 0, skip = strcmp(strategy, "skip_failed") == 0;
+    if (!rollback && (cli_value(cli, "pace") || cli_value(cli, "policy") || cli_value(cli, "wave-timeout")))
+        return cli_fail(cli, CLI_USAGE, "--pace, --policy and --wave-timeout belong to --strategy rollback");
+    if (cli_on(cli, "dry-run"))
+        return skip ? preview_skip(cli, plan_id)
+                    : rollback_show_preview(cli, "rollout_plan", plan_id, strategy);
+    if (rollback || skip) {
+        const char *what = rollback ? "rolls back" : "skips the current stage of";
+        enum cli_exit exit =
+            confirm(cli, arena_printf(&cli->arena, "%s plan \"%s\" for good", what, plan_id), plan_id);
+        if (exit != CLI_DONE)
+            return exit;
+    }
+    json_t *body = body_of(cli, flags);
+    put_wave_seconds(cli, body);
+    wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
+    return send_body(cli, "POST", plan_path(cli, "/recover"), body);
+}

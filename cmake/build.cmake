@@ -12,7 +12,7 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES) # CMake's own default
 endif()
 
 add_library(autonomy_flags INTERFACE)
-target_include_directories(autonomy_flags INTERFACE ${CMAKE_SOURCE_DIR})
+target_include_directories(autonomy_flags INTERFACE ${CMAKE_SOURCE_DIR} ${CMAKE_BINARY_DIR}/include)
 target_compile_definitions(autonomy_flags INTERFACE _GNU_SOURCE)
 target_compile_options(autonomy_flags INTERFACE -Wall -Wextra -Wconversion -Wsign-conversion -Wshadow -Wvla
   -Wstrict-prototypes -Wmissing-prototypes -fno-strict-aliasing -fno-omit-frame-pointer

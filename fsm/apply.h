@@ -12,6 +12,7 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/schema/schema.h"
+#include "fsm/command_type.h"
 #include "fsm/result.h"
 #include "fsm/store.h"
 #include "fsm/trail/audit.h"
@@ -38,9 +39,6 @@ struct apply {
     struct plan_errands *errands; /* of plans (plan_errand.c); NULL: each is done at once */
     struct lineup *lineup; /* the plans of an artifact that are in memory (plan_lineup.c); NULL: none are */
 };
-
-/** Carries one command out. @param body  a struct of the command's schema, in the arena */
-typedef void command_handler(struct apply *apply, const void *body);
 
 /** Says what the command tries: under this name apply_refuse() leaves a record with outcome `denied` (an
  * attempt at a terminal action is worth its record). Without it a refusal leaves no record. The texts live as

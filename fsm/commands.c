@@ -34,15 +34,9 @@ static const uint8_t head_template[ENVELOPE_HEAD_BYTES] = {0x99, FSM_FORMAT, 0xc
 
 /* --- the table --- */
 
-static const struct {
-    const struct command_entry *entries;
-    const size_t *count;
-} groups[] = {
-#define GROUP(name) {name##_commands, &name##_command_count},
-    COMMAND_MODULES(GROUP)
-#undef GROUP
-};
-#define GROUP_COUNT (sizeof(groups) / sizeof(groups[0]))
+static const struct command_type *const commands[] = {COMMAND_LIST};
+
+#define COMMAND_COUNT (sizeof commands / sizeof commands[0])
 
 const struct rooms rooms = {
     .access = {.permits = access_permits, .break_glass_holds = break_glass_holds},
@@ -53,48 +47,32 @@ const struct rooms rooms = {
     .trail = {.append = audit_append},
 };
 
-static const struct command_entry *entry_at(uint32_t position)
-{
-    size_t left = position;
-    for (size_t i = 0; i < GROUP_COUNT; i++) {
-        if (left < *groups[i].count)
-            return &groups[i].entries[left];
-        left -= *groups[i].count;
-    }
-    return left < fsm_build.command_count ? &fsm_build.commands[left] : NULL;
-}
-
 const struct command_type *command_at(uint32_t position)
 {
-    const struct command_entry *entry = entry_at(position);
-    return entry ? &entry->type : NULL;
+    if (position < COMMAND_COUNT)
+        return commands[position];
+    const size_t later = position - COMMAND_COUNT;
+    return later < fsm_build.command_count ? &fsm_build.commands[later] : NULL;
 }
 
-const struct command_entry *command_entry_by_type(uint32_t type)
+command_handler *command_handler_at(const struct command_type *type, uint32_t level)
 {
-    const struct command_entry *entry = NULL;
-    for (uint32_t i = 0; (entry = entry_at(i)) != NULL; i++)
-        if (entry->type.type == type)
-            return entry;
-    return NULL;
-}
-
-command_handler *command_handler_at(const struct command_entry *entry, uint32_t level)
-{
-    const struct command_entry *best = entry;
+    const struct command_type *best = type;
     for (uint32_t i = 0; i < fsm_build.command_count; i++) {
-        const struct command_entry *later = &fsm_build.commands[i];
-        if (later->type.type == entry->type.type && later->type.level <= level &&
-            later->type.level >= best->type.level)
+        const struct command_type *later = &fsm_build.commands[i];
+        if (later->number == type->number && later->level <= level && later->level >= best->level)
             best = later;
     }
     return best->handler;
 }
 
-const struct command_type *command_by_type(uint32_t type)
+const struct command_type *command_by_type(uint32_t number)
 {
-    const struct command_entry *entry = command_entry_by_type(type);
-    return entry ? &entry->type : NULL;
+    const struct command_type *type = NULL;
+    for (uint32_t i = 0; (type = command_at(i)) != NULL; i++)
+        if (type->number == number)
+            return type;
+    return NULL;
 }
 
 const struct command_type *command_by_name(const char *name)
@@ -181,7 +159,7 @@ enum error_code command_encode_from(const struct command_type *type, const struc
     bytes_init(&tail, 0);
     schema_pack(type->schema, body, &packed);
     const struct envelope envelope = {
-        .type = type->type,
+        .type = type->number,
         .version = COMMAND_VERSION,
         .request_id = origin->request_id[0] ? origin->request_id : NULL,
         .principal = origin->principal,
@@ -273,12 +251,12 @@ enum error_code command_decode(struct span data, struct arena *arena, struct com
     if (code != ERROR_OK)
         return code;
 
-    command.entry = command_entry_by_type((uint32_t)envelope.type);
-    if (!command.entry)
+    command.type = command_by_type((uint32_t)envelope.type);
+    if (!command.type)
         return error_set(error, ERROR_INVALID,
                          "command type %" PRIu64 " is unknown to this build: run a newer build",
                          envelope.type);
-    const struct command_type *type = &command.entry->type;
+    const struct command_type *type = command.type;
     if (envelope.version > COMMAND_VERSION)
         return error_set(error, ERROR_INVALID,
                          "%s of version %" PRIu64 ", this build understands %u: run a newer build",
@@ -309,7 +287,7 @@ enum error_code command_inspect(struct span command, struct arena *arena, struct
     if (code == ERROR_OK)
         *out = (struct command_header){
             .level = whole.level,
-            .type = whole.entry->type.type,
+            .type = whole.type->number,
             .version = whole.version,
             .source = whole.source,
             .wall_ms = whole.wall_ms,

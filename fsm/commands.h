@@ -1,6 +1,4 @@
-/* How a module registers its command types, and how a logged command is taken apart.
- *
- * Each module exports its entries, and stands in COMMAND_MODULES. Numbers and names are never reused. */
+/* How a logged command is taken apart, and what the files of fsm/ itself need from the subjects. */
 #pragma once
 
 #include <stddef.h>
@@ -9,73 +7,17 @@
 #include "fsm/fsm.h"
 #include "fsm/view.h"
 
-struct command_entry {
-    struct command_type type; /* number, name, schema of the body, permission, safety class */
-    command_handler *handler;
-};
-
-/** Permission of what only the leader itself proposes; it is admitted when the table of requests is full. */
-#define PERMISSION_SYSTEM "system"
-
-/* X(name): the modules that have commands, each with its file and the numbers of their types. A module defines
- * name_commands[] and name_command_count:
- *
- *   {{.type = 15, .name = "rollout.halt", .schema = &halt_schema, .permission = "rollout:write",
- *     .safety_class = "terminal"}, halt_stage} */
-/* clang-format off */
-#define COMMAND_MODULES(X) \
-    X(leadership)   /* leadership*.c, members.c: 1, 31, 32, 60, 61, 70, 105, 106 */ \
-    X(tick)         /* tick.c: 2 */ \
-    X(plan)         /* plan*.c: 10 .. 22 */ \
-    X(rollback)     /* rollback.c: 30 */ \
-    X(flag)         /* flag*.c: 40 .. 42 */ \
-    X(switch)       /* kill_switch.c: 50, 51 */ \
-    X(reset)        /* switch_reset.c: 52 */ \
-    X(audit)        /* audit_prune.c: 80 */ \
-    X(level)        /* level.c: 110 */ \
-    X(recovery)     /* recovery.c: 95 .. 97 */ \
-    X(skip)         /* entry_skip.c: 98, 99 */ \
-    X(split_brain)  /* split_brain.c: 90 */ \
-    X(backup)       /* backup.c: 100 .. 103 */ \
-    X(migration)    /* migration.c: 111, 112 */ \
-    X(removal)      /* flag_remove.c: 43, 44, 53 */ \
-    X(clock)        /* wall_clock.c: 120 */ \
-    X(role)         /* role_change.c: 130 .. 132 */ \
-    X(credential)   /* credential.c: 133, 134, 138, 139 */ \
-    X(break_glass)  /* break_glass.c: 135, 136 */ \
-    X(authority)    /* authority.c: 137 */ \
-    X(host)         /* host_report.c: 150 .. 153 */ \
-    X(monitor)      /* monitor.c: 85 .. 88 */ \
-    X(import)       /* flag_import.c: 45 */ \
-    X(local_switch) /* switch_local.c: 54 */ \
-    X(alert)        /* alert.c: 113 .. 115 */ \
-    X(alert_rule)   /* alert_rule.c: 116, 117 */ \
-    X(approval)     /* switch_reset.c: 55, 56 */ \
-    X(restart)      /* restart.c: 160 .. 162 */ \
-    X(issuer)       /* issuer.c: 140 .. 142 */ \
-    X(invitation)   /* invitation.c: 170, 171 */ \
-    X(incident)     /* incident.c: 180 .. 184 */ \
-    X(label)        /* label.c: 190 */
-/* clang-format on */
-#define COMMAND_MODULE_EXTERN(name)                                                                          \
-    extern const struct command_entry name##_commands[];                                                     \
-    extern const size_t name##_command_count;
-COMMAND_MODULES(COMMAND_MODULE_EXTERN)
-#undef COMMAND_MODULE_EXTERN
-
-/** @return NULL: this build doesn't know the type */
-const struct command_entry *command_entry_by_type(uint32_t type);
 /** What carries it out in a cluster of this level: the handler that came last, up to there. */
-command_handler *command_handler_at(const struct command_entry *entry, uint32_t level);
+command_handler *command_handler_at(const struct command_type *type, uint32_t level);
 
 /** One logged command, taken apart; texts and body are in the arena. */
 struct command {
     uint64_t wall_ms;
     uint32_t level, version, source;
     const char *request_id, *principal, *credential, *preview; /* see struct command_origin */
-    const struct command_entry *entry;
+    const struct command_type *type;
     struct span packed_body; /* what the request's hash covers */
-    void *body;              /* a struct of entry->type.schema */
+    void *body;              /* a struct of type->schema */
 };
 /** @return ERROR_INVALID for an envelope, level, type, version or body that this build does not understand */
 enum error_code command_decode(struct span data, struct arena *arena, struct command *out,

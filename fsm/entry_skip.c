@@ -46,7 +46,7 @@ enum error_code entry_skip_make(struct span entry, struct arena *arena, struct e
     enum error_code code = command_inspect(entry, arena, &header, error);
     if (code != ERROR_OK)
         return code;
-    const struct command_type *skip = command_by_name("entry.skip"), *type = command_by_type(header.type);
+    const struct command_type *skip = &entry_skip_command, *type = command_by_type(header.type);
     hash_once(entry.data, entry.bytes, digest);
     *about = (struct entry_skip_about){.command = type->name,
                                        .principal = header.principal,
@@ -95,6 +95,15 @@ static void skip_apply(struct apply *apply, const void *data)
                                                .field_count = sizeof fields / sizeof fields[0]});
 }
 
+const struct command_type entry_skip_command = {
+    .number = 98,
+    .name = "entry.skip",
+    .schema = &skip_schema,
+    .handler = skip_apply,
+    .permission = PERMISSION_SYSTEM,
+    .safety = COMMAND_TERMINAL,
+};
+
 static void skipped_apply(struct apply *apply, const void *data)
 {
     const struct entry_skipped *body = data;
@@ -119,18 +128,11 @@ static void skipped_apply(struct apply *apply, const void *data)
                                                .field_count = sizeof fields / sizeof fields[0]});
 }
 
-const struct command_entry skip_commands[] = {
-    {{.type = 98,
-      .name = "entry.skip",
-      .schema = &skip_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "terminal"},
-     skip_apply},
-    {{.type = 99,
-      .name = "entry.skipped",
-      .schema = &skipped_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "terminal"},
-     skipped_apply},
+const struct command_type entry_skipped_command = {
+    .number = 99,
+    .name = "entry.skipped",
+    .schema = &skipped_schema,
+    .handler = skipped_apply,
+    .permission = PERMISSION_SYSTEM,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t skip_command_count = sizeof skip_commands / sizeof skip_commands[0];

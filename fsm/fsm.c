@@ -226,7 +226,7 @@ static void record_denied(struct apply *apply)
 /* What the cluster itself does needs no role. */
 static bool permitted(struct apply *apply, const struct command *command)
 {
-    const struct command_type *type = &command->entry->type;
+    const struct command_type *type = command->type;
     const char *why;
     if (type->by_node || strcmp(type->permission, PERMISSION_SYSTEM) == 0 ||
         strcmp(command->principal, "system") == 0 ||
@@ -255,9 +255,9 @@ static bool preview_holds(struct apply *apply, const struct command *command)
 static void handler_run(struct apply *apply, const struct command *command)
 {
     CHECK(!apply_refused(apply) && apply->body.length == 0, "%s has its answer before it runs",
-          command->entry->type.name);
+          command->type->name);
     if (permitted(apply, command) && preview_holds(apply, command))
-        command_handler_at(command->entry, apply->level)(apply, command->body);
+        command_handler_at(command->type, apply->level)(apply, command->body);
     const char *refusal = store_refusal(apply->store);
     if (refusal != NULL && !apply_refused(apply))
         apply_refuse(apply, RESULT_TOO_MANY, "%s; nothing was changed", refusal);
@@ -298,14 +298,14 @@ static void command_run(struct apply *apply, struct request_filter *requests, co
 
     if (remembered) {
         name = request_name(command->principal, command->request_id);
-        request_hash(command->entry->type.type, command->version, command->packed_body, body_hash);
+        request_hash(command->type->number, command->version, command->packed_body, body_hash);
         state = request_find(apply->store, apply->arena, requests, &name, body_hash, &request);
     }
     if (state == REQUEST_KNOWN) {
         result_of_request(apply, &request, out);
         return;
     }
-    const struct command_type *type = &command->entry->type;
+    const struct command_type *type = command->type;
     const bool system = strcmp(type->permission, PERMISSION_SYSTEM) == 0;
     if (state == REQUEST_TOO_OLD && system) /* the record of a backup, say, comes long after its request */
         state = REQUEST_NEW;
@@ -342,7 +342,7 @@ static void command_enter(struct apply *apply, struct request_filter *requests, 
                           struct result *out)
 {
     struct store_meta *meta = store_meta(apply->store);
-    if (strcmp(command->entry->type.name, "leader.elected") == 0)
+    if (command->type == &leader_elected_command)
         request_note_election(meta, command->wall_ms);
     if (command->wall_ms > meta->time_ms)
         meta->time_ms = command->wall_ms;

@@ -12,6 +12,7 @@
 #include "base/entry.h"
 #include "base/error.h"
 #include "base/limits.h"
+#include "fsm/command_type.h"
 #include "fsm/tally.h"
 #include "fsm/trail/audit.h"
 
@@ -23,7 +24,7 @@ struct json_t;
 /** What this build understands: fsm/build.c, in whose place tests link that of a next build. */
 struct fsm_build {
     uint32_t level, schema;
-    const struct command_entry *commands; /* that later levels brought: new types, new handlers of old ones */
+    const struct command_type *commands; /* that later levels brought: new types, new handlers of old ones */
     uint32_t command_count;
     const struct migration *migrations; /* fsm/cluster/migration.h */
     uint32_t migration_count;
@@ -116,19 +117,8 @@ bool fsm_damage(struct fsm *self, struct error *out);
 
 /* --- commands --- */
 
-/** One command type: fsm/commands.c has the table. */
-struct command_type {
-    uint32_t type;               /* its number in the log; never reused */
-    const char *name;            /* "rollout.halt" */
-    const struct schema *schema; /* of its body */
-    const char *permission;      /* "rollout:write" */
-    const char *safety_class;    /* "terminal", "reversible", "idempotent" or "" */
-    bool urgent;    /* it ends an incident: passes where the table of remembered requests refuses others */
-    uint32_t level; /* from which on it holds; 0: from the first */
-    bool by_node;   /* only nodes propose it, also in the name of others: nobody needs the permission */
-};
 const struct command_type *command_by_name(const char *name); /* NULL: unknown */
-const struct command_type *command_by_type(uint32_t type);
+const struct command_type *command_by_type(uint32_t number);
 const struct command_type *command_at(uint32_t position); /* all of them, from 0; NULL past the last */
 
 /** Encodes one command as it stands in the log: [format, level, wall_ms, type, version, request_id,

@@ -33,11 +33,13 @@ static void tick_apply(struct apply *apply, const void *data)
     migration_sweep(apply);
 }
 
-const struct command_entry tick_commands[] = {
-    {{.type = 2, .name = "tick", .schema = &tick_schema, .permission = PERMISSION_SYSTEM, .safety_class = ""},
-     tick_apply},
+const struct command_type tick_command = {
+    .number = 2,
+    .name = "tick",
+    .schema = &tick_schema,
+    .handler = tick_apply,
+    .permission = PERMISSION_SYSTEM,
 };
-const size_t tick_command_count = sizeof(tick_commands) / sizeof(tick_commands[0]);
 
 /** @param a_ms, b_ms  0: never */
 static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)

@@ -74,13 +74,12 @@ static void clock_set_apply(struct apply *apply, const void *data)
     value_text(answer, "wall_clock", after);
 }
 
-const struct command_entry clock_commands[] = {
-    {{.type = 120,
-      .name = "clock.set",
-      .schema = &clock_set_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = 2},
-     clock_set_apply},
+const struct command_type clock_set_command = {
+    .number = 120,
+    .name = "clock.set",
+    .level = 2,
+    .schema = &clock_set_schema,
+    .handler = clock_set_apply,
+    .permission = PERMISSION_SYSTEM,
+    .governs_access = true,
 };
-const size_t clock_command_count = sizeof clock_commands / sizeof clock_commands[0];

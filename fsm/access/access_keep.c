@@ -146,19 +146,11 @@ enum error_code fsm_keep_access(struct fsm *self, struct fsm *today, struct erro
 
 bool fsm_access_depends_on(struct span command)
 {
-    /* with the leaders: the first one says which cluster it is, and founds it at its level */
-    static const char *const names[] = {"role.",       "credential.", "break_glass.", "authority.",
-                                        "member.",     "leader.",     "level.raise",  "clock.set",
-                                        "invitation.", "issuer.",     "session."};
     struct command_header header;
     struct arena arena;
     struct error ignored = {0};
     arena_init(&arena, ARENA_BYTES);
     const bool known = command_inspect(command, &arena, &header, &ignored) == ERROR_OK;
     arena_done(&arena);
-    const char *name = known ? command_by_type(header.type)->name : "";
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
-        if (strncmp(name, names[i], strlen(names[i])) == 0)
-            return true;
-    return false;
+    return known && command_by_type(header.type)->governs_access;
 }

@@ -28,13 +28,13 @@ static void renew_authority(struct apply *apply, const void *data)
     value_map(apply_answer(apply), 0);
 }
 
-const struct command_entry authority_commands[] = {
-    {{.type = 137,
-      .name = "authority.renew",
-      .schema = &renew_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "terminal",
-      .level = 2},
-     renew_authority},
+const struct command_type authority_renew_command = {
+    .number = 137,
+    .name = "authority.renew",
+    .level = 2,
+    .schema = &renew_schema,
+    .handler = renew_authority,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t authority_command_count = sizeof authority_commands / sizeof authority_commands[0];

@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "fsm/access/roles.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
@@ -17,8 +18,6 @@
 #define TAKERS_MAX  100u
 
 #define NOT_YOUR_OWN "somebody else has to look at what %s did"
-
-enum { COMMAND_BEGIN = 135, COMMAND_ACKNOWLEDGE = 136 };
 
 static const struct field fields_kept[] = {
     /* key 'G' principal */
@@ -118,9 +117,9 @@ bool break_glass_bars(struct reader reader, struct arena *arena, const struct ri
     const char *principal = rights->principal;
     if (!roles_are_strict(reader))
         return false;
-    if (type->type == COMMAND_BEGIN)
+    if (type == &break_glass_begin_command)
         return (*why = beginning_barred(reader, arena, rights)) != NULL;
-    if (rights->job && (is_approval(type->permission) || type->type == COMMAND_ACKNOWLEDGE)) {
+    if (rights->job && (is_approval(type->permission) || type == &break_glass_acknowledge_command)) {
         *why = arena_printf(arena, "%s is a job, and this takes a second person", principal);
         return true;
     }
@@ -135,7 +134,8 @@ bool break_glass_bars(struct reader reader, struct arena *arena, const struct ri
             principal, self.principal);
         return true;
     }
-    if (type->type != COMMAND_ACKNOWLEDGE || about == NULL || !find_use(reader, arena, principal, &self))
+    if (type != &break_glass_acknowledge_command || about == NULL ||
+        !find_use(reader, arena, principal, &self))
         return false;
     if (names_are_same(reader, about, principal)) {
         /* The handler refuses this, but below LEVEL_SPELLINGS only if the spelling is the same. */
@@ -198,6 +198,19 @@ static void begin_break_glass(struct apply *apply, const void *data)
     value_text(answer, "until", until);
 }
 
+const struct command_type break_glass_begin_command = {
+    .number = 135,
+    .name = "break_glass.begin",
+    .level = 2,
+    .schema = &begin_schema,
+    .handler = begin_break_glass,
+    .answer = &break_glass_begun_shape,
+    .permission = PERMISSION_NONE, /* see break_glass_bars() */
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+    .governs_access = true,
+};
+
 struct acknowledge {
     const char *principal, *reason;
 };
@@ -228,7 +241,7 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
     }
     const char *why;
     if (break_glass_bars(apply_reader(apply), apply->arena, &(struct rights){.principal = apply->principal},
-                         command_by_type(COMMAND_ACKNOWLEDGE), body->principal, &why)) {
+                         &break_glass_acknowledge_command, body->principal, &why)) {
         apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
         return;
     }
@@ -245,21 +258,15 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
     value_text(answer, "principal", body->principal);
 }
 
-const struct command_entry break_glass_commands[] = {
-    {{.type = COMMAND_BEGIN,
-      .name = "break_glass.begin",
-      .schema = &begin_schema,
-      .permission = "", /* see break_glass_bars() */
-      .safety_class = "reversible",
-      .urgent = true,
-      .level = 2},
-     begin_break_glass},
-    {{.type = COMMAND_ACKNOWLEDGE,
-      .name = "break_glass.acknowledge",
-      .schema = &acknowledge_schema,
-      .permission = PERMISSION_READ_AUDIT,
-      .safety_class = "terminal",
-      .level = 2},
-     acknowledge_break_glass},
+const struct command_type break_glass_acknowledge_command = {
+    .number = 136,
+    .name = "break_glass.acknowledge",
+    .level = 2,
+    .schema = &acknowledge_schema,
+    .handler = acknowledge_break_glass,
+    .answer = &break_glass_ended_shape,
+    .permission = PERMISSION_READ_AUDIT,
+    .touches = TOUCHES_CLUSTER,
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t break_glass_command_count = sizeof break_glass_commands / sizeof break_glass_commands[0];

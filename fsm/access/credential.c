@@ -6,6 +6,7 @@
 #include "base/person.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
@@ -179,6 +180,18 @@ static void add_credential(struct apply *apply, const void *data)
     put_and_answer(apply, body->digest, &self);
 }
 
+const struct command_type credential_add_command = {
+    .number = 133,
+    .name = "credential.add",
+    .level = 2,
+    .schema = &add_schema,
+    .handler = add_credential,
+    .answer = &credential_added_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
+
 /* --- a host's next token --- */
 
 struct credential_renew {
@@ -233,6 +246,18 @@ static void renew_credential(struct apply *apply, const void *data)
     put_and_answer(apply, body->digest, &self);
 }
 
+const struct command_type credential_renew_command = {
+    .number = 138,
+    .name = "credential.renew",
+    .level = LEVEL_IDENTITY,
+    .schema = &renew_schema,
+    .handler = renew_credential,
+    .answer = &credential_added_shape,
+    .permission = PERMISSION_NONE, /* see token_of_host() */
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
+
 static const struct field use_fields[] = {DIGEST_ROW(credential_use, "of the token that a host has shown")};
 static const struct schema use_schema = SCHEMA("credential.use", struct credential_use, use_fields);
 
@@ -270,6 +295,16 @@ static void use_credential(struct apply *apply, const void *data)
     struct field_pair fields[] = {{"count", apply_number(apply, ended)}, {"credential_id", id}};
     apply_record_attempt(apply, fields, 2);
 }
+
+const struct command_type credential_use_command = {
+    .number = 139,
+    .name = "credential.use",
+    .level = LEVEL_IDENTITY,
+    .schema = &use_schema,
+    .handler = use_credential,
+    .permission = PERMISSION_SYSTEM,
+    .governs_access = true,
+};
 
 /* --- revoking --- */
 
@@ -366,34 +401,14 @@ static void revoke_credential(struct apply *apply, const void *data)
     value_u64(out, "revoked", count);
 }
 
-const struct command_entry credential_commands[] = {
-    {{.type = 133,
-      .name = "credential.add",
-      .schema = &add_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "reversible",
-      .level = 2},
-     add_credential},
-    {{.type = 134,
-      .name = "credential.revoke",
-      .schema = &credential_revoke_schema,
-      .permission = "", /* see may_revoke() */
-      .safety_class = "terminal",
-      .level = 2},
-     revoke_credential},
-    {{.type = 138,
-      .name = "credential.renew",
-      .schema = &renew_schema,
-      .permission = "", /* see token_of_host() */
-      .safety_class = "reversible",
-      .level = LEVEL_IDENTITY},
-     renew_credential},
-    {{.type = 139,
-      .name = "credential.use",
-      .schema = &use_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = LEVEL_IDENTITY},
-     use_credential},
+const struct command_type credential_revoke_command = {
+    .number = 134,
+    .name = "credential.revoke",
+    .level = 2,
+    .schema = &credential_revoke_schema,
+    .handler = revoke_credential,
+    .answer = &credential_revoked_shape,
+    .permission = PERMISSION_NONE, /* see may_revoke() */
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t credential_command_count = sizeof credential_commands / sizeof credential_commands[0];

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/schema/shape.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
@@ -209,6 +210,17 @@ static void use_invitation(struct apply *apply, const void *data)
     value_map(apply_answer(apply), 0);
 }
 
+const struct command_type invitation_use_command = {
+    .number = 170,
+    .name = "invitation.use",
+    .level = LEVEL_INVITATIONS,
+    .schema = &use_schema,
+    .handler = use_invitation,
+    .permission = PERMISSION_SYSTEM,
+    .by_node = true,
+    .governs_access = true,
+};
+
 /* --- ending all --- */
 
 struct invitation_end {
@@ -216,6 +228,9 @@ struct invitation_end {
 };
 static const struct field end_fields[] = {ROW(invitation_end, reason, FIELD_TEXT, .max = REASON_BYTES_MAX)};
 static const struct schema end_schema = SCHEMA("invitation.end_all", struct invitation_end, end_fields);
+
+static const struct field ended_fields[] = {SHAPE_SERIES};
+static const struct schema invitations_ended_shape = SHAPE("invitations ended", ended_fields);
 
 static void end_invitations(struct apply *apply, const void *data)
 {
@@ -237,21 +252,14 @@ static void end_invitations(struct apply *apply, const void *data)
     value_u64(answer, "series", series.number);
 }
 
-const struct command_entry invitation_commands[] = {
-    {{.type = 170,
-      .name = "invitation.use",
-      .schema = &use_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = LEVEL_INVITATIONS,
-      .by_node = true},
-     use_invitation},
-    {{.type = 171,
-      .name = "invitation.end_all",
-      .schema = &end_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "terminal",
-      .level = LEVEL_INVITATIONS},
-     end_invitations},
+const struct command_type invitation_end_all_command = {
+    .number = 171,
+    .name = "invitation.end_all",
+    .level = LEVEL_INVITATIONS,
+    .schema = &end_schema,
+    .handler = end_invitations,
+    .answer = &invitations_ended_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t invitation_command_count = sizeof invitation_commands / sizeof invitation_commands[0];

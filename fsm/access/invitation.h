@@ -40,3 +40,6 @@ struct invitation_use {      /* invitation.use */
 uint64_t invitation_series(struct reader reader);
 /** What speaks against it for good, so that a node that is behind may say it, too. @return NULL: nothing */
 const char *invitation_spent(struct reader reader, const struct invitation_use *use, struct arena *arena);
+
+/** The field of answers that shows the series. */
+#define SHAPE_SERIES SHAPE_COUNT("series", .help = "an invitation is good only if it carries this number")

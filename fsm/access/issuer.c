@@ -3,6 +3,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 
 #define SESSION_OF_PEOPLE_S (12ull * 3600)
@@ -221,6 +222,18 @@ static void set_issuer(struct apply *apply, const void *body)
     answer_change(apply, known ? apply_answer(apply) : apply_created(apply), &self, ended);
 }
 
+const struct command_type issuer_set_command = {
+    .number = 140,
+    .name = "issuer.set",
+    .level = LEVEL_IDENTITY,
+    .schema = &set_schema,
+    .handler = set_issuer,
+    .answer = &issuer_changed_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
+
 static void remove_issuer(struct apply *apply, const void *data)
 {
     const struct issuer *body = data;
@@ -237,29 +250,14 @@ static void remove_issuer(struct apply *apply, const void *data)
     answer_change(apply, apply_answer(apply), &self, credentials_end_sessions(apply, self.name));
 }
 
-const struct command_entry issuer_commands[] = {
-    {{.type = 140,
-      .name = "issuer.set",
-      .schema = &set_schema,
-      .permission = "roles:write",
-      .safety_class = "reversible",
-      .level = LEVEL_IDENTITY},
-     set_issuer},
-    {{.type = 141,
-      .name = "issuer.remove",
-      .schema = &remove_schema,
-      .permission = "roles:write",
-      .safety_class = "terminal",
-      .level = LEVEL_IDENTITY},
-     remove_issuer},
-    {{.type = 142,
-      .name = "session.begin",
-      .schema = &session_begin_schema,
-      .permission = "",
-      .safety_class = "reversible",
-      .urgent = true, /* the person on call has to get in */
-      .by_node = true,
-      .level = LEVEL_IDENTITY},
-     session_begin_apply},
+const struct command_type issuer_remove_command = {
+    .number = 141,
+    .name = "issuer.remove",
+    .level = LEVEL_IDENTITY,
+    .schema = &remove_schema,
+    .handler = remove_issuer,
+    .answer = &issuer_changed_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t issuer_command_count = sizeof issuer_commands / sizeof issuer_commands[0];

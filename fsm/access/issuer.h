@@ -61,4 +61,3 @@ struct session_verdict {
  * @param why     a sentence when not; everything lives in the arena */
 bool session_judge(struct reader reader, struct arena *arena, const struct issuer *issuer,
                    const struct session_begin *claims, struct session_verdict *out, const char **why);
-void session_begin_apply(struct apply *apply, const void *data);

@@ -32,8 +32,6 @@ const char *limits_in_words(const struct limits *self, struct arena *arena);
 
 /* --- touch.c: what commands touch --- */
 
-/** Does the table say what this command touches, if only that it is nothing that a limit could name? */
-bool touch_is_known(const char *command_name);
 /** @return what the command touches beyond the limits, to follow "and": "this plan is for search"; NULL: nothing */
 const char *touch_beyond(struct reader reader, struct arena *arena, const struct limits *limits,
                          const struct command_type *type, const void *body);

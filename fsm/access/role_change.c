@@ -4,6 +4,7 @@
 #include "base/person.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
@@ -304,10 +305,34 @@ static void assign_role(struct apply *apply, const void *body)
     change_role(apply, body, true);
 }
 
+const struct command_type role_assign_command = {
+    .number = 130,
+    .name = "role.assign",
+    .level = 2,
+    .schema = &role_change_schema,
+    .handler = assign_role,
+    .answer = &role_changed_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
+
 static void unassign_role(struct apply *apply, const void *body)
 {
     change_role(apply, body, false);
 }
+
+const struct command_type role_unassign_command = {
+    .number = 131,
+    .name = "role.unassign",
+    .level = 2,
+    .schema = &role_change_schema,
+    .handler = unassign_role,
+    .answer = &role_changed_shape,
+    .permission = PERMISSION_ROLES,
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
 
 /* --- refused before it came to the log --- */
 
@@ -367,27 +392,11 @@ static void record_denied(struct apply *apply, const void *data)
     value_map(apply_answer(apply), 0);
 }
 
-const struct command_entry role_commands[] = {
-    {{.type = 130,
-      .name = "role.assign",
-      .schema = &role_change_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "reversible",
-      .level = 2},
-     assign_role},
-    {{.type = 131,
-      .name = "role.unassign",
-      .schema = &role_change_schema,
-      .permission = PERMISSION_ROLES,
-      .safety_class = "reversible",
-      .level = 2},
-     unassign_role},
-    {{.type = 132,
-      .name = "access.denied",
-      .schema = &denied_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = 2},
-     record_denied},
+const struct command_type access_denied_command = {
+    .number = 132,
+    .name = "access.denied",
+    .level = 2,
+    .schema = &denied_schema,
+    .handler = record_denied,
+    .permission = PERMISSION_SYSTEM,
 };
-const size_t role_command_count = sizeof role_commands / sizeof role_commands[0];

@@ -29,29 +29,35 @@ static const struct permission {
     const char *deed, *takes; /* for refusals */
 } permissions[] = {
     {PERMISSION_READ, READERS, true, "read the cluster's state", "a viewer or operator"},
-    {PERMISSION_READ_PLANS, READERS | AGENT, true, "read plans", "a viewer or operator"},
     {PERMISSION_READ_FLAGS, READERS | AGENT | ROLE_BIT(ROLE_CLIENT), true, "evaluate flags",
      "a client or viewer"},
-    {PERMISSION_READ_METRICS, READERS | ROLE_BIT(ROLE_SCRAPER), true, "read metrics", "a scraper or viewer"},
     {PERMISSION_READ_AUDIT, OPERATOR | APPROVER | AUDITOR, true, "read the audit trail",
      "an auditor or operator"},
-    {"rollout:write", OPERATOR, true, "change rollouts", TO_OPERATORS},
-    {"rollout:recover", OPERATOR, true, "roll back", TO_OPERATORS},
-    {"rollout:approve", APPROVER, true, "approve a stage", "an approver or admin"},
-    {"rollout:report", AGENT, false, "report for hosts", "an agent"},
-    {"flags:write", OPERATOR, true, "change flags", TO_OPERATORS},
-    {"killswitch:write", OPERATOR, true, "define kill switches", TO_OPERATORS},
-    {"killswitch:activate", OPERATOR, true, "activate a kill switch", TO_OPERATORS},
-    {"killswitch:reset", OPERATOR, true, "reset a kill switch", TO_OPERATORS},
-    {"killswitch:approve", OPERATOR | APPROVER, true, "approve a reset", "an approver, operator or admin"},
-    {"incident:write", OPERATOR | APPROVER, true, "work on incidents", "an operator, approver or admin"},
-    {"ha:write", OPERATOR, false, "change the cluster", TO_OPERATORS},
-    {"alerts:hook", OPERATOR | ROLE_BIT(ROLE_ALERTMANAGER), true, "call the webhook",
+    {PERMISSION_READ_METRICS, READERS | ROLE_BIT(ROLE_SCRAPER), true, "read metrics", "a scraper or viewer"},
+    {PERMISSION_READ_PLANS, READERS | AGENT, true, "read plans", "a viewer or operator"},
+    {PERMISSION_WRITE_CLUSTER, OPERATOR, false, "change the cluster", TO_OPERATORS},
+    {PERMISSION_WRITE_PLANS, OPERATOR, true, "change rollouts", TO_OPERATORS},
+    {PERMISSION_RECOVER_PLANS, OPERATOR, true, "roll back", TO_OPERATORS},
+    {PERMISSION_APPROVE_STAGES, APPROVER, true, "approve a stage", "an approver or admin"},
+    {PERMISSION_REPORT, AGENT, false, "report for hosts", "an agent"},
+    {PERMISSION_ALERT_HOOK, OPERATOR | ROLE_BIT(ROLE_ALERTMANAGER), true, "call the webhook",
      "the role alertmanager"},
-    {"alerts:write", 0, false, "change alerts", "an admin"},
-    {"audit:prune", 0, false, "prune the audit trail", "an admin"},
+    {PERMISSION_WRITE_FLAGS, OPERATOR, true, "change flags", TO_OPERATORS},
+    {PERMISSION_WRITE_SWITCHES, OPERATOR, true, "define kill switches", TO_OPERATORS},
+    {PERMISSION_ACTIVATE_SWITCHES, OPERATOR, true, "activate a kill switch", TO_OPERATORS},
+    {PERMISSION_RESET_SWITCHES, OPERATOR, true, "reset a kill switch", TO_OPERATORS},
+    {PERMISSION_PRUNE_AUDIT, 0, false, "prune the audit trail", "an admin"},
     {PERMISSION_ROLES, 0, false, "give roles or tokens", "an admin"},
+    {PERMISSION_WRITE_ALERTS, 0, false, "change alerts", "an admin"},
+    {PERMISSION_APPROVE_RESETS, OPERATOR | APPROVER, true, "approve a reset",
+     "an approver, operator or admin"},
+    {PERMISSION_INCIDENTS, OPERATOR | APPROVER, true, "work on incidents", "an operator, approver or admin"},
 };
+
+const char *permission_at(uint32_t position)
+{
+    return position < sizeof permissions / sizeof permissions[0] ? permissions[position].name : NULL;
+}
 
 static const struct permission *permission_named(const char *name)
 {
@@ -218,7 +224,7 @@ bool rights_cover(struct reader reader, struct arena *arena, const struct rights
 bool access_permits(struct reader reader, struct arena *arena, const struct command *command,
                     const char **why)
 {
-    const struct command_type *type = &command->entry->type;
+    const struct command_type *type = command->type;
     struct rights rights;
     *why = "the token or certificate with which this was asked for was revoked, or has expired";
     return rights_read(reader, arena, command->principal, command->credential, &rights) &&

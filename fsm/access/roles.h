@@ -19,13 +19,6 @@
 #include "fsm/apply.h"
 #include "fsm/view.h"
 
-#define PERMISSION_READ         "read"
-#define PERMISSION_READ_AUDIT   "audit:read"
-#define PERMISSION_READ_FLAGS   "flags:read"
-#define PERMISSION_READ_METRICS "metrics:read"
-#define PERMISSION_READ_PLANS   "rollout:read"
-#define PERMISSION_ROLES        "roles:write"
-
 #define HOLDER_ARENA_BYTES (64u * 1024u) /* for one holder's record */
 
 #define ROLE_BIT(role) (1ull << (role))
@@ -106,6 +99,9 @@ struct rights {
 bool principal_is_reserved(const char *principal);
 /** Does a view judge, or a log of level 3? */
 bool roles_are_strict(struct reader reader);
+/** Every permission that a role can have, from 0; NULL past the last. */
+const char *permission_at(uint32_t position);
+
 bool roles_have(uint64_t roles, const char *permission);
 /** The same for roles with limits: is it a read, or a change that some limit could cover? */
 bool roles_have_for_parts(uint64_t roles, const char *permission);

@@ -102,24 +102,13 @@ static bool has_somewhere(const struct rights *rights, const char *permission)
     return roles_have(rights->roles, permission) || roles_have_for_parts(rights->limited, permission);
 }
 
-/* Every permission that some command or read asks for, once. */
 static json_t *permissions_of(const struct rights *rights)
 {
-    static const char *const reads[] = {PERMISSION_READ, PERMISSION_READ_FLAGS, PERMISSION_READ_AUDIT,
-                                        PERMISSION_READ_METRICS, PERMISSION_READ_PLANS};
-    json_t *out = json_object(); /* its keys are in the order in which they came */
-    for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++)
-        if (has_somewhere(rights, reads[i]))
-            json_object_set_new(out, reads[i], json_true());
-    const struct command_type *type;
-    for (uint32_t i = 0; (type = command_at(i)) != NULL; i++)
-        if (type->permission[0] != '\0' && strcmp(type->permission, PERMISSION_SYSTEM) != 0 &&
-            has_somewhere(rights, type->permission))
-            json_object_set_new(out, type->permission, json_true());
-    json_t *names = json_array(), *one;
+    json_t *names = json_array();
     const char *name;
-    json_object_foreach(out, name, one) json_array_append_new(names, json_string(name));
-    json_decref(out);
+    for (uint32_t i = 0; (name = permission_at(i)) != NULL; i++)
+        if (has_somewhere(rights, name))
+            json_array_append_new(names, json_string(name));
     return names;
 }
 

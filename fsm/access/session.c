@@ -5,6 +5,7 @@
 #include "base/person.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
+#include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
 #define GROUPS_NAMED 8u /* by a refusal */
@@ -188,7 +189,7 @@ static void record_and_answer(struct apply *apply, const struct session_begin *b
     value_text(answer, "principal", self->principal);
 }
 
-void session_begin_apply(struct apply *apply, const void *data)
+static void session_begin_apply(struct apply *apply, const void *data)
 {
     const struct session_begin *body = data;
     const struct reader reader = apply_reader(apply);
@@ -211,3 +212,16 @@ void session_begin_apply(struct apply *apply, const void *data)
             record_and_answer(apply, body, &self);
     }
 }
+
+const struct command_type session_begin_command = {
+    .number = 142,
+    .name = "session.begin",
+    .level = LEVEL_IDENTITY,
+    .schema = &session_begin_schema,
+    .handler = session_begin_apply,
+    .permission = PERMISSION_NONE,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true, /* the person on call has to get in */
+    .by_node = true,
+    .governs_access = true,
+};

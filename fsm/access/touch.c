@@ -1,7 +1,6 @@
-/* What each command touches, for those whose role has limits. A command that isn't in the table touches something that no
- * limit covers. What doesn't exist can't be changed: its handler says that it isn't there. */
+/* Checks what a command touches against the limits of its sender's role. `touches` in the command's row picks the check.
+ * Something that doesn't exist passes, because the handler refuses it. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -265,49 +264,29 @@ static const char *no_part(const struct touch *self)
 
 /* --- the table --- */
 
-static const struct {
-    const char *names; /* of commands, with blanks around each */
-    beyond_fn *beyond;
-} touches[] = {
-    {" flag.define flag.set flag.unset flag.delete ", one_flag},
-    {" flags.set ", set_flags},
-    {" flags.import ", imported_flags},
-    {" switch.define ", defined_switch},
-    {" switch.delete ", deleted_switch},
-    {" switch.activate switch.activate_local switch.reset switch.ask_reset switch.approve_reset ",
-     one_switch},
-    {" rollout.create ", new_plan},
-    {" rollout.publish rollout.pause rollout.resume rollout.cancel rollout.halt rollout.halt_by_alert ",
-     one_plan},
-    {" rollout.recover rollout.gate.approve rollout.delete monitor.stop monitor.acknowledge ", one_plan},
-    {" rollback.execute ", rolled_back},
-    {" fleet.restart ", new_restart},
-    {" fleet.restart.stop fleet.restart.resume ", one_restart},
-    {" incident.open incident.note incident.attach ", nothing},
-    {" incident.close ", closed_incident},
-    {" host.remove fleet.adopt break_glass.acknowledge ", no_part},
+static beyond_fn *const checks[] = {
+    [TOUCHES_UNSTATED] = no_part,
+    [TOUCHES_CLUSTER] = no_part,
+    [TOUCHES_NOTHING] = nothing,
+    [TOUCHES_FLAG] = one_flag,
+    [TOUCHES_FLAGS] = set_flags,
+    [TOUCHES_IMPORTED_FLAGS] = imported_flags,
+    [TOUCHES_SWITCH] = one_switch,
+    [TOUCHES_DEFINED_SWITCH] = defined_switch,
+    [TOUCHES_DELETED_SWITCH] = deleted_switch,
+    [TOUCHES_PLAN] = one_plan,
+    [TOUCHES_NEW_PLAN] = new_plan,
+    [TOUCHES_ROLLBACK_TARGET] = rolled_back,
+    [TOUCHES_RESTART] = one_restart,
+    [TOUCHES_NEW_RESTART] = new_restart,
+    [TOUCHES_ATTACHMENTS] = closed_incident,
 };
-
-static beyond_fn *beyond_of(const char *name)
-{
-    char word[NAME_BYTES_MAX];
-    snprintf(word, sizeof word, " %s ", name);
-    for (size_t i = 0; i < sizeof touches / sizeof touches[0]; i++)
-        if (strstr(touches[i].names, word) != NULL)
-            return touches[i].beyond;
-    return NULL;
-}
-
-bool touch_is_known(const char *command_name)
-{
-    return beyond_of(command_name) != NULL;
-}
+_Static_assert(sizeof checks / sizeof checks[0] == TOUCHES_COUNT, "each kind has a check");
 
 const char *touch_beyond(struct reader reader, struct arena *arena, const struct limits *limits,
                          const struct command_type *type, const void *body)
 {
-    beyond_fn *beyond = beyond_of(type->name);
     const struct touch self = {
         .reader = reader, .arena = arena, .limits = limits, .type = type, .body = body};
-    return beyond != NULL ? beyond(&self) : NO_PART;
+    return checks[type->touches](&self);
 }

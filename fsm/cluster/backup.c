@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 static const struct field backup_fields[] = {
@@ -148,6 +149,14 @@ static void record_created(struct apply *apply, const void *data)
     backup_answer(apply, body->backup_id);
 }
 
+const struct command_type backup_created_command = {
+    .number = 100,
+    .name = "backup.created",
+    .schema = &backup_schema,
+    .handler = record_created,
+    .permission = PERMISSION_SYSTEM,
+};
+
 static void record_removed(struct apply *apply, const void *data)
 {
     const struct backup_removed *body = data;
@@ -161,6 +170,14 @@ static void record_removed(struct apply *apply, const void *data)
     }
     backup_answer(apply, body->backup_id);
 }
+
+const struct command_type backup_removed_command = {
+    .number = 101,
+    .name = "backup.removed",
+    .schema = &removed_schema,
+    .handler = record_removed,
+    .permission = PERMISSION_SYSTEM,
+};
 
 /* Leaves a record only when the last check had another result. */
 static void record_checked(struct apply *apply, const void *data)
@@ -180,6 +197,14 @@ static void record_checked(struct apply *apply, const void *data)
     backup_answer(apply, body->backup_id);
 }
 
+const struct command_type backup_checked_command = {
+    .number = 103,
+    .name = "backup.checked",
+    .schema = &checked_schema,
+    .handler = record_checked,
+    .permission = PERMISSION_SYSTEM,
+};
+
 /* The first command of its own that a restored cluster commits. */
 static void record_restored(struct apply *apply, const void *data)
 {
@@ -194,30 +219,10 @@ static void record_restored(struct apply *apply, const void *data)
     backup_answer(apply, body->backup_id);
 }
 
-const struct command_entry backup_commands[] = {
-    {{.type = 100,
-      .name = "backup.created",
-      .schema = &backup_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     record_created},
-    {{.type = 101,
-      .name = "backup.removed",
-      .schema = &removed_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     record_removed},
-    {{.type = 102,
-      .name = "backup.restored",
-      .schema = &restored_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     record_restored},
-    {{.type = 103,
-      .name = "backup.checked",
-      .schema = &checked_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     record_checked},
+const struct command_type backup_restored_command = {
+    .number = 102,
+    .name = "backup.restored",
+    .schema = &restored_schema,
+    .handler = record_restored,
+    .permission = PERMISSION_SYSTEM,
 };
-const size_t backup_command_count = sizeof(backup_commands) / sizeof(backup_commands[0]);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 #define DETAIL_BYTES_MAX 1024u
@@ -136,7 +137,7 @@ bool failover_open(struct apply *apply, const char *reason, const char *target_n
     return true;
 }
 
-void failover_request_apply(struct apply *apply, const void *data)
+static void failover_request_apply(struct apply *apply, const void *data)
 {
     const struct failover_request *body = data;
     apply_attempt(apply, AUDIT_HA, "ha.failover.triggered", "failover", "leader",
@@ -148,6 +149,16 @@ void failover_request_apply(struct apply *apply, const void *data)
     value_u64(answer, "request_index", apply->index);
     value_text(answer, "previous_holder", leader_label(apply, "current"));
 }
+
+const struct command_type failover_request_command = {
+    .number = 31,
+    .name = "failover.request",
+    .schema = &failover_request_schema,
+    .handler = failover_request_apply,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+};
 
 /* --- outcome --- */
 
@@ -179,7 +190,7 @@ static void record_outcome(struct apply *apply, const struct action *action,
                         });
 }
 
-void failover_outcome_apply(struct apply *apply, const void *data)
+static void failover_outcome_apply(struct apply *apply, const void *data)
 {
     const struct failover_outcome *body = data;
     struct action action;
@@ -199,6 +210,14 @@ void failover_outcome_apply(struct apply *apply, const void *data)
     value_u64(answer, "request_index", body->request_index);
     value_bool(answer, "success", body->success);
 }
+
+const struct command_type failover_outcome_command = {
+    .number = 32,
+    .name = "failover.outcome",
+    .schema = &failover_outcome_schema,
+    .handler = failover_outcome_apply,
+    .permission = PERMISSION_SYSTEM,
+};
 
 /* --- open actions, read --- */
 
@@ -319,7 +338,7 @@ static void record_loss(struct apply *apply, const struct quorum_report *body, u
                         });
 }
 
-void quorum_report_apply(struct apply *apply, const void *data)
+static void quorum_report_apply(struct apply *apply, const void *data)
 {
     const struct quorum_report *body = data;
     if (body->restored_ms < body->lost_ms) {
@@ -349,3 +368,11 @@ void quorum_report_apply(struct apply *apply, const void *data)
     value_bool(answer, "recorded", !same);
     value_u64(answer, "reports", loss.reports);
 }
+
+const struct command_type quorum_report_command = {
+    .number = 70,
+    .name = "quorum.report",
+    .schema = &quorum_report_schema,
+    .handler = quorum_report_apply,
+    .permission = PERMISSION_SYSTEM,
+};

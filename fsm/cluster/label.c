@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/schema/shape.h"
 #include "fsm/commands.h"
 #include "fsm/view.h"
 
@@ -111,6 +112,11 @@ static bool take_url(struct apply *apply, const char *url, struct label_row *row
     return true;
 }
 
+static const struct field answer_fields[] = {SHAPE_TEXT("name", .help = "null: none is set", OR_NULL),
+                                             SHAPE_WORD("colour", label_colour_names),
+                                             SHAPE_TEXT("url", OR_NULL)};
+static const struct schema cluster_set_shape = SHAPE("cluster label set", answer_fields);
+
 static void set_label(struct apply *apply, const void *data)
 {
     const struct label_set *body = data;
@@ -132,13 +138,14 @@ static void set_label(struct apply *apply, const void *data)
     value_text(answer, "url", row.url);
 }
 
-const struct command_entry label_commands[] = {
-    {{.type = 190,
-      .name = "label.set",
-      .schema = &set_schema,
-      .permission = "alerts:write", /* its URL is where alerts send people, who type their token there */
-      .safety_class = "reversible",
-      .level = 3},
-     set_label},
+const struct command_type label_set_command = {
+    .number = 190,
+    .name = "label.set",
+    .level = 3,
+    .schema = &set_schema,
+    .handler = set_label,
+    .answer = &cluster_set_shape,
+    .permission =
+        PERMISSION_WRITE_ALERTS, /* its URL is where alerts send people, who type their token there */
+    .safety = COMMAND_REVERSIBLE,
 };
-const size_t label_command_count = sizeof label_commands / sizeof label_commands[0];

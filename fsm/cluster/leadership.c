@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "fsm/cluster/migration.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 const char *const leader_cause_names[LEADER_CAUSE_COUNT] = {"election", "transfer", "crash"};
@@ -204,58 +205,11 @@ static void leader_elected_apply(struct apply *apply, const void *data)
         found_cluster(apply, body->level);
 }
 
-/* --- the commands of this module --- */
-
-const struct command_entry leadership_commands[] = {
-    {{.type = 1,
-      .name = "leader.elected",
-      .schema = &leader_elected_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     leader_elected_apply},
-    {{.type = 31,
-      .name = "failover.request",
-      .schema = &failover_request_schema,
-      .permission = "ha:write",
-      .safety_class = "reversible",
-      .urgent = true},
-     failover_request_apply},
-    {{.type = 32,
-      .name = "failover.outcome",
-      .schema = &failover_outcome_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     failover_outcome_apply},
-    {{.type = 60,
-      .name = "member.add",
-      .schema = &member_add_schema,
-      .permission = "ha:write",
-      .by_node = true,
-      .safety_class = "idempotent"},
-     member_add_apply},
-    {{.type = 61,
-      .name = "member.sync",
-      .schema = &member_sync_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     member_sync_apply},
-    {{.type = 105,
-      .name = "member.change",
-      .schema = &member_change_request_schema,
-      .permission = "ha:write",
-      .safety_class = "reversible"},
-     member_change_apply},
-    {{.type = 106,
-      .name = "member.change.outcome",
-      .schema = &member_change_outcome_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     member_change_outcome_apply},
-    {{.type = 70,
-      .name = "quorum.report",
-      .schema = &quorum_report_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     quorum_report_apply},
+const struct command_type leader_elected_command = {
+    .number = 1,
+    .name = "leader.elected",
+    .schema = &leader_elected_schema,
+    .handler = leader_elected_apply,
+    .permission = PERMISSION_SYSTEM,
+    .governs_access = true, /* the first one names the cluster and sets its level */
 };
-const size_t leadership_command_count = sizeof(leadership_commands) / sizeof(leadership_commands[0]);

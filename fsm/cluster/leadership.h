@@ -135,5 +135,3 @@ struct quorum_report {
 };
 extern const struct schema failover_request_schema, failover_outcome_schema, member_add_schema,
     member_sync_schema, member_change_request_schema, member_change_outcome_schema, quorum_report_schema;
-command_handler failover_request_apply, failover_outcome_apply, member_add_apply, member_sync_apply,
-    member_change_apply, member_change_outcome_apply, quorum_report_apply;

@@ -7,7 +7,9 @@
  * What a member understands is what it reported last, also when it is away: it must be able to come back. */
 #include <inttypes.h>
 
+#include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 struct level_raise {
@@ -64,12 +66,13 @@ static void level_raise_apply(struct apply *apply, const void *data)
     value_u64(answer, "previous_level", before);
 }
 
-const struct command_entry level_commands[] = {
-    {{.type = 110,
-      .name = "level.raise",
-      .schema = &level_raise_schema,
-      .permission = "ha:write",
-      .safety_class = "terminal"},
-     level_raise_apply},
+const struct command_type level_raise_command = {
+    .number = 110,
+    .name = "level.raise",
+    .schema = &level_raise_schema,
+    .handler = level_raise_apply,
+    .answer = &level_raised_shape,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_TERMINAL,
+    .governs_access = true,
 };
-const size_t level_command_count = sizeof level_commands / sizeof level_commands[0];

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 #define CHANGES_KEPT     64u /* whoever asked may come late for the outcome */
@@ -219,7 +220,7 @@ static void change_end(struct apply *apply, struct member_change *change, uint32
     change_put(apply, change);
 }
 
-void member_change_apply(struct apply *apply, const void *data)
+static void member_change_apply(struct apply *apply, const void *data)
 {
     const struct member_change_request *body = data;
     const struct reader reader = apply_reader(apply);
@@ -252,6 +253,16 @@ void member_change_apply(struct apply *apply, const void *data)
     value_u64(answer, "node_id", change.node_id);
 }
 
+const struct command_type member_change_command = {
+    .number = 105,
+    .name = "member.change",
+    .schema = &member_change_request_schema,
+    .handler = member_change_apply,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_REVERSIBLE,
+    .governs_access = true,
+};
+
 bool member_change_asked(struct apply *apply, uint64_t node_id, struct member_change *out)
 {
     return member_change_open(apply_reader(apply), apply->arena, out) &&
@@ -274,7 +285,7 @@ void member_change_settle(struct apply *apply, struct member_change *change)
     }
 }
 
-void member_change_outcome_apply(struct apply *apply, const void *data)
+static void member_change_outcome_apply(struct apply *apply, const void *data)
 {
     const struct member_change_outcome *body = data;
     struct member_change change;
@@ -295,6 +306,15 @@ void member_change_outcome_apply(struct apply *apply, const void *data)
     value_map(answer, 1);
     value_u64(answer, "change_index", change.index);
 }
+
+const struct command_type member_change_outcome_command = {
+    .number = 106,
+    .name = "member.change.outcome",
+    .schema = &member_change_outcome_schema,
+    .handler = member_change_outcome_apply,
+    .permission = PERMISSION_SYSTEM,
+    .governs_access = true,
+};
 
 /* --- for the node --- */
 

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 #define VERSION_BYTES_MAX 64u
@@ -216,7 +217,7 @@ static bool member_add_check(struct apply *apply, const struct member_add *body,
     return !apply_refused(apply);
 }
 
-void member_add_apply(struct apply *apply, const void *data)
+static void member_add_apply(struct apply *apply, const void *data)
 {
     const struct member_add *body = data;
     struct member member;
@@ -251,6 +252,17 @@ void member_add_apply(struct apply *apply, const void *data)
         apply->code = RESULT_CREATED;
 }
 
+const struct command_type member_add_command = {
+    .number = 60,
+    .name = "member.add",
+    .schema = &member_add_schema,
+    .handler = member_add_apply,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_IDEMPOTENT,
+    .by_node = true,
+    .governs_access = true,
+};
+
 /* How much a role takes part. */
 static uint32_t role_rank(uint32_t role)
 {
@@ -284,7 +296,7 @@ static void member_role_record(struct apply *apply, const struct member *member,
     member_record(apply, member, "ha.member.removed", "remove", asked);
 }
 
-void member_sync_apply(struct apply *apply, const void *data)
+static void member_sync_apply(struct apply *apply, const void *data)
 {
     const struct member_sync *body = data;
     struct member member;
@@ -318,3 +330,12 @@ void member_sync_apply(struct apply *apply, const void *data)
         member_change_settle(apply, &change);
     member_answer(apply, &member);
 }
+
+const struct command_type member_sync_command = {
+    .number = 61,
+    .name = "member.sync",
+    .schema = &member_sync_schema,
+    .handler = member_sync_apply,
+    .permission = PERMISSION_SYSTEM,
+    .governs_access = true,
+};

@@ -4,9 +4,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
 #include "fsm/cluster/backup.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
+#include "fsm/commands.h"
 #include "fsm/fsm_internal.h"
 
 #define STEP_RECORDS_MAX 1024u /* a tick; some milliseconds */
@@ -145,6 +147,16 @@ static void begin_migration(struct apply *apply, const void *data)
     value_u64(answer, "schema", meta->schema);
     value_u64(answer, "target", body->schema);
 }
+
+const struct command_type migration_begin_command = {
+    .number = 112,
+    .name = "migration.begin",
+    .schema = &begin_schema,
+    .handler = begin_migration,
+    .answer = &migration_begun_shape,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_TERMINAL,
+};
 
 void migration_open(struct store *store, const struct migration_run *run)
 {
@@ -300,18 +312,10 @@ static void record_rehearsal(struct apply *apply, const void *data)
     value_u64(answer, "to", rehearsal.to);
 }
 
-const struct command_entry migration_commands[] = {
-    {{.type = 111,
-      .name = "migration.rehearsed",
-      .schema = &rehearsal_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     record_rehearsal},
-    {{.type = 112,
-      .name = "migration.begin",
-      .schema = &begin_schema,
-      .permission = "ha:write",
-      .safety_class = "terminal"},
-     begin_migration},
+const struct command_type migration_rehearsed_command = {
+    .number = 111,
+    .name = "migration.rehearsed",
+    .schema = &rehearsal_schema,
+    .handler = record_rehearsal,
+    .permission = PERMISSION_SYSTEM,
 };
-const size_t migration_command_count = sizeof migration_commands / sizeof migration_commands[0];

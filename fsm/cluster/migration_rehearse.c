@@ -39,8 +39,8 @@ static enum error_code apply_tick(struct fsm *copy, struct error *error)
     struct bytes command;
     struct result result;
     bytes_init(&command, 0);
-    enum error_code code = command_encode(command_by_name("tick"), "", "rehearsal", meta->time_ms,
-                                          &no_plan_is_stuck, &command, error);
+    enum error_code code =
+        command_encode(&tick_command, "", "rehearsal", meta->time_ms, &no_plan_is_stuck, &command, error);
     if (code == ERROR_OK) {
         const struct entry entry = {.index = meta->index + 1,
                                     .term = meta->term,

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "fsm/cluster/leadership.h"
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 #define DETAIL_BYTES_MAX 1024u
@@ -83,6 +84,16 @@ static void recovery_request_apply(struct apply *apply, const void *data)
     value_text(answer, "strategy", strategy);
 }
 
+const struct command_type split_brain_recover_command = {
+    .number = 95,
+    .name = "split_brain.recover",
+    .schema = &recovery_request_schema,
+    .handler = recovery_request_apply,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
+};
+
 static void recovery_outcome_apply(struct apply *apply, const void *data)
 {
     const struct recovery_outcome *body = data;
@@ -116,6 +127,14 @@ static void recovery_outcome_apply(struct apply *apply, const void *data)
     value_u64(answer, "request_index", body->request_index);
     value_bool(answer, "success", body->success);
 }
+
+const struct command_type split_brain_outcome_command = {
+    .number = 96,
+    .name = "split_brain.outcome",
+    .schema = &recovery_outcome_schema,
+    .handler = recovery_outcome_apply,
+    .permission = PERMISSION_SYSTEM,
+};
 
 /* --- a forced quorum --- */
 
@@ -161,25 +180,11 @@ static void quorum_force_apply(struct apply *apply, const void *data)
     value_u64(answer, "generation", body->generation);
 }
 
-const struct command_entry recovery_commands[] = {
-    {{.type = 95,
-      .name = "split_brain.recover",
-      .schema = &recovery_request_schema,
-      .permission = "ha:write",
-      .safety_class = "terminal",
-      .urgent = true},
-     recovery_request_apply},
-    {{.type = 96,
-      .name = "split_brain.outcome",
-      .schema = &recovery_outcome_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = ""},
-     recovery_outcome_apply},
-    {{.type = 97,
-      .name = "quorum.force",
-      .schema = &quorum_force_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "terminal"},
-     quorum_force_apply},
+const struct command_type quorum_force_command = {
+    .number = 97,
+    .name = "quorum.force",
+    .schema = &quorum_force_schema,
+    .handler = quorum_force_apply,
+    .permission = PERMISSION_SYSTEM,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t recovery_command_count = sizeof(recovery_commands) / sizeof(recovery_commands[0]);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fsm/commands.h"
 #include "fsm/view.h"
 
 #define KEY_BYTES_MAX 512u
@@ -84,6 +85,16 @@ static void split_brain_apply(struct apply *apply, const void *data)
     value_bool(&apply->body, "changed", changed);
 }
 
+const struct command_type split_brain_detected_command = {
+    .number = 90,
+    .name = "split_brain.detected",
+    .schema = &split_brain_report_schema,
+    .handler = split_brain_apply,
+    .permission = PERMISSION_WRITE_CLUSTER,
+    .safety = COMMAND_IDEMPOTENT,
+    .urgent = true,
+};
+
 enum error_code view_split_brain(struct view *self, struct arena *arena, struct split_brain_report *out,
                                  struct error *error)
 {
@@ -95,14 +106,3 @@ enum error_code view_split_brain(struct view *self, struct arena *arena, struct 
         *out = last;
     return code;
 }
-
-const struct command_entry split_brain_commands[] = {
-    {{.type = 90,
-      .name = "split_brain.detected",
-      .schema = &split_brain_report_schema,
-      .permission = "ha:write",
-      .safety_class = "idempotent",
-      .urgent = true},
-     split_brain_apply},
-};
-const size_t split_brain_command_count = sizeof(split_brain_commands) / sizeof(split_brain_commands[0]);

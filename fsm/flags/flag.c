@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
@@ -483,6 +484,17 @@ static void define_flag(struct apply *apply, const void *body)
         flag_answer(apply, &flag);
 }
 
+const struct command_type flag_define_command = {
+    .number = 40,
+    .name = "flag.define",
+    .schema = &flag_define_schema,
+    .handler = define_flag,
+    .answer = &flag_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_FLAG,
+    .previews = PREVIEWS_FLAG_PLAINLY,
+};
+
 /* --- setting --- */
 
 bool flag_find(struct apply *apply, const char *key, struct flag *out)
@@ -595,6 +607,18 @@ static void set_flag(struct apply *apply, const void *body)
         flag_answer(apply, &flag);
 }
 
+const struct command_type flag_set_command = {
+    .number = 41,
+    .name = "flag.set",
+    .schema = &flag_set_schema,
+    .handler = set_flag,
+    .answer = &flag_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_FLAG,
+    .previews = PREVIEWS_FLAG,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 static bool named_twice(struct apply *apply, const struct flags_set *request, size_t index)
 {
     for (size_t i = 0; i < index; i++) {
@@ -619,24 +643,13 @@ static void set_many(struct apply *apply, const void *body)
     apply_answer_json(apply, flag_changes_json(flags, request->change_count));
 }
 
-const struct command_entry flag_commands[] = {
-    {{.type = 40,
-      .name = "flag.define",
-      .schema = &flag_define_schema,
-      .permission = "flags:write",
-      .safety_class = ""},
-     define_flag},
-    {{.type = 41,
-      .name = "flag.set",
-      .schema = &flag_set_schema,
-      .permission = "flags:write",
-      .safety_class = "reversible"},
-     set_flag},
-    {{.type = 42,
-      .name = "flags.set",
-      .schema = &flags_set_schema,
-      .permission = "flags:write",
-      .safety_class = "reversible"},
-     set_many},
+const struct command_type flags_set_command = {
+    .number = 42,
+    .name = "flags.set",
+    .schema = &flags_set_schema,
+    .handler = set_many,
+    .answer = &flag_changes_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_FLAGS,
+    .safety = COMMAND_REVERSIBLE,
 };
-const size_t flag_command_count = sizeof flag_commands / sizeof flag_commands[0];

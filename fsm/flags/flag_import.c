@@ -3,6 +3,7 @@
  * What is defined alike already stays as it is, so that a file may be imported again and again. */
 #include <string.h>
 
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 
@@ -74,13 +75,13 @@ static void import_flags(struct apply *apply, const void *body)
     bytes_done(&flags);
 }
 
-const struct command_entry import_commands[] = {
-    {{.type = 45,
-      .name = "flags.import",
-      .schema = &flags_import_schema,
-      .permission = "flags:write",
-      .safety_class = "",
-      .level = 2},
-     import_flags},
+const struct command_type flags_import_command = {
+    .number = 45,
+    .name = "flags.import",
+    .level = 2,
+    .schema = &flags_import_schema,
+    .handler = import_flags,
+    .answer = &flags_import_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_IMPORTED_FLAGS,
 };
-const size_t import_command_count = sizeof import_commands / sizeof import_commands[0];

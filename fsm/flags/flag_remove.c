@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
@@ -78,6 +79,19 @@ static void unset_flag(struct apply *apply, const void *body)
     flag_answer(apply, &flag);
 }
 
+const struct command_type flag_unset_command = {
+    .number = 43,
+    .name = "flag.unset",
+    .level = 2,
+    .schema = &flag_unset_schema,
+    .handler = unset_flag,
+    .answer = &flag_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_FLAG,
+    .previews = PREVIEWS_FLAG,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 /* --- a flag --- */
 
 static bool may_delete(struct apply *apply, const struct flag *flag)
@@ -128,27 +142,15 @@ static void delete_flag(struct apply *apply, const void *body)
     value_u64(answer, "version", flag.version);
 }
 
-const struct command_entry removal_commands[] = {
-    {{.type = 43,
-      .name = "flag.unset",
-      .schema = &flag_unset_schema,
-      .permission = "flags:write",
-      .safety_class = "reversible",
-      .level = 2},
-     unset_flag},
-    {{.type = 44,
-      .name = "flag.delete",
-      .schema = &flag_delete_schema,
-      .permission = "flags:write",
-      .safety_class = "terminal",
-      .level = 2},
-     delete_flag},
-    {{.type = 53,
-      .name = "switch.delete",
-      .schema = &switch_delete_schema,
-      .permission = "killswitch:write",
-      .safety_class = "terminal",
-      .level = 2},
-     kill_switch_delete},
+const struct command_type flag_delete_command = {
+    .number = 44,
+    .name = "flag.delete",
+    .level = 2,
+    .schema = &flag_delete_schema,
+    .handler = delete_flag,
+    .answer = &flag_deleted_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_FLAG,
+    .previews = PREVIEWS_FLAG_PLAINLY,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t removal_command_count = sizeof removal_commands / sizeof removal_commands[0];

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/flag_internal.h"
@@ -381,6 +382,17 @@ static void define_switch(struct apply *apply, const void *body)
     apply->code = exists ? RESULT_OK : RESULT_CREATED;
 }
 
+const struct command_type switch_define_command = {
+    .number = 50,
+    .name = "switch.define",
+    .schema = &switch_define_schema,
+    .handler = define_switch,
+    .answer = &kill_switch_shape,
+    .permission = PERMISSION_WRITE_SWITCHES,
+    .touches = TOUCHES_DEFINED_SWITCH,
+    .previews = PREVIEWS_SWITCH_PLAINLY,
+};
+
 void kill_switch_turn_off(struct apply *apply, struct kill_switch *self)
 {
     self->active = false;
@@ -441,9 +453,22 @@ static void activate_switch(struct apply *apply, const void *body)
         kill_switch_answer(apply, &self);
 }
 
+const struct command_type switch_activate_command = {
+    .number = 51,
+    .name = "switch.activate",
+    .schema = &switch_activate_schema,
+    .handler = activate_switch,
+    .answer = &kill_switch_shape,
+    .permission = PERMISSION_ACTIVATE_SWITCHES,
+    .touches = TOUCHES_SWITCH,
+    .previews = PREVIEWS_SWITCH,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+};
+
 /* --- deleting --- */
 
-void kill_switch_delete(struct apply *apply, const void *body)
+static void kill_switch_delete(struct apply *apply, const void *body)
 {
     const struct switch_delete *request = body;
     struct kill_switch self;
@@ -471,19 +496,15 @@ void kill_switch_delete(struct apply *apply, const void *body)
     value_u64(done, "version", self.version);
 }
 
-const struct command_entry switch_commands[] = {
-    {{.type = 50,
-      .name = "switch.define",
-      .schema = &switch_define_schema,
-      .permission = "killswitch:write",
-      .safety_class = ""},
-     define_switch},
-    {{.type = 51,
-      .name = "switch.activate",
-      .schema = &switch_activate_schema,
-      .permission = "killswitch:activate",
-      .safety_class = "reversible",
-      .urgent = true},
-     activate_switch},
+const struct command_type switch_delete_command = {
+    .number = 53,
+    .name = "switch.delete",
+    .level = 2,
+    .schema = &switch_delete_schema,
+    .handler = kill_switch_delete,
+    .answer = &kill_switch_deleted_shape,
+    .permission = PERMISSION_WRITE_SWITCHES,
+    .touches = TOUCHES_DELETED_SWITCH,
+    .previews = PREVIEWS_SWITCH_PLAINLY,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t switch_command_count = sizeof switch_commands / sizeof switch_commands[0];

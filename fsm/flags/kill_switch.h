@@ -108,7 +108,6 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
 uint64_t kill_switch_asked_ms(const struct apply *apply, const struct switch_reset *request);
 /** Does this activation still say more than the record? It doesn't once it is there, or without such a switch. */
 bool switch_local_counts(struct reader reader, const struct switch_local *act);
-void kill_switch_delete(struct apply *apply, const void *body); /* carries out switch.delete */
 /** {name, flags | prefix | all, description, active, version, activated_at, activated_by, reason, last_reset,
  * built_in}; the scope as the one member that applies. A new reference, or NULL: it has no JSON form. */
 struct json_t *kill_switch_json(const struct kill_switch *self);

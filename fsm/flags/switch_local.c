@@ -101,14 +101,14 @@ static void activate_local(struct apply *apply, const void *body)
     apply_answer_json(apply, kill_switch_json(&self));
 }
 
-const struct command_entry local_switch_commands[] = {
-    {{.type = 54,
-      .name = "switch.activate_local",
-      .schema = &switch_local_schema,
-      .permission = "killswitch:activate",
-      .safety_class = "reversible",
-      .urgent = true,
-      .level = 2},
-     activate_local},
+const struct command_type switch_activate_local_command = {
+    .number = 54,
+    .name = "switch.activate_local",
+    .level = 2,
+    .schema = &switch_local_schema,
+    .handler = activate_local,
+    .permission = PERMISSION_ACTIVATE_SWITCHES,
+    .touches = TOUCHES_SWITCH,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
 };
-const size_t local_switch_command_count = sizeof local_switch_commands / sizeof local_switch_commands[0];

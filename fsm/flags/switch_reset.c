@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/person.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/monitor/monitor.h"
@@ -123,6 +124,19 @@ static void reset_switch(struct apply *apply, const void *body)
     turn_off(apply, &self, &asked, request->approver);
 }
 
+const struct command_type switch_reset_command = {
+    .number = 52,
+    .name = "switch.reset",
+    .schema = &switch_reset_schema,
+    .handler = reset_switch,
+    .answer = &kill_switch_shape,
+    .permission = PERMISSION_RESET_SWITCHES,
+    .touches = TOUCHES_SWITCH,
+    .previews = PREVIEWS_SWITCH,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+};
+
 /* Where names are proven, the approver says it himself. */
 static void ask_for_reset(struct apply *apply, const void *body)
 {
@@ -149,6 +163,19 @@ static void ask_for_reset(struct apply *apply, const void *body)
     value_text(answer, "name", self.name);
     apply->code = RESULT_APPROVAL_PENDING;
 }
+
+const struct command_type switch_ask_reset_command = {
+    .number = 55,
+    .name = "switch.ask_reset",
+    .level = 2,
+    .schema = &switch_reset_schema,
+    .handler = ask_for_reset,
+    .answer = &kill_switch_shape,
+    .permission = PERMISSION_RESET_SWITCHES,
+    .touches = TOUCHES_SWITCH,
+    .previews = PREVIEWS_SWITCH,
+    .safety = COMMAND_REVERSIBLE,
+};
 
 static void approve_reset(struct apply *apply, const void *body)
 {
@@ -177,32 +204,16 @@ static void approve_reset(struct apply *apply, const void *body)
         turn_off(apply, &self, &asked, apply->principal);
 }
 
-const struct command_entry reset_commands[] = {
-    {{.type = 52,
-      .name = "switch.reset",
-      .schema = &switch_reset_schema,
-      .permission = "killswitch:reset",
-      .safety_class = "reversible",
-      .urgent = true},
-     reset_switch},
+const struct command_type switch_approve_reset_command = {
+    .number = 56,
+    .name = "switch.approve_reset",
+    .level = 2,
+    .schema = &switch_approve_schema,
+    .handler = approve_reset,
+    .answer = &kill_switch_shape,
+    .permission = PERMISSION_APPROVE_RESETS,
+    .touches = TOUCHES_SWITCH,
+    .previews = PREVIEWS_SWITCH,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
 };
-const size_t reset_command_count = sizeof reset_commands / sizeof reset_commands[0];
-
-const struct command_entry approval_commands[] = {
-    {{.type = 55,
-      .name = "switch.ask_reset",
-      .schema = &switch_reset_schema,
-      .permission = "killswitch:reset",
-      .safety_class = "reversible",
-      .level = 2},
-     ask_for_reset},
-    {{.type = 56,
-      .name = "switch.approve_reset",
-      .schema = &switch_approve_schema,
-      .permission = "killswitch:approve",
-      .safety_class = "reversible",
-      .urgent = true,
-      .level = 2},
-     approve_reset},
-};
-const size_t approval_command_count = sizeof approval_commands / sizeof approval_commands[0];

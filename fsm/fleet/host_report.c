@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
@@ -320,6 +321,17 @@ static void take_reports(struct apply *apply, const void *body)
     value_u64(answer, "hosts", request->host_count);
 }
 
+const struct command_type host_report_command = {
+    .number = 150,
+    .name = "host.report",
+    .level = 2,
+    .schema = &host_reports_schema,
+    .handler = take_reports,
+    .permission = PERMISSION_REPORT,
+    .urgent = true,
+    .by_node = true,
+};
+
 struct host_remove { /* host.remove */
     const char *host_id, *reason;
 };
@@ -354,6 +366,18 @@ static void remove_host(struct apply *apply, const void *body)
     value_map(answer, 1);
     value_text(answer, "host_id", request->host_id);
 }
+
+const struct command_type host_remove_command = {
+    .number = 151,
+    .name = "host.remove",
+    .level = 2,
+    .schema = &remove_schema,
+    .handler = remove_host,
+    .answer = &host_removed_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_CLUSTER,
+    .safety = COMMAND_REVERSIBLE,
+};
 
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -407,6 +431,16 @@ static void note_silent(struct apply *apply, const void *body)
     apply_record(apply, &record);
 }
 
+const struct command_type host_silent_command = {
+    .number = 153,
+    .name = "host.silent",
+    .level = 2,
+    .schema = &silent_schema,
+    .handler = note_silent,
+    .permission = PERMISSION_SYSTEM,
+    .by_node = true,
+};
+
 /* --- hosts of another cluster --- */
 
 struct fleet_adopt { /* fleet.adopt */
@@ -450,37 +484,14 @@ static void adopt_fleet(struct apply *apply, const void *body)
     value_text(answer, "cluster_id", request->cluster_id);
 }
 
-const struct command_entry host_commands[] = {
-    {{.type = 150,
-      .name = "host.report",
-      .schema = &host_reports_schema,
-      .permission = "rollout:report",
-      .safety_class = "",
-      .urgent = true,
-      .level = 2,
-      .by_node = true},
-     take_reports},
-    {{.type = 151,
-      .name = "host.remove",
-      .schema = &remove_schema,
-      .permission = "rollout:write",
-      .safety_class = "reversible",
-      .level = 2},
-     remove_host},
-    {{.type = 152,
-      .name = "fleet.adopt",
-      .schema = &adopt_schema,
-      .permission = "rollout:write",
-      .safety_class = "terminal",
-      .level = 2},
-     adopt_fleet},
-    {{.type = 153,
-      .name = "host.silent",
-      .schema = &silent_schema,
-      .permission = PERMISSION_SYSTEM,
-      .safety_class = "",
-      .level = 2,
-      .by_node = true},
-     note_silent},
+const struct command_type fleet_adopt_command = {
+    .number = 152,
+    .name = "fleet.adopt",
+    .level = 2,
+    .schema = &adopt_schema,
+    .handler = adopt_fleet,
+    .answer = &fleet_adopted_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_CLUSTER,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t host_command_count = sizeof host_commands / sizeof host_commands[0];

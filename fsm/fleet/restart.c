@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/plan.h"
@@ -410,6 +411,18 @@ static void start_restart(struct apply *apply, const void *body)
     answer_with(&restart, apply_created(apply));
 }
 
+const struct command_type fleet_restart_command = {
+    .number = 160,
+    .name = "fleet.restart",
+    .level = LEVEL_WANTED,
+    .schema = &request_schema,
+    .handler = start_restart,
+    .answer = &restart_changed_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_NEW_RESTART,
+    .safety = COMMAND_TERMINAL,
+};
+
 struct restart_verb { /* fleet.restart.stop, .resume */
     const char *artifact, *reason;
 };
@@ -450,19 +463,31 @@ static void stop_restart(struct apply *apply, const void *body)
     change_phase(apply, body, RESTART_RUNNING, RESTART_STOPPED);
 }
 
+const struct command_type fleet_restart_stop_command = {
+    .number = 161,
+    .name = "fleet.restart.stop",
+    .level = LEVEL_WANTED,
+    .schema = &verb_schema,
+    .handler = stop_restart,
+    .answer = &restart_changed_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_RESTART,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 static void resume_restart(struct apply *apply, const void *body)
 {
     change_phase(apply, body, RESTART_STOPPED, RESTART_RUNNING);
 }
 
-#define RESTART_COMMAND(number, command_name, body, class)                                                   \
-    {                                                                                                        \
-        .type = (number), .name = (command_name), .schema = &(body), .permission = "rollout:write",          \
-        .safety_class = (class), .level = LEVEL_WANTED                                                       \
-    }
-const struct command_entry restart_commands[] = {
-    {RESTART_COMMAND(160, "fleet.restart", request_schema, "terminal"), start_restart},
-    {RESTART_COMMAND(161, "fleet.restart.stop", verb_schema, "reversible"), stop_restart},
-    {RESTART_COMMAND(162, "fleet.restart.resume", verb_schema, "reversible"), resume_restart},
+const struct command_type fleet_restart_resume_command = {
+    .number = 162,
+    .name = "fleet.restart.resume",
+    .level = LEVEL_WANTED,
+    .schema = &verb_schema,
+    .handler = resume_restart,
+    .answer = &restart_changed_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_RESTART,
+    .safety = COMMAND_REVERSIBLE,
 };
-const size_t restart_command_count = sizeof restart_commands / sizeof restart_commands[0];

@@ -8,9 +8,8 @@
 #include "fsm/commands.h"
 #include "fsm/incident/checks.h"
 
-#define PERMISSION_INCIDENTS "incident:write"
-#define CLOCKS_DIFFER_MS     300000u /* a client's clock may be this far ahead */
-#define FILE_NAME_BYTES_MAX  255u
+#define CLOCKS_DIFFER_MS    300000u /* a client's clock may be this far ahead */
+#define FILE_NAME_BYTES_MAX 255u
 
 /* --- bodies --- */
 
@@ -201,6 +200,17 @@ static void attach_to_incident(struct apply *apply, const void *body)
     incident_answer(apply, &self, NULL);
 }
 
+const struct command_type incident_attach_command = {
+    .number = 182,
+    .name = "incident.attach",
+    .level = LEVEL_INCIDENTS,
+    .schema = &attach_schema,
+    .handler = attach_to_incident,
+    .answer = &incident_shape,
+    .permission = PERMISSION_INCIDENTS,
+    .touches = TOUCHES_NOTHING,
+};
+
 /* --- opening, and notes --- */
 
 static void open_incident(struct apply *apply, const void *body)
@@ -230,6 +240,17 @@ static void open_incident(struct apply *apply, const void *body)
     incident_answer(apply, &self, NULL);
     apply->code = RESULT_CREATED;
 }
+
+const struct command_type incident_open_command = {
+    .number = 180,
+    .name = "incident.open",
+    .level = LEVEL_INCIDENTS,
+    .schema = &open_schema,
+    .handler = open_incident,
+    .answer = &incident_shape,
+    .permission = PERMISSION_INCIDENTS,
+    .touches = TOUCHES_NOTHING,
+};
 
 static void add_note(struct apply *apply, const void *body)
 {
@@ -263,6 +284,17 @@ static void add_note(struct apply *apply, const void *body)
     value_u64(answer, "number", note.number);
     value_time(answer, "at", note.at_ms);
 }
+
+const struct command_type incident_note_command = {
+    .number = 181,
+    .name = "incident.note",
+    .level = LEVEL_INCIDENTS,
+    .schema = &note_schema,
+    .handler = add_note,
+    .answer = &incident_noted_shape,
+    .permission = PERMISSION_INCIDENTS,
+    .touches = TOUCHES_NOTHING,
+};
 
 /* --- closing --- */
 
@@ -321,22 +353,14 @@ static void close_incident(struct apply *apply, const void *body)
     incident_answer(apply, &self, findings);
 }
 
-#define COMMAND(number, command_name, command_schema, right, class, function)                                \
-    {                                                                                                        \
-        {.type = (number),                                                                                   \
-         .name = (command_name),                                                                             \
-         .schema = &(command_schema),                                                                        \
-         .permission = (right),                                                                              \
-         .safety_class = (class),                                                                            \
-         .level = LEVEL_INCIDENTS},                                                                          \
-            (function)                                                                                       \
-    }
-
-const struct command_entry incident_commands[] = {
-    COMMAND(180, "incident.open", open_schema, PERMISSION_INCIDENTS, "", open_incident),
-    COMMAND(181, "incident.note", note_schema, PERMISSION_INCIDENTS, "", add_note),
-    COMMAND(182, "incident.attach", attach_schema, PERMISSION_INCIDENTS, "", attach_to_incident),
-    COMMAND(183, "incident.close", close_schema, PERMISSION_INCIDENTS, "terminal", close_incident),
-    COMMAND(184, "incident.reach", switch_reach_schema, PERMISSION_SYSTEM, "", switch_reach_record),
+const struct command_type incident_close_command = {
+    .number = 183,
+    .name = "incident.close",
+    .level = LEVEL_INCIDENTS,
+    .schema = &close_schema,
+    .handler = close_incident,
+    .answer = &incident_shape,
+    .permission = PERMISSION_INCIDENTS,
+    .touches = TOUCHES_ATTACHMENTS,
+    .safety = COMMAND_TERMINAL,
 };
-const size_t incident_command_count = sizeof incident_commands / sizeof incident_commands[0];

@@ -131,7 +131,6 @@ bool switch_reach_is_whole(const struct switch_reach *self);
  * @param after  a name, or ""  @param out  what is on record of it, at least name and activation; in the arena */
 bool switch_reach_next(struct reader reader, const char *after, struct arena *arena,
                        struct switch_reach *out);
-void switch_reach_record(struct apply *apply, const void *body); /* carries out incident.reach */
 
 /* --- incident_view.c, timeline_view.c --- */
 

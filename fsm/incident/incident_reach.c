@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/apply.h"
+#include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/incident/incident.h"
 
@@ -78,7 +79,7 @@ bool switch_reach_next(struct reader reader, const char *after, struct arena *ar
     return first[0] != '\0' && is_awaited(reader, first, arena, out);
 }
 
-void switch_reach_record(struct apply *apply, const void *body)
+static void switch_reach_record(struct apply *apply, const void *body)
 {
     struct switch_reach news = *(const struct switch_reach *)body, known;
     const struct store_key key = reach_key(news.name);
@@ -90,3 +91,12 @@ void switch_reach_record(struct apply *apply, const void *body)
     value_map(apply_answer(apply), 1);
     value_bool(&apply->body, "taken", taken);
 }
+
+const struct command_type incident_reach_command = {
+    .number = 184,
+    .name = "incident.reach",
+    .level = LEVEL_INCIDENTS,
+    .schema = &switch_reach_schema,
+    .handler = switch_reach_record,
+    .permission = PERMISSION_SYSTEM,
+};

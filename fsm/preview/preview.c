@@ -1,40 +1,23 @@
-/* The table of what is told of which command, the token, and the trial. */
+/* Runs a command as a trial, and makes its token. `previews` in the command's row picks the facts and the sentences. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "fsm/preview/preview_internal.h"
 
-#define PLAN_VERBS                                                                                           \
-    " rollout.publish rollout.pause rollout.resume rollout.cancel rollout.halt rollout.recover "             \
-    "rollout.gate.approve rollback.execute "
-
-/* A command without a row gets plain words, and a token that stands for its request alone. */
 static const struct row {
-    const char *names; /* of commands, with blanks around each */
-    facts_fn *facts;
-    tell_fn *tell; /* NULL: plain words */
+    facts_fn *facts; /* NULL: the token covers only the request */
+    tell_fn *tell;   /* NULL: plain words */
 } rows[] = {
-    {PLAN_VERBS, preview_plan_facts, preview_tell_plan},
-    {" rollout.delete monitor.stop monitor.acknowledge ", preview_plan_facts, NULL},
-    {" switch.activate switch.reset switch.ask_reset switch.approve_reset ", preview_switch_facts,
-     preview_tell_switch},
-    {" switch.define switch.delete ", preview_switch_facts, NULL},
-    {" flag.set flag.unset ", preview_flag_facts, preview_tell_flag},
-    {" flag.define flag.delete ", preview_flag_facts, NULL},
+    [PREVIEWS_PLAINLY] = {NULL, NULL},
+    [PREVIEWS_PLAN] = {preview_plan_facts, preview_tell_plan},
+    [PREVIEWS_PLAN_PLAINLY] = {preview_plan_facts, NULL},
+    [PREVIEWS_SWITCH] = {preview_switch_facts, preview_tell_switch},
+    [PREVIEWS_SWITCH_PLAINLY] = {preview_switch_facts, NULL},
+    [PREVIEWS_FLAG] = {preview_flag_facts, preview_tell_flag},
+    [PREVIEWS_FLAG_PLAINLY] = {preview_flag_facts, NULL},
 };
-
-static const struct row *row_of(const struct command *command)
-{
-    static const struct row none = {"", NULL, NULL};
-    char word[NAME_BYTES_MAX];
-    snprintf(word, sizeof word, " %s ", command->entry->type.name);
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
-        if (strstr(rows[i].names, word) != NULL)
-            return &rows[i];
-    return &none;
-}
+_Static_assert(sizeof rows / sizeof rows[0] == PREVIEWS_COUNT, "each kind has a row");
 
 /* @return NULL: the body has no text of that name */
 static const char **text_in(const struct schema *schema, void *body, const char *name)
@@ -47,7 +30,7 @@ static const char **text_in(const struct schema *schema, void *body, const char 
 
 const char *preview_field(const struct command *command, const char *name)
 {
-    const char **text = text_in(command->entry->type.schema, command->body, name);
+    const char **text = text_in(command->type->schema, command->body, name);
     return text != NULL ? *text : NULL;
 }
 
@@ -56,16 +39,16 @@ const char *preview_field(const struct command *command, const char *name)
 /* People type these after they have read the preview. A new plan without an id gets one from its request's id. */
 static void pack_request(const struct command *command, struct arena *arena, struct bytes *out)
 {
-    const struct command_type *type = &command->entry->type;
+    const struct command_type *type = command->type;
     const char *const left_out[] = {"reason", "root_cause", "approver",
-                                    strcmp(type->name, "rollout.create") == 0 ? "plan_id" : ""};
+                                    type == &rollout_create_command ? "plan_id" : ""};
     void *body = memcpy(arena_new(arena, type->schema->bytes), command->body, type->schema->bytes);
     for (size_t i = 0; i < sizeof left_out / sizeof left_out[0]; i++) {
         const char **text = text_in(type->schema, body, left_out[i]);
         if (text != NULL)
             *text = NULL;
     }
-    bytes_printf(out, "%" PRIu32 "\n", type->type);
+    bytes_printf(out, "%" PRIu32 "\n", type->number);
     schema_pack(type->schema, body, out);
 }
 
@@ -73,7 +56,7 @@ void preview_token(struct store *store, struct arena *arena, const struct comman
                    char out[PREVIEW_TOKEN_BYTES])
 {
     uint8_t digest[DIGEST_BYTES];
-    const struct row *row = row_of(command);
+    const struct row *row = &rows[command->type->previews];
     struct facts facts = {.reader = {.store = store}, .arena = arena, .command = command};
     bytes_init(&facts.text, 0);
     pack_request(command, arena, &facts.text);
@@ -90,16 +73,16 @@ static void tell_plainly(struct telling *self)
 {
     static const char *const subjects[] = {"plan_id",  "resource", "key",      "name",
                                            "artifact", "host_id",  "principal"};
-    const struct command_type *type = &self->command->entry->type;
+    const struct command_type *type = self->command->type;
     const char *subject = NULL;
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0] && subject == NULL; i++)
         subject = preview_field(self->command, subjects[i]);
     self->out->deed = arena_printf(self->arena, "Carry out %s", type->name);
     self->out->title = subject == NULL ? arena_printf(self->arena, "%s?", self->out->deed)
                                        : arena_printf(self->arena, "%s for %s?", self->out->deed, subject);
-    self->out->way_back = strcmp(type->safety_class, "terminal") == 0     ? WAY_BACK_NONE
-                          : strcmp(type->safety_class, "reversible") == 0 ? WAY_BACK_OPEN
-                                                                          : WAY_BACK_UNKNOWN;
+    self->out->way_back = type->safety == COMMAND_TERMINAL     ? WAY_BACK_NONE
+                          : type->safety == COMMAND_REVERSIBLE ? WAY_BACK_OPEN
+                                                               : WAY_BACK_UNKNOWN;
 }
 
 static void run_trial(struct telling *self)
@@ -126,7 +109,7 @@ static void run_trial(struct telling *self)
     }
     memcpy(out->token, token, sizeof token);
     tell_plainly(self);
-    const struct row *row = row_of(self->command);
+    const struct row *row = &rows[self->command->type->previews];
     if (row->tell != NULL && !result.repeated && !store_failed(trial))
         row->tell(self);
 }

@@ -42,8 +42,7 @@ static void tell_switch(struct telling *self, const char *name)
         return;
     const char *flags = flags_in_words(self->arena, &after),
                *values = after.flag_count > 1 ? "values" : "value";
-    const char *command = self->command->entry->type.name;
-    const bool asks = strcmp(command, "switch.ask_reset") == 0;
+    const bool asks = self->command->type == &switch_ask_reset_command;
     if (before.active == after.active && !asks)
         return;
     out->way_back = WAY_BACK_OPEN;
@@ -59,7 +58,7 @@ static void tell_switch(struct telling *self, const char *name)
                     name);
         preview_say(self, "Then it no longer holds %s at the safe %s.", flags, values);
     } else {
-        const bool approves = strcmp(command, "switch.approve_reset") == 0;
+        const bool approves = self->command->type == &switch_approve_reset_command;
         out->deed =
             arena_printf(self->arena, "%s kill switch %s", approves ? "Approve the reset of" : "Reset", name);
         preview_say(self, "Kill switch %s is on. From the reset on, it no longer holds %s at the safe %s.",

@@ -31,22 +31,22 @@ static struct verb verb_of_rollback(const struct rollback_execute *request, stru
 static struct verb verb_of(const struct command *command, struct arena *arena)
 {
     static const struct {
-        const char *name;
+        const struct command_type *type;
         enum plan_event event;
-    } events[] = {{"rollout.publish", EVENT_PUBLISH}, {"rollout.pause", EVENT_PAUSE},
-                  {"rollout.resume", EVENT_RESUME},   {"rollout.cancel", EVENT_CANCEL},
-                  {"rollout.halt", EVENT_HALT},       {"rollout.gate.approve", EVENT_APPROVE}};
+    } events[] = {{&rollout_publish_command, EVENT_PUBLISH}, {&rollout_pause_command, EVENT_PAUSE},
+                  {&rollout_resume_command, EVENT_RESUME},   {&rollout_cancel_command, EVENT_CANCEL},
+                  {&rollout_halt_command, EVENT_HALT},       {&rollout_gate_approve_command, EVENT_APPROVE}};
     static const enum plan_event recoveries[] = {[RECOVER_RETRY] = EVENT_RETRY,
                                                  [RECOVER_ROLLBACK] = EVENT_ROLLBACK,
                                                  [RECOVER_SKIP_FAILED] = EVENT_SKIP_FAILED};
-    const struct command_type *type = &command->entry->type;
+    const struct command_type *type = command->type;
     struct verb verb = {preview_field(command, "plan_id"), NO_EVENT};
-    if (type->schema == &rollback_execute_schema)
+    if (type == &rollback_execute_command)
         return verb_of_rollback(command->body, arena);
-    if (type->schema == &plan_recover_schema)
+    if (type == &rollout_recover_command)
         verb.event = recoveries[((const struct plan_recover *)command->body)->strategy];
     for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
-        if (strcmp(events[i].name, type->name) == 0)
+        if (events[i].type == type)
             verb.event = events[i].event;
     return verb;
 }

@@ -275,7 +275,6 @@ uint32_t plan_node_cost(const struct plan_node *node);
 /** The node says that it is in this state, which the table allows: moves and saves it, and does what follows
  * for the plan. The caller saves the plan. */
 void plan_node_told(struct apply *apply, struct plan *plan, struct plan_node *node, enum node_state state);
-void plan_report_handle(struct apply *apply, const void *body); /* rollout.node */
 
 /* --- plan_hosts.c: hosts with an agent of ours. Since level 2 --- */
 

@@ -312,6 +312,17 @@ static void set_target(struct apply *apply, const void *data)
     value_u64(answer, "delivered", self.delivered);
 }
 
+const struct command_type alert_target_set_command = {
+    .number = 113,
+    .name = "alert.target.set",
+    .level = 2,
+    .schema = &set_schema,
+    .handler = set_target,
+    .answer = &alert_target_shape,
+    .permission = PERMISSION_WRITE_ALERTS,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 static void remove_target(struct apply *apply, const void *data)
 {
     const struct target_remove *body = data;
@@ -328,6 +339,17 @@ static void remove_target(struct apply *apply, const void *data)
     value_map(apply_answer(apply), 1);
     value_text(&apply->body, "name", body->name);
 }
+
+const struct command_type alert_target_remove_command = {
+    .number = 114,
+    .name = "alert.target.remove",
+    .level = 2,
+    .schema = &remove_schema,
+    .handler = remove_target,
+    .answer = &alert_removed_shape,
+    .permission = PERMISSION_WRITE_ALERTS,
+    .safety = COMMAND_REVERSIBLE,
+};
 
 /* --- how far they are --- */
 
@@ -394,6 +416,15 @@ static void note_progress(struct apply *apply, const void *data)
     value_u64(&apply->body, "taken", taken);
 }
 
+const struct command_type alert_progress_command = {
+    .number = 115,
+    .name = "alert.progress",
+    .level = 2,
+    .schema = &alert_progress_schema,
+    .handler = note_progress,
+    .permission = PERMISSION_SYSTEM,
+};
+
 /* --- pruning --- */
 
 uint64_t alert_held(struct reader reader, struct arena *arena, uint64_t first, uint64_t limit,
@@ -436,21 +467,3 @@ void alert_pruned(struct apply *apply, uint64_t cut)
         save_target(apply, self);
     }
 }
-
-#define COMMAND(number, command_name, command_schema, right, class, function)                                \
-    {                                                                                                        \
-        {.type = (number),                                                                                   \
-         .name = (command_name),                                                                             \
-         .schema = &(command_schema),                                                                        \
-         .permission = (right),                                                                              \
-         .safety_class = (class),                                                                            \
-         .level = 2},                                                                                        \
-            (function)                                                                                       \
-    }
-
-const struct command_entry alert_commands[] = {
-    COMMAND(113, "alert.target.set", set_schema, "alerts:write", "reversible", set_target),
-    COMMAND(114, "alert.target.remove", remove_schema, "alerts:write", "reversible", remove_target),
-    COMMAND(115, "alert.progress", alert_progress_schema, PERMISSION_SYSTEM, "", note_progress),
-};
-const size_t alert_command_count = sizeof alert_commands / sizeof alert_commands[0];

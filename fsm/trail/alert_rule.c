@@ -260,6 +260,17 @@ static void set_rule(struct apply *apply, const void *data)
     value_text(&apply->body, "artifact", self.artifact);
 }
 
+const struct command_type alert_rule_set_command = {
+    .number = 116,
+    .name = "alert.rule.set",
+    .level = 2,
+    .schema = &set_schema,
+    .handler = set_rule,
+    .answer = &alert_rule_shape,
+    .permission = PERMISSION_WRITE_ALERTS,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 static void remove_rule(struct apply *apply, const void *data)
 {
     const struct alert_rule *body = data;
@@ -277,20 +288,13 @@ static void remove_rule(struct apply *apply, const void *data)
     value_text(&apply->body, "name", body->name);
 }
 
-const struct command_entry alert_rule_commands[] = {
-    {{.type = 116,
-      .name = "alert.rule.set",
-      .schema = &set_schema,
-      .permission = "alerts:write",
-      .safety_class = "reversible",
-      .level = 2},
-     set_rule},
-    {{.type = 117,
-      .name = "alert.rule.remove",
-      .schema = &remove_schema,
-      .permission = "alerts:write",
-      .safety_class = "reversible",
-      .level = 2},
-     remove_rule},
+const struct command_type alert_rule_remove_command = {
+    .number = 117,
+    .name = "alert.rule.remove",
+    .level = 2,
+    .schema = &remove_schema,
+    .handler = remove_rule,
+    .answer = &alert_removed_shape,
+    .permission = PERMISSION_WRITE_ALERTS,
+    .safety = COMMAND_REVERSIBLE,
 };
-const size_t alert_rule_command_count = sizeof alert_rule_commands / sizeof alert_rule_commands[0];

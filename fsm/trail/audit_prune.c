@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
@@ -333,6 +334,16 @@ static void prune_trail(struct apply *apply, const void *data)
     answer_prune(apply_answer(apply), &cut);
 }
 
+const struct command_type audit_prune_command = {
+    .number = 80,
+    .name = "audit.prune",
+    .schema = &audit_prune_schema,
+    .handler = prune_trail,
+    .answer = &audit_prune_shape,
+    .permission = PERMISSION_PRUNE_AUDIT,
+    .safety = COMMAND_TERMINAL,
+};
+
 enum error_code view_audit_prune(struct view *self, const struct audit_prune *body, struct json_t **out,
                                  struct error *error)
 {
@@ -374,13 +385,3 @@ uint64_t audit_next_deadline_ms(struct view *view)
     (void)audit_anchor_read(view_reader(view), &anchor);
     return anchor.swept_seq < anchor.seq ? FSM_DEADLINE_SWEEP : 0;
 }
-
-const struct command_entry audit_commands[] = {
-    {{.type = 80,
-      .name = "audit.prune",
-      .schema = &audit_prune_schema,
-      .permission = "audit:prune",
-      .safety_class = "terminal"},
-     prune_trail},
-};
-const size_t audit_command_count = sizeof audit_commands / sizeof audit_commands[0];

@@ -8,21 +8,20 @@
 #include "base/schema/schema.h"
 
 /* routes_health.c */
-extern const struct schema health_shape, ready_shape, health_leader_shape, health_audit_shape, version_shape,
-    configuration_shape;
+extern const struct schema version_shape, configuration_shape;
 /* routes_ha.c; the acts behind them are node/membership/failover.c's, node/membership/join.c's, node/membership/member_change.c's */
-extern const struct schema ha_status_shape, ha_quorum_shape, ha_member_page_shape, ha_epoch_page_shape,
-    ha_failover_shape, ha_rollback_shape, ha_joined_shape, ha_changed_shape, ha_recovered_shape;
+extern const struct schema ha_epoch_page_shape, ha_failover_shape, ha_rollback_shape, ha_joined_shape,
+    ha_changed_shape, ha_recovered_shape;
 /* routes_split_brain.c; the search is node/split_brain/detect.c's */
 extern const struct schema ha_split_brain_shape;
 /* routes_backup.c; the acts behind them are node/backup/jobs.c's */
 extern const struct schema backup_page_shape, backup_shape, backup_created_shape, backup_verdict_shape,
     backup_activated_shape, backup_restored_shape;
 /* routes_audit.c */
-extern const struct schema audit_page_shape, audit_verdict_shape;
+extern const struct schema audit_page_shape;
 /* routes_internal.c */
 extern const struct schema addresses_shape, checkpoint_shape, rejoining_shape, trust_shape;
-/* routes_credentials.c */
+/* routes_events.c */
 extern const struct schema ticket_shape;
 /* of acts: node/renewal.c */
 extern const struct schema renewed_shape, offered_shape;

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "base/evaluation/ofrep.h"
+#include "node/api/routes.h"
 #include "node/http/problem.h"
 #include "node/http/request.h"
+#include "node/http/router.h"
 
 /* The page runs its own scripts only, talks to this node only, and can't turn text into markup. */
 #define POLICY                                                                                               \
@@ -22,7 +24,8 @@ static const struct {
     {NULL, NULL},
 };
 
-const char *console_content_type(uint32_t position)
+/** The media types of its files; NULL past the last. */
+static const char *console_content_type(uint32_t position)
 {
     return position < sizeof(kinds) / sizeof(kinds[0]) ? kinds[position].content_type : NULL;
 }
@@ -52,19 +55,31 @@ static void serve(struct request *request, const char *name)
     answer_static(request, known ? 304 : 200, content_type_of(name), span_of(file->data, file->bytes));
 }
 
-void console_page(struct request *request)
+static void console_page(struct request *request)
 {
     serve(request, "index.html");
 }
 
-void console_part(struct request *request)
+static void console_part(struct request *request)
 {
     serve(request, request_parameter(request, "file"));
 }
 
-void console_way(struct request *request)
+/** Leads to the page: only behind the slash do its relative addresses fit. */
+static void console_way(struct request *request)
 {
     answer_header(request, "Refresh", "0; url=console/");
     answer_static(request, 200, kinds[0].content_type,
                   span_text("<!doctype html><title>autonomy</title><a href=\"console/\">The console</a>\n"));
 }
+
+const struct route console_routes[] = {
+    LOCAL("/console/", console_page, .open = true, .id = "get_console", .about = "The console, for browsers.",
+          .content = "text/html; charset=utf-8"),
+    LOCAL("/console/{file}", console_part, .open = true, .id = "get_console_file",
+          .about = "A file of the console. With If-None-Match it answers 304 when that is unchanged.",
+          .content = "text/html; charset=utf-8", .contents = console_content_type),
+    LOCAL("/console", console_way, .open = true, .id = "find_console",
+          .about = "Sends browsers on to /console/.", .content = "text/html; charset=utf-8"),
+    {0},
+};

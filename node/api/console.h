@@ -6,8 +6,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct request;
-
 struct console_file {
     const char *name; /* NULL: the table has ended */
     const char *etag;
@@ -15,10 +13,3 @@ struct console_file {
     size_t bytes;
 };
 extern const struct console_file console_files[];
-
-void console_page(struct request *request);
-void console_part(struct request *request);
-/** Leads to the page: only behind the slash do its relative addresses fit. */
-void console_way(struct request *request);
-/** The media types of its files; NULL past the last. */
-const char *console_content_type(uint32_t position);

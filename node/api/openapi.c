@@ -11,6 +11,7 @@
 #include "node/api/routes.h"
 #include "node/http/argument.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/server_internal.h"
 
 #define JSON_TYPE       "application/json"
@@ -18,7 +19,7 @@
 #define PARAMETERS_MAX  4u
 #define INTERNAL_PREFIX "/v1/internal/"
 
-const struct schema openapi_shape = {.name = "open api document"};
+static const struct schema openapi_shape = {.name = "open api document"};
 
 /* The document as it grows. */
 struct document {
@@ -628,7 +629,13 @@ void openapi_write(const char *version, uint32_t body_bytes_max, struct bytes *o
     json_decref(document);
 }
 
-void openapi_show(struct request *request)
+static void openapi_show(struct request *request)
 {
     answer_static(request, 200, "application/json; charset=utf-8", server_openapi(request->server));
 }
+
+const struct route openapi_routes[] = {
+    LOCAL("/openapi.json", openapi_show, .id = "get_openapi", .about = "This interface, as OpenAPI 3.0.3.",
+          ANSWERS(&openapi_shape)),
+    {0},
+};

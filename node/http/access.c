@@ -40,7 +40,7 @@ static void on_recorded(void *context, const struct outcome *outcome)
     server_call_end(server);
 }
 
-static void propose_note(struct request *request, const char *command_name, const void *body)
+static void propose_note(struct request *request, const struct command_type *type, const void *body)
 {
     struct error error = {0};
     struct note *note = memory_zero(1, sizeof *note);
@@ -48,8 +48,7 @@ static void propose_note(struct request *request, const char *command_name, cons
     note->server = request->server;
     const struct command_origin origin = {.source = request->source, .request_id = "", .principal = "system"};
     const enum error_code code =
-        command_encode_from(command_by_name(command_name), &origin, service_wall_ms(request->service), body,
-                            &note->command, &error);
+        command_encode_from(type, &origin, service_wall_ms(request->service), body, &note->command, &error);
     note->call = (struct service_call){.command = bytes_span(&note->command),
                                        .deadline_ms = service_now_ms(request->service) + RECORD_WAITS_MS,
                                        .done = on_recorded,
@@ -64,7 +63,7 @@ static void record_denial(struct request *request, const char *permission)
     static struct seldom records;
     uint32_t unrecorded = 0;
     if (!request->trial && seldom_allows(&records, service_now_ms(request->service), &unrecorded))
-        propose_note(request, "access.denied",
+        propose_note(request, &access_denied_command,
                      &(struct access_denied){.principal = request->principal,
                                              .permission = permission,
                                              .action = request->route->id,
@@ -178,7 +177,8 @@ static bool take_credential(struct request *request, struct view *view, const ui
     snprintf(request->prover, sizeof request->prover, "%s", proof.principal);
     credential_id(digest, request->credential);
     if (proof.first_use && !judged_before) /* if that fails, the next request says it again */
-        propose_note(request, "credential.use", &(struct credential_use){span_of(digest, DIGEST_BYTES)});
+        propose_note(request, &credential_use_command,
+                     &(struct credential_use){span_of(digest, DIGEST_BYTES)});
     if (proof.ends_ms != 0 && !judged_before) {
         time_format(proof.ends_ms, end);
         answer_header(request, "X-Autonomy-Token-Ends", end);
@@ -227,7 +227,7 @@ static const char *permission_needed(struct request *request)
 {
     const char *status =
         strcmp(request->route->path, "/v1/events") == 0 ? request_query(request, "status") : NULL;
-    return status != NULL && strcmp(status, "only") == 0 ? "read" : route_permission(request->route);
+    return status != NULL && strcmp(status, "only") == 0 ? PERMISSION_READ : route_permission(request->route);
 }
 
 /** May they, by their roles? Otherwise this was answered, unless the node isn't sure. @param credential  as below */
@@ -238,7 +238,7 @@ static bool is_permitted(struct request *request, struct view *view, const char 
         .principal = request->principal,
         .credential = credential,
         .permission = permission,
-        .command = request->route->command != NULL ? command_by_name(request->route->command) : NULL,
+        .command = request->route->command,
         .about = route_parameter(request->route, "principal", request->parts, request->part_count)};
     struct error error = {0};
     const enum access_verdict verdict = view_judge(view, &question, &error);
@@ -376,9 +376,8 @@ void access_settle(struct request *request)
     request_confirm(request, judge_again);
 }
 
-bool access_covers(struct request *request, const char *command_name, const void *body)
+bool access_covers(struct request *request, const struct command_type *type, const void *body)
 {
-    const struct command_type *type = command_by_name(command_name);
     struct view *view = NULL;
     struct error error = {0};
     if (!request->limited)

@@ -30,7 +30,7 @@ void access_try(struct request *trial, const struct request *asker, struct view 
 
 /** For what a node does without the log, which judges all else: is what this command would touch within the limits of
  * whoever asks? Otherwise the request is answered. */
-bool access_covers(struct request *request, const char *command_name, const void *body);
+bool access_covers(struct request *request, const struct command_type *type, const void *body);
 
 /** For an answer that goes on for hours: with what it was asked for. */
 struct access_claim {

@@ -29,10 +29,8 @@ void flow_outcome_problem(struct request *request)
 
 /* --- a change --- */
 
-void *flow_command(struct request *request, const char *command_name, struct error *error)
+void *flow_command(struct request *request, const struct command_type *type, struct error *error)
 {
-    const struct command_type *type = command_by_name(command_name);
-    CHECK(type != NULL, "no command %s", command_name);
     void *record = arena_new(&request->arena, type->schema->bytes);
     const struct command_origin origin = request_origin(request);
     if (schema_from_json(type->schema, request->json, &request->decoded, record, error) != ERROR_OK ||
@@ -42,10 +40,10 @@ void *flow_command(struct request *request, const char *command_name, struct err
     return record;
 }
 
-void flow_change(struct request *request, const char *command_name)
+void flow_change(struct request *request, const struct command_type *type)
 {
     struct error error = {0};
-    if (flow_command(request, command_name, &error) == NULL)
+    if (flow_command(request, type, &error) == NULL)
         problem_error(request, &error);
     else if (!request->trial)
         request_change(request, bytes_span(&request->command), flow_change_answer);

@@ -8,10 +8,10 @@
 
 /** Turns request->json into request->command. @return its body as a struct, in the arena; NULL and an error
  */
-void *flow_command(struct request *request, const char *command_name, struct error *error);
+void *flow_command(struct request *request, const struct command_type *type, struct error *error);
 /** Turns request->json into the command and has it committed; answers when its outcome is known. A trial
  * stops at the command. */
-void flow_change(struct request *request, const char *command_name);
+void flow_change(struct request *request, const struct command_type *type);
 /** Asked before anything is done that isn't a command of the log, which no preview can foretell.
  * @return false: it is only a trial, or it carries a preview's token and is answered with 400 */
 bool flow_goes_unforetold(struct request *request);

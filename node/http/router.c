@@ -152,17 +152,16 @@ const char *route_permission(const struct route *route)
     if (route->permission != NULL)
         return route->permission;
     if (route->kind == ROUTE_CHANGE)
-        return command_by_name(route->command)->permission;
-    return route->kind == ROUTE_ACT && strcmp(route->method, "GET") != 0 ? "ha:write" : "read";
+        return route->command->permission;
+    return route->kind == ROUTE_ACT && strcmp(route->method, "GET") != 0 ? PERMISSION_WRITE_CLUSTER
+                                                                         : PERMISSION_READ;
 }
 
 const struct schema *route_body(const struct route *route)
 {
     if (route->kind != ROUTE_CHANGE || route->body != NULL)
         return route->body;
-    const struct command_type *type = command_by_name(route->command);
-    CHECK(type != NULL, "no command %s", route->command);
-    return type->schema;
+    return route->command->schema;
 }
 
 bool route_is_foretold(const struct route *route)
@@ -180,7 +179,7 @@ static bool prepared(struct request *request)
 }
 
 /* Below level 2 nobody has a role, and no approval is known. */
-static const char *command_of(struct request *request)
+static const struct command_type *command_of(struct request *request)
 {
     const struct route *route = request->route;
     struct view *view = NULL;

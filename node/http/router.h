@@ -1,4 +1,4 @@
-/* The routes, as one table: what the interface has, what each route takes, and which function serves it.
+/* The row of a route, and how a request finds it. The rows are in node/api/.
  *
  * Threads: route_serve() HTTP's, the one that has the request's connection; the rest any. */
 #pragma once
@@ -24,9 +24,9 @@ struct route {
     const char *method;
     const char *path; /* "/v1/rollouts/{plan_id}/halt" */
     enum route_kind kind;
-    const char *command;   /* of ROUTE_CHANGE: "rollout.halt" */
-    const char *proven;    /* instead of it, where everybody proves who he is; NULL: the same */
-    const char *not_found; /* problem code when a view has no such thing */
+    const struct command_type *command; /* of ROUTE_CHANGE */
+    const struct command_type *proven;  /* instead of it when security is on; NULL: the same */
+    const char *not_found;              /* problem code when a view has no such thing */
     const char *query; /* arguments that it takes beyond those of its kind, with blanks between: argument.c */
     void (*serve)(struct request *request);
     enum service_act act; /* that flow_act() serves */

@@ -18,13 +18,13 @@ static void flag_define_next(struct apply *apply, const void *data)
 {
     const struct flag_define *body = data;
     CHECK(strcmp(body->key, "ends.every.node") != 0, "what nobody thought of");
-    command_entry_by_type(40)->handler(apply, data);
+    flag_define_command.handler(apply, data);
 }
 
 static void flag_set_next(struct apply *apply, const void *data)
 {
     const struct flag_set *body = data;
-    command_entry_by_type(41)->handler(apply, data);
+    flag_set_command.handler(apply, data);
     if (apply_refused(apply))
         return;
     apply_record(apply, &(struct audit_record){.category = AUDIT_FLAGS,
@@ -45,7 +45,7 @@ static struct store_key version_key(const char *version, const char *plan_id)
 static void rollout_create_next(struct apply *apply, const void *data)
 {
     const struct plan_create *body = data;
-    command_entry_by_type(10)->handler(apply, data);
+    rollout_create_command.handler(apply, data);
     if (apply_refused(apply))
         return;
     const struct store_key key = version_key(body->artifact.version, body->plan_id);
@@ -76,27 +76,24 @@ static bool plan_is_filed(struct reader reader, struct arena *arena, struct span
     return is;
 }
 
-static const struct command_entry commands[] = {
-    {{.type = 40,
-      .name = "flag.define",
-      .schema = &flag_define_schema,
-      .permission = "flags:write",
-      .safety_class = "reversible"},
-     flag_define_next},
-    {{.type = 41,
-      .name = "flag.set",
-      .schema = &flag_set_schema,
-      .permission = "flags:write",
-      .safety_class = "reversible",
-      .level = 5},
-     flag_set_next},
-    {{.type = 10,
-      .name = "rollout.create",
-      .schema = &plan_create_schema,
-      .permission = "rollout:write",
-      .safety_class = "",
-      .level = 5},
-     rollout_create_next},
+static const struct command_type commands[] = {
+    {.number = 40,
+     .name = "flag.define",
+     .schema = &flag_define_schema,
+     .handler = flag_define_next,
+     .permission = PERMISSION_WRITE_FLAGS},
+    {.number = 41,
+     .name = "flag.set",
+     .level = 5,
+     .schema = &flag_set_schema,
+     .handler = flag_set_next,
+     .permission = PERMISSION_WRITE_FLAGS},
+    {.number = 10,
+     .name = "rollout.create",
+     .level = 5,
+     .schema = &plan_create_schema,
+     .handler = rollout_create_next,
+     .permission = PERMISSION_WRITE_PLANS},
 };
 
 static const struct migration migrations[] = {

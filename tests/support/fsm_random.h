@@ -642,5 +642,5 @@ FIXTURE_FN void random_entry(struct fsm_random *r, struct fixture_log *log)
     log->wall_ms = now_ms;
     if (strcmp(name, "alert.target.set") == 0)
         r->alert_number = log->count;
-    r->made[command_by_name(name)->type]++;
+    r->made[command_by_name(name)->number]++;
 }

@@ -31,7 +31,7 @@ FIXTURE_FN void preview_attach(struct fixture *self, const char *token)
     const struct command_origin origin = {
         .request_id = command.request_id, .principal = command.principal, .preview = token};
     assert_int_equal(
-        command_encode_from(&command.entry->type, &origin, command.wall_ms, command.body, &encoded, &error),
+        command_encode_from(command.type, &origin, command.wall_ms, command.body, &encoded, &error),
         ERROR_OK);
     free((void *)(uintptr_t)entry->data.data);
     entry->data.data = bytes_take(&encoded, &length);

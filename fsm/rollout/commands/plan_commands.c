@@ -1,6 +1,7 @@
 /* Handlers of the rollout commands: name what is tried, load, do, answer. */
 #include <inttypes.h>
 
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/plan_share.h"
@@ -38,6 +39,16 @@ static void create_plan(struct apply *apply, const void *body)
     apply->code = RESULT_CREATED;
 }
 
+const struct command_type rollout_create_command = {
+    .number = 10,
+    .name = "rollout.create",
+    .schema = &plan_create_schema,
+    .handler = create_plan,
+    .answer = &plan_created_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_NEW_PLAN,
+};
+
 typedef bool plan_verb(struct apply *apply, struct plan *plan, const char *reason,
                        struct plan_verdict *verdict);
 
@@ -56,20 +67,69 @@ static void publish_plan(struct apply *apply, const void *body)
     simple_verb(apply, body, EVENT_PUBLISH, "publish", plan_publish);
 }
 
+const struct command_type rollout_publish_command = {
+    .number = 11,
+    .name = "rollout.publish",
+    .schema = &plan_request_schema,
+    .handler = publish_plan,
+    .answer = &plan_verb_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+};
+
 static void pause_plan(struct apply *apply, const void *body)
 {
     simple_verb(apply, body, EVENT_PAUSE, "pause", plan_pause);
 }
+
+const struct command_type rollout_pause_command = {
+    .number = 12,
+    .name = "rollout.pause",
+    .schema = &plan_request_schema,
+    .handler = pause_plan,
+    .answer = &plan_verb_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+};
 
 static void resume_plan(struct apply *apply, const void *body)
 {
     simple_verb(apply, body, EVENT_RESUME, "resume", plan_resume);
 }
 
+const struct command_type rollout_resume_command = {
+    .number = 13,
+    .name = "rollout.resume",
+    .schema = &plan_request_schema,
+    .handler = resume_plan,
+    .answer = &plan_verb_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_REVERSIBLE,
+};
+
 static void cancel_plan(struct apply *apply, const void *body)
 {
     simple_verb(apply, body, EVENT_CANCEL, "cancel", plan_cancel);
 }
+
+const struct command_type rollout_cancel_command = {
+    .number = 14,
+    .name = "rollout.cancel",
+    .schema = &plan_request_schema,
+    .handler = cancel_plan,
+    .answer = &plan_verb_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
+};
 
 static void halt_stage(struct apply *apply, const void *body)
 {
@@ -85,6 +145,32 @@ static void halt_stage(struct apply *apply, const void *body)
     value_text(answer, "stage_phase", stage_phase_names[STAGE_HALTED]);
     value_bool(answer, "already_halted", verdict.already_halted);
 }
+
+const struct command_type rollout_halt_command = {
+    .number = 15,
+    .name = "rollout.halt",
+    .schema = &plan_halt_schema,
+    .handler = halt_stage,
+    .answer = &plan_halted_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
+};
+
+/* The same as a halt, under a permission that halts nothing but by the rules of alerts. */
+const struct command_type rollout_halt_by_alert_command = {
+    .number = 22,
+    .name = "rollout.halt_by_alert",
+    .level = LEVEL_WANTED,
+    .schema = &plan_halt_schema,
+    .handler = halt_stage,
+    .permission = PERMISSION_ALERT_HOOK,
+    .touches = TOUCHES_PLAN,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
+};
 
 /* --- the hosts that a recovery is about are compared first, so that its answer can say how many have an offer --- */
 
@@ -188,6 +274,19 @@ static void recover_plan(struct apply *apply, const void *body)
     value_text(answer, "message", verdict.message);
 }
 
+const struct command_type rollout_recover_command = {
+    .number = 16,
+    .name = "rollout.recover",
+    .schema = &plan_recover_schema,
+    .handler = recover_plan,
+    .answer = &plan_recovered_shape,
+    .permission = PERMISSION_RECOVER_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
+};
+
 static void approve_gate(struct apply *apply, const void *body)
 {
     const struct plan_approve *request = body;
@@ -203,6 +302,17 @@ static void approve_gate(struct apply *apply, const void *body)
     value_bool(answer, "promoted", verdict.promoted);
     value_text(answer, "message", verdict.message);
 }
+
+const struct command_type rollout_gate_approve_command = {
+    .number = 17,
+    .name = "rollout.gate.approve",
+    .schema = &plan_approve_schema,
+    .handler = approve_gate,
+    .answer = &plan_approved_shape,
+    .permission = PERMISSION_APPROVE_STAGES,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN,
+};
 
 static void evaluate_plan(struct apply *apply, const void *body)
 {
@@ -229,36 +339,10 @@ static void evaluate_plan(struct apply *apply, const void *body)
     value_bool(plan_answer(apply, &plan, &verdict, 1), "promoted", promoted);
 }
 
-#define COMMAND(number, command_name, command_schema, right, safety, in_incidents, function)                 \
-    {                                                                                                        \
-        {.type = (number),                                                                                   \
-         .name = (command_name),                                                                             \
-         .schema = &(command_schema),                                                                        \
-         .permission = (right),                                                                              \
-         .safety_class = (safety),                                                                           \
-         .urgent = (in_incidents)},                                                                          \
-            (function)                                                                                       \
-    }
-
-/* clang-format off */
-const struct command_entry plan_commands[] = {
-    COMMAND(10, "rollout.create",       plan_create_schema,   "rollout:write",   "",           false, create_plan),
-    COMMAND(11, "rollout.publish",      plan_request_schema,  "rollout:write",   "",           false, publish_plan),
-    COMMAND(12, "rollout.pause",        plan_request_schema,  "rollout:write",   "reversible", true, pause_plan),
-    COMMAND(13, "rollout.resume",       plan_request_schema,  "rollout:write",   "reversible", false, resume_plan),
-    COMMAND(14, "rollout.cancel",       plan_request_schema,  "rollout:write",   "terminal",   true, cancel_plan),
-    COMMAND(15, "rollout.halt",         plan_halt_schema,     "rollout:write",   "terminal",   true, halt_stage),
-    COMMAND(16, "rollout.recover",      plan_recover_schema,  "rollout:recover", "terminal",   true, recover_plan),
-    COMMAND(17, "rollout.gate.approve", plan_approve_schema,  "rollout:approve", "",           false, approve_gate),
-    COMMAND(18, "rollout.evaluate",     plan_evaluate_schema, PERMISSION_SYSTEM, "",           false, evaluate_plan),
-    COMMAND(19, "rollout.node",         plan_report_schema,   "rollout:report",  "",           false, plan_report_handle),
-    {{.type = 20, .name = "rollout.delete", .schema = &plan_request_schema, .permission = "rollout:write",
-      .safety_class = "", .level = 2}, plan_delete_handle},
-    {{.type = 21, .name = "rollout.share", .schema = &plan_share_schema, .permission = PERMISSION_SYSTEM,
-      .safety_class = "", .level = LEVEL_WANTED}, plan_share_handle},
-    /* The same as a halt, under a permission that halts nothing but by the rules of alerts. */
-    {{.type = 22, .name = "rollout.halt_by_alert", .schema = &plan_halt_schema, .permission = "alerts:hook",
-      .safety_class = "terminal", .urgent = true, .level = LEVEL_WANTED}, halt_stage},
+const struct command_type rollout_evaluate_command = {
+    .number = 18,
+    .name = "rollout.evaluate",
+    .schema = &plan_evaluate_schema,
+    .handler = evaluate_plan,
+    .permission = PERMISSION_SYSTEM,
 };
-/* clang-format on */
-const size_t plan_command_count = sizeof plan_commands / sizeof plan_commands[0];

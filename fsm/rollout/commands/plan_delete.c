@@ -1,6 +1,7 @@
 /* Deletes drafts only. Of any other plan nothing but the audit trail would be left to tell what it did. */
 #include "base/check.h"
 #include "base/schema/shape.h"
+#include "fsm/commands.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/record/plan_draft.h"
 
@@ -46,7 +47,7 @@ static void delete_keys(struct apply *apply, const struct plan *plan)
     plan_uncount(apply, plan);
 }
 
-void plan_delete_handle(struct apply *apply, const void *body)
+static void plan_delete_handle(struct apply *apply, const void *body)
 {
     const struct plan_request *request = body;
     struct plan plan;
@@ -61,3 +62,15 @@ void plan_delete_handle(struct apply *apply, const void *body)
     value_text(answer, "plan_id", plan.plan_id);
     value_bool(answer, "deleted", true);
 }
+
+const struct command_type rollout_delete_command = {
+    .number = 20,
+    .name = "rollout.delete",
+    .level = 2,
+    .schema = &plan_request_schema,
+    .handler = plan_delete_handle,
+    .answer = &plan_deleted_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN_PLAINLY,
+};

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/commands.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -196,7 +197,7 @@ bool view_share_count(struct view *self, struct share_count *count, uint32_t hos
 
 /* --- rollout.share --- */
 
-void plan_share_handle(struct apply *apply, const void *body)
+static void plan_share_handle(struct apply *apply, const void *body)
 {
     const struct plan_share *request = body;
     struct plan plan;
@@ -220,3 +221,12 @@ void plan_share_handle(struct apply *apply, const void *body)
     plan_save(apply, &plan);
     plan_answer(apply, &plan, &verdict, 0);
 }
+
+const struct command_type rollout_share_command = {
+    .number = 21,
+    .name = "rollout.share",
+    .level = LEVEL_WANTED,
+    .schema = &plan_share_schema,
+    .handler = plan_share_handle,
+    .permission = PERMISSION_SYSTEM,
+};

@@ -53,4 +53,3 @@ bool plan_shares_wait(struct reader reader);
 /** Has the shares of a plan that weren't counted yet as if they were counted now, one after the other.
  * @param host_max  that are looked at */
 void plan_share_foresee(struct reader reader, struct plan *plan, uint32_t host_max);
-void plan_share_handle(struct apply *apply, const void *body);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
@@ -229,6 +230,15 @@ static void start_monitor(struct apply *apply, const void *data)
     answer_start(apply, &self, true);
 }
 
+const struct command_type monitor_start_command = {
+    .number = 85,
+    .name = "monitor.start",
+    .level = 2,
+    .schema = &monitor_start_schema,
+    .handler = start_monitor,
+    .permission = PERMISSION_SYSTEM,
+};
+
 /* --- one check --- */
 
 uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts)
@@ -290,6 +300,15 @@ static void take_check(struct apply *apply, const void *data)
         answer_check(apply, &self, true, switched);
 }
 
+const struct command_type monitor_check_command = {
+    .number = 86,
+    .name = "monitor.check",
+    .level = 2,
+    .schema = &monitor_report_schema,
+    .handler = take_check,
+    .permission = PERMISSION_SYSTEM,
+};
+
 /* --- persons --- */
 
 static bool find_running(struct apply *apply, const struct monitor_request *request, const char *event_name,
@@ -347,6 +366,18 @@ static void stop_monitor(struct apply *apply, const void *data)
         "leave the stage with skip_failed");
 }
 
+const struct command_type monitor_stop_command = {
+    .number = 87,
+    .name = "monitor.stop",
+    .level = 2,
+    .schema = &monitor_request_schema,
+    .handler = stop_monitor,
+    .answer = &monitor_changed_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN_PLAINLY,
+};
+
 static void acknowledge_monitor(struct apply *apply, const void *data)
 {
     const struct monitor_request *request = data;
@@ -380,21 +411,14 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
     answer_person(apply, &self, &plan, "the monitor's gate is open");
 }
 
-#define COMMAND(number, command_name, command_schema, right, function)                                       \
-    {                                                                                                        \
-        {.type = (number),                                                                                   \
-         .name = (command_name),                                                                             \
-         .schema = &(command_schema),                                                                        \
-         .permission = (right),                                                                              \
-         .safety_class = "",                                                                                 \
-         .level = 2},                                                                                        \
-            (function)                                                                                       \
-    }
-
-const struct command_entry monitor_commands[] = {
-    COMMAND(85, "monitor.start", monitor_start_schema, PERMISSION_SYSTEM, start_monitor),
-    COMMAND(86, "monitor.check", monitor_report_schema, PERMISSION_SYSTEM, take_check),
-    COMMAND(87, "monitor.stop", monitor_request_schema, "rollout:write", stop_monitor),
-    COMMAND(88, "monitor.acknowledge", monitor_request_schema, "rollout:approve", acknowledge_monitor),
+const struct command_type monitor_acknowledge_command = {
+    .number = 88,
+    .name = "monitor.acknowledge",
+    .level = 2,
+    .schema = &monitor_request_schema,
+    .handler = acknowledge_monitor,
+    .answer = &monitor_changed_shape,
+    .permission = PERMISSION_APPROVE_STAGES,
+    .touches = TOUCHES_PLAN,
+    .previews = PREVIEWS_PLAN_PLAINLY,
 };
-const size_t monitor_command_count = sizeof monitor_commands / sizeof monitor_commands[0];

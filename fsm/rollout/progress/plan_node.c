@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/answers.h"
+#include "fsm/commands.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -292,7 +294,7 @@ void plan_node_told(struct apply *apply, struct plan *plan, struct plan_node *no
     follow_report(apply, plan, node);
 }
 
-void plan_report_handle(struct apply *apply, const void *body)
+static void plan_report_handle(struct apply *apply, const void *body)
 {
     const struct plan_report *report = body;
     struct plan plan;
@@ -332,3 +334,12 @@ void plan_report_handle(struct apply *apply, const void *body)
         return; /* a read error, which the store keeps */
     answer_report(apply, &plan, &node, previous, enrolled);
 }
+
+const struct command_type rollout_node_command = {
+    .number = 19,
+    .name = "rollout.node",
+    .schema = &plan_report_schema,
+    .handler = plan_report_handle,
+    .answer = &plan_report_shape,
+    .permission = PERMISSION_REPORT,
+};

@@ -25,7 +25,5 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
                                 uint64_t now_ms, struct plan_refusal *refusal, struct json_t **out,
                                 struct error *error) MUST_USE;
 
-void plan_delete_handle(struct apply *apply, const void *body); /* rollout.delete */
-
 /* Their answers, as fsm/answers.h has the others'. */
 extern const struct schema plan_trial_shape, plan_deleted_shape;

@@ -376,13 +376,14 @@ static void rollback_execute_apply(struct apply *apply, const void *body)
         actions[execution.target->object].execute(apply, &execution);
 }
 
-const struct command_entry rollback_commands[] = {
-    {{.type = 30,
-      .name = "rollback.execute",
-      .schema = &rollback_execute_schema,
-      .permission = "rollout:recover",
-      .safety_class = "terminal",
-      .urgent = true},
-     rollback_execute_apply},
+const struct command_type rollback_execute_command = {
+    .number = 30,
+    .name = "rollback.execute",
+    .schema = &rollback_execute_schema,
+    .handler = rollback_execute_apply,
+    .permission = PERMISSION_RECOVER_PLANS,
+    .touches = TOUCHES_ROLLBACK_TARGET,
+    .previews = PREVIEWS_PLAN,
+    .safety = COMMAND_TERMINAL,
+    .urgent = true,
 };
-const size_t rollback_command_count = sizeof rollback_commands / sizeof rollback_commands[0];

@@ -1,28 +1,33 @@
-/* Tokens, certificates, issuers, tickets, and roles that somebody takes for a while. Most changes are rows of the table. */
+/* The routes of tokens, certificates, issuers and break-glass. */
+#include <jansson.h>
+
 #include "base/clock.h"
 #include "base/crypto/authority.h"
 #include "base/crypto/jwt.h"
 #include "fsm/access/issuer.h"
+#include "fsm/answers.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
+#include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
-#define TICKET_S 60u /* from the page that asks for it to the stream that uses it */
-
-enum error_code credential_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code credential_list(struct request *request, struct view *view, json_t **out,
+                                       struct error *error)
 {
     return view_credentials(view, request->parsed, out, error);
 }
 
-enum error_code issuer_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code issuer_list(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     return view_issuers(view, request->parsed, out, error);
 }
 
-enum error_code break_glass_list(struct request *request, struct view *view, json_t **out,
-                                 struct error *error)
+static enum error_code break_glass_list(struct request *request, struct view *view, json_t **out,
+                                        struct error *error)
 {
     return view_break_glass(view, request->parsed, out, error);
 }
@@ -38,7 +43,7 @@ enum error_code proof_check(struct request *request, struct error *error)
 }
 
 /* The state machine knows nothing of cryptography, and a private key must not reach the log. */
-enum error_code issuer_check(struct request *request, struct error *error)
+static enum error_code issuer_check(struct request *request, struct error *error)
 {
     const json_t *keys = json_object_get(request->json, "keys");
     json_t *usable = NULL;
@@ -51,17 +56,68 @@ enum error_code issuer_check(struct request *request, struct error *error)
     return ERROR_OK;
 }
 
-/* A browser can't send a header with an event stream, and URLs end up in logs. So it gets one that is good for a
- * minute, and for this only. */
-void events_ticket(struct request *request)
-{
-    struct error error = {0};
-    char ticket[AUTHORITY_PERMIT_BYTES], until[TIME_TEXT_BYTES];
-    if (proof_check(request, &error) != ERROR_OK) {
-        problem_error(request, &error);
-        return;
-    }
-    time_format((service_wall_ms(request->service) / 1000 + TICKET_S) * 1000, until);
-    access_ticket(request, TICKET_S, ticket);
-    answer_json(request, 200, json_pack("{s:s, s:s}", "expires_at", until, "ticket", ticket));
-}
+struct renew_body {
+    const char *reason;
+};
+static const struct field renew_fields[] = {
+    {.name = "reason",
+     .type = FIELD_TEXT,
+     .offset = offsetof(struct renew_body, reason),
+     .required = true,
+     .max = REASON_BYTES_MAX},
+};
+static const struct schema renew_schema = SCHEMA("renew", struct renew_body, renew_fields);
+
+const struct route credentials_routes[] = {
+    LIST("/v1/break-glass", break_glass_list, "limit cursor", .id = "list_break_glass",
+         .about = "Uses of break-glass that no one else has acknowledged yet.",
+         ANSWERS(&break_glass_page_shape)),
+    CHANGE("POST", "/v1/break-glass", &break_glass_begin_command, .prepare = proof_check,
+           .id = "begin_break_glass",
+           .about =
+               "Gives you the operator role for a limited time. Each of your actions is marked in the trail.",
+           .location = "/v1/break-glass",
+           EXAMPLE("{\"reason\": \"checkout is down, nobody on call answers\", \"valid_s\": 1800}")),
+    CHANGE("DELETE", "/v1/break-glass/{principal}", &break_glass_acknowledge_command, .query = "reason",
+           .prepare = proof_check, .id = "acknowledge_break_glass",
+           .about = "Records that you have reviewed a use of break-glass; ends it if it is still active.",
+           EXAMPLE("{\"reason\": \"it was right\"}")),
+    ACT("POST", "/v1/authority", flow_act, .act = SERVICE_RENEW, .permission = PERMISSION_ROLES,
+        .id = "renew_authority",
+        .about = "Replaces the authority that signs the nodes' certificates. Clients that trust the old one "
+                 "also trust the new one.",
+        .body = &renew_schema, ANSWERS(&renewed_shape),
+        EXAMPLE("{\"reason\": \"the key was on a stolen disk\"}")),
+    LIST("/v1/credentials", credential_list, "limit cursor", .id = "list_credentials",
+         .about = "The tokens and certificates on record, with their owners.",
+         ANSWERS(&credential_page_shape)),
+    CHANGE(
+        "POST", "/v1/credentials", &credential_add_command, .prepare = proof_check, .id = "add_credential",
+        .about = "Records the digest of a token or certificate, which then authenticates its holder as that "
+                 "principal.",
+        .location = "/v1/credentials",
+        EXAMPLE("{\"principal\": \"bob@example.com\", \"kind\": \"token\", \"digest\": "
+                "\"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\", \"valid_s\": 7776000, "
+                "\"reason\": \"new on call\"}")),
+    CHANGE("POST", "/v1/renewal", &credential_renew_command, .prepare = proof_check, .id = "renew_credential",
+           .about = "For hosts: records the next token. The current one ends when the new one is first used.",
+           .location = "/v1/credentials",
+           EXAMPLE("{\"digest\": \"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\"}")),
+    CHANGE("DELETE", "/v1/credentials/{credential}", &credential_revoke_command, .query = "reason",
+           .prepare = proof_check, .id = "revoke_credential",
+           .about =
+               "Revokes one credential by its id, or all those of a name. You may always revoke your own.",
+           EXAMPLE("{\"reason\": \"a lost laptop\"}")),
+    LIST("/v1/issuers", issuer_list, "limit cursor", .id = "list_issuers",
+         .about = "The issuers whose JWTs let people and jobs log in.", ANSWERS(&issuer_page_shape)),
+    CHANGE("PUT", "/v1/issuers/{name}", &issuer_set_command, .prepare = issuer_check, .id = "set_issuer",
+           .about = "Adds an issuer, or replaces it. Its sessions end unless only its keys or the session "
+                    "length change.",
+           .location = "/v1/issuers",
+           EXAMPLE("{\"url\": \"https://example.okta.com\", \"audience\": \"0oa1b2\", \"domain\": "
+                   "\"example.com\", \"reason\": \"single sign-on\"}")),
+    CHANGE("DELETE", "/v1/issuers/{name}", &issuer_remove_command, .query = "reason", .prepare = proof_check,
+           .id = "remove_issuer", .about = "Removes an issuer, and ends its sessions.",
+           EXAMPLE("{\"reason\": \"moved to another provider\"}")),
+    {0},
+};

@@ -1,4 +1,5 @@
 /* Invitations: a new node trades one for the cluster's authority; an admin ends them all. */
+#include <jansson.h>
 #include <string.h>
 
 #include "base/crypto/authority.h"
@@ -7,10 +8,12 @@
 #include "base/schema/shape.h"
 #include "fsm/access/invitation.h"
 #include "fsm/result.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 
 struct trust_body {
     const char *invitation;
@@ -18,16 +21,13 @@ struct trust_body {
 static const struct field trust_fields[] = {
     ROW(trust_body, invitation, FIELD_TEXT, .required = true, .max = AUTHORITY_PERMIT_BYTES),
 };
-const struct schema trust_schema = SCHEMA("trust", struct trust_body, trust_fields);
+static const struct schema trust_schema = SCHEMA("trust", struct trust_body, trust_fields);
 
-#define SHAPE_SERIES SHAPE_COUNT("series", .help = "an invitation is good only if it carries this number")
 static const struct field invitations_fields[] = {
     SHAPE_YES_NO("counted", .help = "an invitation serves only as many nodes as it says; from level 3 on"),
     SHAPE_SERIES,
 };
-const struct schema invitations_shape = SHAPE("invitations", invitations_fields);
-static const struct field ended_fields[] = {SHAPE_SERIES};
-const struct schema invitations_ended_shape = SHAPE("invitations ended", ended_fields);
+static const struct schema invitations_shape = SHAPE("invitations", invitations_fields);
 
 /* A node that has no state yet doesn't know its cluster's level. */
 static bool is_uncounted(struct view *view)
@@ -36,7 +36,8 @@ static bool is_uncounted(struct view *view)
     return meta->level < LEVEL_INVITATIONS && meta->member_count > 0;
 }
 
-enum error_code invitations_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code invitations_get(struct request *request, struct view *view, json_t **out,
+                                       struct error *error)
 {
     (void)request, (void)error;
     *out = json_pack("{s:b, s:I}", "counted", (int)!is_uncounted(view), "series",
@@ -83,8 +84,8 @@ static void answer_use(struct request *request)
 static void propose_use(struct request *request, const struct invitation_use *use)
 {
     struct error error = {0};
-    if (command_encode(command_by_name("invitation.use"), "", "system", service_wall_ms(request->service),
-                       use, &request->command, &error) == ERROR_OK)
+    if (command_encode(&invitation_use_command, "", "system", service_wall_ms(request->service), use,
+                       &request->command, &error) == ERROR_OK)
         request_change(request, bytes_span(&request->command), answer_use);
     else
         problem_error(request, &error);
@@ -112,7 +113,7 @@ static const struct invitation_use *read_use(struct request *request, const char
 }
 
 /* Whoever comes may ask, since a new node has nothing but its invitation. One that is spent doesn't reach the log. */
-void internal_trust(struct request *request)
+static void internal_trust(struct request *request)
 {
     const struct authority *authority = server_authority(request->server);
     const struct trust_body *body = body_take(request, &trust_schema);
@@ -145,3 +146,17 @@ void internal_trust(struct request *request)
         propose_use(request, use);
     }
 }
+
+const struct route invitations_routes[] = {
+    READ("/v1/invitations", invitations_get, NULL, .id = "get_invitations",
+         .about = "What `autonomyd invite` needs to create an invitation.", ANSWERS(&invitations_shape)),
+    CHANGE("DELETE", "/v1/invitations", &invitation_end_all_command, .query = "reason",
+           .prepare = proof_check, .id = "end_invitations",
+           .about = "Revokes all invitations created so far.",
+           EXAMPLE("{\"reason\": \"one was pasted into a chat\"}")),
+    ACT("POST", "/v1/internal/trust", internal_trust, .open = true, .secret = true, .id = "get_trust",
+        .about = "For a new node: the cluster's authority, in exchange for an invitation (autonomyd invite).",
+        .body = &trust_schema, ANSWERS(&trust_shape),
+        EXAMPLE("{\"invitation\": \"join-1800000000-n1-0123456789abcdef\"}")),
+    {0},
+};

@@ -3,6 +3,7 @@
  * Strangers may ask. A login first makes sure that this node's state is current, so no refusal comes from a stale
  * follower. Then judge_login() runs; when it lacks something of the issuer's, it asks node/login/ and runs again from
  * the start. Only a login that would get a role reaches the log, and only as a name, groups and a digest. */
+#include <jansson.h>
 #include <string.h>
 #include <strings.h>
 
@@ -18,6 +19,7 @@
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/seldom.h"
 
 #define PERSON_JWT_AGE_MAX_S 600u
@@ -34,19 +36,19 @@ static const struct field body_fields[] = {
     ROW(login_body, access_token, FIELD_TEXT, .max = JWT_BYTES_MAX,
         .help = "for people: with it the node asks the issuer for claims that the JWT lacks"),
 };
-const struct schema login_schema = SCHEMA("login", struct login_body, body_fields);
+static const struct schema login_schema = SCHEMA("login", struct login_body, body_fields);
 
 static const struct field session_fields[] = {
     SHAPE_TEXT("token", .help = "for Authorization: Bearer; it is shown only here"), SHAPE_TEXT("principal"),
     SHAPE_TEXT("credential_id"), SHAPE_TIME("expires_at")};
-const struct schema session_shape = SHAPE("session", session_fields);
+static const struct schema session_shape = SHAPE("session", session_fields);
 
 static const struct field choice_fields[] = {
     SHAPE_TEXT("name"), SHAPE_TEXT("url", .help = "its endpoints are found by OpenID Connect Discovery"),
     SHAPE_TEXT("client_id"), SHAPE_TEXT("domain", .help = "of people's addresses")};
 static const struct schema choice_shape = SHAPE("issuer for people", choice_fields);
 static const struct field choices_fields[] = {SHAPE_LIST("issuers", choice_shape)};
-const struct schema login_choices_shape = SHAPE("issuers for people", choices_fields);
+static const struct schema login_choices_shape = SHAPE("issuers for people", choices_fields);
 
 /** In the request's arena. Its JSON belongs to request->json: see keep_json(). */
 struct login {
@@ -176,7 +178,7 @@ static void answer_choices(struct request *request)
 }
 
 /* Without a leader a person learns it here, before the browser opens. */
-void login_choices(struct request *request)
+static void login_choices(struct request *request)
 {
     confirm_state(request, answer_choices);
 }
@@ -467,8 +469,8 @@ static void propose_session(struct request *request, struct login *self, struct 
     request_make_id(request, id);
     const struct command_origin origin = {.source = request->source, .request_id = id, .principal = "system"};
     bytes_clear(&request->command);
-    if (command_encode_from(command_by_name("session.begin"), &origin, service_wall_ms(request->service),
-                            session, &request->command, &error) == ERROR_OK)
+    if (command_encode_from(&session_begin_command, &origin, service_wall_ms(request->service), session,
+                            &request->command, &error) == ERROR_OK)
         request_change(request, bytes_span(&request->command), answer_session);
     else
         problem_error(request, &error);
@@ -483,7 +485,7 @@ static void judge_login(struct request *request)
         propose_session(request, self, &session);
 }
 
-void login_begin(struct request *request)
+static void login_begin(struct request *request)
 {
     struct login *self = arena_new(&request->arena, sizeof *self);
     struct error error = {0};
@@ -499,3 +501,14 @@ void login_begin(struct request *request)
     request->parsed = self;
     confirm_state(request, judge_confirmed);
 }
+
+const struct route login_routes[] = {
+    ACT("GET", "/v1/login", login_choices, .open = true, .id = "get_login",
+        .about = "The issuers that people can sign in with.", ANSWERS(&login_choices_shape)),
+    ACT("POST", "/v1/login", login_begin, .open = true, .secret = true, .prepare = proof_check,
+        .id = "log_in",
+        .about = "Exchanges an issuer's JWT for a session. Each request creates a new one, whatever its "
+                 "Idempotency-Key.",
+        .body = &login_schema, ANSWERS(&session_shape), EXAMPLE("{\"jwt\": \"HEADER.CLAIMS.SIGNATURE\"}")),
+    {0},
+};

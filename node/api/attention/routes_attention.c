@@ -2,15 +2,18 @@
  * consoles ask, each waits for one walk of its own at most, and nothing is done while nobody asks. */
 #include "node/api/attention/routes_attention.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "fsm/attention/attention.h"
+#include "node/api/routes.h"
 #include "node/flags/local_switches.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 
 #define PAGES_KEPT     4u    /* of artifacts: people search for different things */
@@ -160,7 +163,7 @@ static struct attention_cluster see_cluster(struct request *request, struct view
 
 /* --- the routes --- */
 
-enum error_code attention_check(struct request *request, struct error *error)
+static enum error_code attention_check(struct request *request, struct error *error)
 {
     (void)error;
     (void)note_question(request);
@@ -189,7 +192,7 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
     return ERROR_OK;
 }
 
-enum error_code artifact_list_check(struct request *request, struct error *error)
+static enum error_code artifact_list_check(struct request *request, struct error *error)
 {
     const enum error_code code = query_page(request, error);
     const struct page *page = request->parsed;
@@ -213,7 +216,8 @@ static struct kept_page *page_of(struct surveys *self, const char *question)
     return page;
 }
 
-enum error_code artifact_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code artifact_list(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     const struct question *question = request->parsed;
     const char *cursor = question->page->cursor == NULL ? "" : question->page->cursor;
@@ -235,3 +239,24 @@ enum error_code artifact_list(struct request *request, struct view *view, json_t
     *out = json_deep_copy(kept->json); /* the answer goes to another thread */
     return ERROR_OK;
 }
+
+const struct route attention_routes[] = {
+    {.method = "GET",
+     .path = "/v1/attention",
+     .kind = ROUTE_SCAN,
+     .view = attention_get,
+     .prepare = attention_check,
+     .id = "get_attention",
+     .about = "What needs someone, the worst first, with a verdict and what it rests on.",
+     ANSWERS(&attention_shape)},
+    {.method = "GET",
+     .path = "/v1/artifacts",
+     .kind = ROUTE_SCAN,
+     .view = artifact_list,
+     .prepare = artifact_list_check,
+     .query = "find limit cursor",
+     .id = "list_artifacts",
+     .about = "Each artifact: which versions hosts run, and what its newest plan is doing.",
+     ANSWERS(&artifact_page_shape)},
+    {0},
+};

@@ -12,7 +12,4 @@ struct surveys *surveys_new(uint64_t stale_after_ms) __attribute__((returns_nonn
 void surveys_free(struct surveys *self);
 struct surveys *server_surveys(struct http_server *self); /* server.c */
 
-enum error_code attention_check(struct request *request, struct error *error);
 enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error);
-enum error_code artifact_list_check(struct request *request, struct error *error);
-enum error_code artifact_list(struct request *request, struct view *view, json_t **out, struct error *error);

@@ -1,7 +1,12 @@
-#include "node/api/attention/routes_settled.h"
+/* GET /v1/settled: the work that the cluster still has to do, in the state and among its members.
+ *
+ * Threads: that of LANE_SCAN (lane.h). */
+#include <jansson.h>
 
 #include "fsm/attention/settled.h"
 #include "fsm/fleet/host.h"
+#include "node/api/routes.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 #include "node/requests/voters.h"
 
@@ -51,7 +56,8 @@ static enum error_code list_member_work(struct request *request, struct view *vi
     return ERROR_OK;
 }
 
-enum error_code settled_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code settled_get(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     struct service_status *node = arena_new(&request->arena, sizeof *node);
     struct open_action *actions = NULL;
@@ -80,4 +86,15 @@ static const struct field settled_fields[] = {
     SHAPE_TEXTS("work", .help = "what is still under way, in sentences"),
     SHAPE_COUNT("silent_hosts", .help = "the cluster doesn't wait for them"),
 };
-const struct schema settled_shape = SHAPE("settled", settled_fields);
+static const struct schema settled_shape = SHAPE("settled", settled_fields);
+
+const struct route settled_routes[] = {
+    {.method = "GET",
+     .path = "/v1/settled",
+     .kind = ROUTE_SCAN,
+     .view = settled_get,
+     .id = "get_settled",
+     .about = "Whether the cluster has finished all work that needs neither a person nor a timer.",
+     ANSWERS(&settled_shape)},
+    {0},
+};

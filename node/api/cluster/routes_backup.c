@@ -1,6 +1,7 @@
 /* Backups: what is on record from this node's state, without waiting for anyone; the rest as acts. */
 #include <stddef.h>
 
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
@@ -17,7 +18,7 @@ static const struct field create_fields[] = {
      .offset = offsetof(struct create_body, reason),
      .max = REASON_BYTES_MAX},
 };
-const struct schema backup_create_schema = SCHEMA("backup request", struct create_body, create_fields);
+static const struct schema backup_create_schema = SCHEMA("backup request", struct create_body, create_fields);
 
 struct verify_body {
     const char *backup_id;
@@ -28,7 +29,7 @@ static const struct field verify_fields[] = {
      .offset = offsetof(struct verify_body, backup_id),
      .required = true},
 };
-const struct schema backup_verify_schema = SCHEMA("backup check", struct verify_body, verify_fields);
+static const struct schema backup_verify_schema = SCHEMA("backup check", struct verify_body, verify_fields);
 
 struct restore_body {
     const char *backup_id, *reason, *new_cluster;
@@ -45,7 +46,7 @@ static const struct field restore_fields[] = {
      .help = "an absolute path on the node that has the backup, not there yet: the new cluster's first data "
              "folder; absent: the state of a cluster of one node is replaced"},
 };
-const struct schema backup_restore_schema = SCHEMA("restore", struct restore_body, restore_fields);
+static const struct schema backup_restore_schema = SCHEMA("restore", struct restore_body, restore_fields);
 
 struct activate_body {
     const char *reason;
@@ -57,7 +58,8 @@ static const struct field activate_fields[] = {
      .required = true,
      .max = REASON_BYTES_MAX},
 };
-const struct schema backup_activate_schema = SCHEMA("activation", struct activate_body, activate_fields);
+static const struct schema backup_activate_schema =
+    SCHEMA("activation", struct activate_body, activate_fields);
 
 /** Reads what this node has applied. @param backup_id  NULL: all */
 static void answer_rows(struct request *request, const char *backup_id)
@@ -84,17 +86,17 @@ static void answer_rows(struct request *request, const char *backup_id)
     }
 }
 
-void ha_backups(struct request *request)
+static void ha_backups(struct request *request)
 {
     answer_rows(request, NULL);
 }
 
-void ha_backup(struct request *request)
+static void ha_backup(struct request *request)
 {
     answer_rows(request, request_parameter(request, "backup_id"));
 }
 
-void ha_backup_restore(struct request *request)
+static void ha_backup_restore(struct request *request)
 {
     const struct restore_body *body = body_take(request, request->route->body);
     if (body != NULL && body->new_cluster != NULL && body->new_cluster[0] != '/')
@@ -103,3 +105,34 @@ void ha_backup_restore(struct request *request)
     else if (body != NULL)
         request_act(request, SERVICE_BACKUP_RESTORE, request->json, flow_act_answer);
 }
+
+const struct route backup_routes[] = {
+    {.method = "GET",
+     .path = "/v1/ha/backups",
+     .kind = ROUTE_LOCAL,
+     .serve = ha_backups,
+     .prepare = query_page, /* they all fit into one page */
+     .query = "limit cursor",
+     .id = "list_backups",
+     .about = "The backups on record, newest first.",
+     ANSWERS(&backup_page_shape)},
+    LOCAL("/v1/ha/backups/{backup_id}", ha_backup, .id = "get_backup", .about = "One backup on record.",
+          ANSWERS(&backup_shape)),
+    ACT("POST", "/v1/ha/backups", flow_act, .act = SERVICE_BACKUP_CREATE, .id = "create_backup",
+        .about = "Backs up the leader's state; answers once every block of the copy has been read back.",
+        .body = &backup_create_schema, ANSWERS(&backup_created_shape),
+        .location = "/v1/ha/backups/{backup_id}", EXAMPLE("{\"reason\": \"before the upgrade\"}")),
+    ACT("POST", "/v1/ha/activate", flow_act, .act = SERVICE_ACTIVATE, .id = "activate_copy",
+        .about = "Makes this copy, which was restored for inspection, the live cluster.",
+        .body = &backup_activate_schema, ANSWERS(&backup_activated_shape),
+        EXAMPLE("{\"reason\": \"the site burnt down\"}")),
+    ACT("POST", "/v1/ha/backups/{backup_id}/verify", flow_act, .act = SERVICE_BACKUP_VERIFY,
+        .id = "verify_backup", .about = "Reads every byte of a backup again, on the node that has it.",
+        .body = &backup_verify_schema, ANSWERS(&backup_verdict_shape), EXAMPLE("{}")),
+    ACT("POST", "/v1/ha/backups/{backup_id}/restore", ha_backup_restore, .id = "restore_backup",
+        .about = "Creates a new cluster from a backup: in place of a single-node cluster, or in a new data "
+                 "folder.",
+        .body = &backup_restore_schema, ANSWERS(&backup_restored_shape),
+        EXAMPLE("{\"reason\": \"a bad migration\"}")),
+    {0},
+};

@@ -1,9 +1,12 @@
 #include "node/api/cluster/routes_cluster.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "fsm/view.h"
+#include "node/api/routes.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 
 #define COPY_OF "copy-of-"
@@ -28,14 +31,10 @@ struct cluster_label cluster_shown(const struct service_status *node, const stru
     ROW(WORD, "colour", json_string(label_colour_names[shown.colour]), label_colour_names)                   \
     ROW(TEXT, "url", status_text(shown.url), .help = "where the links in alerts lead", OR_NULL)
 static const struct field cluster_fields[] = {CLUSTER(DESCRIBED)};
-const struct schema cluster_shape = SHAPE("cluster label", cluster_fields);
+static const struct schema cluster_shape = SHAPE("cluster label", cluster_fields);
 
-static const struct field set_fields[] = {SHAPE_TEXT("name", .help = "null: none is set", OR_NULL),
-                                          SHAPE_WORD("colour", label_colour_names),
-                                          SHAPE_TEXT("url", OR_NULL)};
-const struct schema cluster_set_shape = SHAPE("cluster label set", set_fields);
-
-enum error_code cluster_view(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code cluster_view(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     struct service_status *node = arena_new(&request->arena, sizeof *node);
     const struct cluster_label label = label_read(view_reader(view));
@@ -47,3 +46,13 @@ enum error_code cluster_view(struct request *request, struct view *view, json_t 
     CLUSTER(SHOWN)
     return ERROR_OK;
 }
+
+const struct route cluster_routes[] = {
+    READ("/v1/cluster", cluster_view, NULL, .id = "get_cluster",
+         .about = "The cluster's name, colour and URL.", ANSWERS(&cluster_shape)),
+    CHANGE("PUT", "/v1/cluster", &label_set_command, .id = "set_cluster",
+           .about = "Sets the cluster's name, colour or URL; what is left out stays as it is.",
+           EXAMPLE("{\"name\": \"shop-eu\", \"colour\": \"blue\", \"url\": \"https://autonomy.example.com\", "
+                   "\"reason\": \"production\"}")),
+    {0},
+};

@@ -8,6 +8,3 @@
 /** With a name also while none is set. A copy of a cluster (node/backup/copy.h) never passes for the original: it
  * is "copy-of-NAME", grey, and has no URL. */
 struct cluster_label cluster_shown(const struct service_status *node, const struct cluster_label *label);
-
-enum error_code cluster_view(struct request *request, struct view *view, json_t **out, struct error *error);
-extern const struct schema cluster_shape, cluster_set_shape;

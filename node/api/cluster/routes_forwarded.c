@@ -3,6 +3,7 @@
 
 #include "node/api/routes.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/requests/outcome.h"
 
 /* Whatever the outcome is, this answer is 200: the node that asked reads it out of the body. */
@@ -35,7 +36,7 @@ static enum error_code check_command(struct request *request, struct span comman
     return error->code = ERROR_INVALID;
 }
 
-void internal_change(struct request *request)
+static void internal_change(struct request *request)
 {
     struct error error = {0};
     const enum error_code code = check_command(request, bytes_span(&request->body), &error);
@@ -48,7 +49,7 @@ void internal_change(struct request *request)
         problem_answer(request, 400, "malformed", "%s", error.message);
 }
 
-void internal_confirm(struct request *request)
+static void internal_confirm(struct request *request)
 {
     request->forwarded = true;
     request_confirm(request, answer_outcome);
@@ -124,7 +125,7 @@ static uint32_t count_commands(struct request *request)
     return 0;
 }
 
-void internal_changes(struct request *request)
+static void internal_changes(struct request *request)
 {
     const uint32_t count = count_commands(request);
     struct span rest = bytes_span(&request->body), command;
@@ -148,3 +149,16 @@ void internal_changes(struct request *request)
     }
     several_drop(self);
 }
+
+const struct route forwarded_routes[] = {
+    ACT("POST", "/v1/internal/change", internal_change, .id = "forward_change",
+        .about = "Between nodes: a follower's change, for the leader.", .takes = OUTCOME_CONTENT_TYPE,
+        .content = OUTCOME_CONTENT_TYPE),
+    ACT("POST", "/v1/internal/changes", internal_changes, .id = "forward_changes",
+        .about = "Between nodes: several changes of a follower at once, for the leader.",
+        .takes = OUTCOME_CONTENT_TYPE, .content = OUTCOME_CONTENT_TYPE),
+    ACT("POST", "/v1/internal/confirm", internal_confirm, .id = "confirm_leadership",
+        .about = "Between nodes: a follower asks what is committed, to serve a read.",
+        .content = OUTCOME_CONTENT_TYPE),
+    {0},
+};

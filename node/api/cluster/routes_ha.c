@@ -1,11 +1,13 @@
 /* The cluster as this node sees it, and the acts on it. The reads never wait for anyone. */
 #include <inttypes.h>
+#include <jansson.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/schema/schema.h"
+#include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
@@ -96,7 +98,7 @@ static json_t *replication(const struct service_status *node)
 static const struct field member_fields[] = {MEMBER(DESCRIBED)};
 static const struct schema member_shape = SHAPE("member", member_fields);
 static const struct field member_page_fields[] = SHAPE_PAGE(member_shape);
-const struct schema ha_member_page_shape = SHAPE("member page", member_page_fields);
+static const struct schema ha_member_page_shape = SHAPE("member page", member_page_fields);
 
 static json_t *member(struct request *request, const struct service_status *node,
                       const struct consensus_member *row)
@@ -154,9 +156,9 @@ static json_t *members(struct request *request, const struct service_status *nod
     ROW(STRUCT, "replication", replication(node), replication_shape)                                         \
     ROW(LIST, "members", members(request, node), member_shape)
 static const struct field status_fields[] = {STATUS(DESCRIBED)};
-const struct schema ha_status_shape = SHAPE("node status", status_fields);
+static const struct schema ha_status_shape = SHAPE("node status", status_fields);
 
-void ha_status(struct request *request)
+static void ha_status(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const struct consensus_status *status = &node->consensus;
@@ -184,9 +186,9 @@ void ha_status(struct request *request)
     ROW(COUNT, "detected_loss_count", status_u64(node->detected_loss_count), OR_NULL)                        \
     ROW(TIME, "queried_at", status_time(node->wall_ms))
 static const struct field quorum_fields[] = {QUORUM(DESCRIBED)};
-const struct schema ha_quorum_shape = SHAPE("quorum", quorum_fields);
+static const struct schema ha_quorum_shape = SHAPE("quorum", quorum_fields);
 
-void ha_quorum(struct request *request)
+static void ha_quorum(struct request *request)
 {
     const struct service_status *node = status_take(request);
     json_t *json = json_object();
@@ -196,7 +198,7 @@ void ha_quorum(struct request *request)
 
 /* --- lists --- */
 
-void ha_members(struct request *request)
+static void ha_members(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const char *outside = node->removed != NULL && node->removed[0] != '\0' ? node->removed : node->fenced;
@@ -207,7 +209,7 @@ void ha_members(struct request *request)
 }
 
 /* Leadership history, newest first, as far as this node has applied it. */
-void ha_epochs(struct request *request)
+static void ha_epochs(struct request *request)
 {
     struct error error = {0};
     struct view *view = NULL;
@@ -227,13 +229,14 @@ void ha_epochs(struct request *request)
         status_items(request, items);
 }
 
-enum error_code ha_level(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code ha_level(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     (void)request;
     return view_level(view, out, error);
 }
 
-enum error_code ha_migration(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code ha_migration(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     (void)request;
     return view_migration(view, out, error);
@@ -255,10 +258,10 @@ static const struct field failover_fields[] = {
     {.name = "rollback", .type = FIELD_BOOL, .offset = AT(rollback)}, /* between nodes only */
 };
 static const struct schema forwarded_schema = SCHEMA("failover", struct failover_body, failover_fields);
-const struct schema failover_schema = {
+static const struct schema failover_schema = {
     .name = "failover", .bytes = sizeof(struct failover_body), .fields = failover_fields, .field_count = 2};
 
-void ha_failover(struct request *request)
+static void ha_failover(struct request *request)
 {
     if (body_take(request, request->forwarded ? &forwarded_schema : &failover_schema) != NULL)
         request_act(request, SERVICE_FAILOVER, request->json, flow_act_answer);
@@ -267,41 +270,8 @@ void ha_failover(struct request *request)
 static const struct field rehearse_fields[] = {
     {.name = "reason", .type = FIELD_TEXT, .max = REASON_BYTES_MAX},
 };
-const struct schema rehearse_schema = {
+static const struct schema rehearse_schema = {
     .name = "rehearse", .bytes = sizeof(const char *), .fields = rehearse_fields, .field_count = 1};
-
-static const char *const strategy_names[] = {"promote-leader", "manual-reconcile", "resync-node"};
-struct recover_body {
-    uint32_t strategy;
-    const char *reason, *node;
-    bool force;
-};
-#undef AT
-#define AT(name_of_it) ((uint32_t)offsetof(struct recover_body, name_of_it))
-static const struct field recover_fields[] = {
-    {.name = "strategy",
-     .type = FIELD_ENUM,
-     .offset = AT(strategy),
-     .required = true,
-     .names = strategy_names,
-     .names_count = sizeof strategy_names / sizeof strategy_names[0]},
-    {.name = "reason", .type = FIELD_TEXT, .offset = AT(reason), .required = true, .max = REASON_BYTES_MAX},
-    {.name = "node",
-     .type = FIELD_NAME,
-     .offset = AT(node),
-     .help = "of resync-node: a name or 16 hex digits"},
-    {.name = "force", .type = FIELD_BOOL, .offset = AT(force), .help = "though nothing was found"},
-};
-const struct schema recover_schema = SCHEMA("split brain recovery", struct recover_body, recover_fields);
-
-void ha_recover(struct request *request)
-{
-    const struct recover_body *body = body_take(request, request->route->body);
-    if (body == NULL)
-        return;
-    const bool looks_only = strcmp(strategy_names[body->strategy], "manual-reconcile") == 0;
-    request_act(request, looks_only ? SERVICE_RECONCILE : SERVICE_RECOVER, request->json, flow_act_answer);
-}
 
 struct change_body {
     const char *member, *replacement, *reason;
@@ -335,7 +305,7 @@ static const struct field role_fields[] = {
      .names_count = 2},
     CHANGE_ROWS,
 };
-const struct schema role_schema = SCHEMA("role", struct change_body, role_fields);
+static const struct schema role_schema = SCHEMA("role", struct change_body, role_fields);
 static const struct field remove_fields[] = {
     MEMBER_ROW,
     CHANGE_ROWS,
@@ -344,4 +314,61 @@ static const struct field remove_fields[] = {
      .offset = AT(replacement),
      .help = "a member that becomes a voter in its place"},
 };
-const struct schema remove_schema = SCHEMA("removal", struct change_body, remove_fields);
+static const struct schema remove_schema = SCHEMA("removal", struct change_body, remove_fields);
+
+const struct route ha_routes[] = {
+    LOCAL("/v1/health/quorum", ha_quorum, .current = true, .id = "get_health_quorum",
+          .about = "The quorum, as this node sees it.", ANSWERS(&ha_quorum_shape)),
+    LOCAL("/v1/ha/status", ha_status, .current = true, .id = "get_ha_status",
+          .about = "This node and the cluster as it sees it; never waits for another node.",
+          ANSWERS(&ha_status_shape)),
+    LOCAL("/v1/ha/quorum", ha_quorum, .current = true, .id = "get_ha_quorum",
+          .about = "The same as /v1/health/quorum.", ANSWERS(&ha_quorum_shape)),
+    {.method = "GET",
+     .path = "/v1/ha/members",
+     .kind = ROUTE_LOCAL,
+     .serve = ha_members,
+     .current = true,
+     .prepare = query_page, /* they all fit into one page */
+     .query = "limit cursor",
+     .id = "list_members",
+     .about = "The cluster's members.",
+     ANSWERS(&ha_member_page_shape)},
+    LOCAL("/v1/ha/epochs", ha_epochs, .query = "limit", .id = "list_epochs",
+          .about = "The history of leaders, newest first.", ANSWERS(&ha_epoch_page_shape)),
+    READ("/v1/ha/level", ha_level, NULL, .id = "get_level",
+         .about = "The cluster's level, and the level each member supports.", ANSWERS(&level_shape)),
+    CHANGE("POST", "/v1/ha/level", &level_raise_command, .id = "raise_level",
+           .about = "Raises the level: turns on a newer build's features, and rules out a downgrade.",
+           EXAMPLE("{\"level\": 2, \"reason\": \"all nodes run 0.1.0\"}")),
+    READ("/v1/ha/migration", ha_migration, NULL, .id = "get_migration",
+         .about = "The schema of the stored state, the one this node's build can migrate it to, and the "
+                  "steps in between.",
+         ANSWERS(&migration_shape)),
+    CHANGE("POST", "/v1/ha/migration", &migration_begin_command, .id = "begin_migration",
+           .about =
+               "Migrates the stored state to the next schema on every node, while the cluster keeps serving.",
+           EXAMPLE("{\"schema\": 1, \"reason\": \"release 0.1.0\"}")),
+    ACT("POST", "/v1/ha/migration/rehearsal", flow_act, .act = SERVICE_REHEARSAL, .id = "rehearse_migration",
+        .about = "Migrates a copy of the state on the leader; success is recorded.", .body = &rehearse_schema,
+        ANSWERS(&rehearsal_shape), EXAMPLE("{}")),
+    ACT("POST", "/v1/ha/failover", ha_failover, .id = "trigger_failover",
+        .about = "Hands over leadership; answers when the new leader has committed its first command.",
+        .body = &failover_schema, ANSWERS(&ha_failover_shape),
+        EXAMPLE("{\"reason\": \"maintenance of n1\", \"target_node\": \"n2\"}")),
+    ACT("POST", "/v1/ha/members", flow_act, .act = SERVICE_MEMBER_JOIN, .id = "join_member",
+        .about = "Admits a node; nodes started with `join:` call this themselves.",
+        .body = &member_add_schema, ANSWERS(&ha_joined_shape), .location = "/v1/ha/members", .by_node = true,
+        EXAMPLE("{\"node_id\": 4711, \"name\": \"n4\", \"address\": \"127.0.0.1:7204\"}")),
+    ACT("PATCH", "/v1/ha/members/{member}", flow_act, .act = SERVICE_MEMBER_ROLE, .id = "change_member",
+        .about =
+            "Promotes a standby, or demotes a voter until it is promoted again; a leader hands over first.",
+        .body = &role_schema, ANSWERS(&ha_changed_shape),
+        EXAMPLE("{\"role\": \"standby\", \"reason\": \"its host gets a new disk\", \"dry_run\": true}")),
+    ACT("DELETE", "/v1/ha/members/{member}", flow_act, .act = SERVICE_MEMBER_REMOVE, .id = "remove_member",
+        .about = "Removes a member for good, by its name or the 16 hex digits of its id; a replacement takes "
+                 "its place.",
+        .body = &remove_schema, .prepare = query_reason, .query = "reason", ANSWERS(&ha_changed_shape),
+        EXAMPLE("{\"reason\": \"its host is gone\", \"replacement\": \"n4\"}")),
+    {0},
+};

@@ -1,11 +1,13 @@
 /* Health and identity of this node: answered at once from what it knows, so that a probe never waits for
  * anyone. */
+#include <jansson.h>
 #include <string.h>
 
 #include "node/api/answers.h"
 #include "node/api/cluster/routes_cluster.h"
 #include "node/api/routes.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 
 static const char *const ok_names[] = {"ok"};
@@ -14,9 +16,9 @@ static const char *const ok_names[] = {"ok"};
     ROW(TEXT, "cluster", json_string(label.name))                                                            \
     ROW(WORD, "colour", json_string(label_colour_names[label.colour]), label_colour_names)
 static const struct field health_fields[] = {HEALTH(DESCRIBED)};
-const struct schema health_shape = SHAPE("health", health_fields);
+static const struct schema health_shape = SHAPE("health", health_fields);
 
-void health_ok(struct request *request)
+static void health_ok(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const struct cluster_label label = cluster_shown(node, &node->label);
@@ -31,7 +33,7 @@ void health_ok(struct request *request)
     ROW(YES_NO, "ready", json_boolean(ready))                                                                \
     ROW(TEXT, "reason", json_string(reason), .help = "why it isn't; empty when it is")
 static const struct field ready_fields[] = {READY(DESCRIBED)};
-const struct schema ready_shape = SHAPE("readiness", ready_fields);
+static const struct schema ready_shape = SHAPE("readiness", ready_fields);
 
 static void answer_ready(struct request *request, const char *reason)
 {
@@ -70,13 +72,13 @@ static const char *read_obstacle(struct request *request, const struct service_s
     return service_caught_up(request->service) ? "" : "this node has started and is still catching up";
 }
 
-void health_read_ready(struct request *request)
+static void health_read_ready(struct request *request)
 {
     answer_ready(request, read_obstacle(request, status_take(request)));
 }
 
 /* A lost quorum doesn't end it: an orchestrator would take every node out of service, though each can still be read. */
-void health_joined(struct request *request)
+static void health_joined(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const char *obstacle = read_obstacle(request, node);
@@ -87,7 +89,7 @@ void health_joined(struct request *request)
 }
 
 /* The rule of node/supervisor.h. The loop publishes the status, so an old one tells of a loop that hangs. */
-void health_live(struct request *request)
+static void health_live(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const uint64_t loop_ms = service_now_ms(request->service) - node->monotonic_ms,
@@ -125,7 +127,7 @@ static const char *write_obstacle(struct request *request, const struct service_
     return "this node has not taken office yet";
 }
 
-void health_write_ready(struct request *request)
+static void health_write_ready(struct request *request)
 {
     answer_ready(request, write_obstacle(request, status_take(request)));
 }
@@ -139,9 +141,9 @@ void health_write_ready(struct request *request)
     ROW(YES_NO, "session_lock_held", json_boolean(status_leads(node)),                                       \
         .help = "this node leads and has taken office")
 static const struct field leader_fields[] = {LEADER(DESCRIBED)};
-const struct schema health_leader_shape = SHAPE("leader health", leader_fields);
+static const struct schema health_leader_shape = SHAPE("leader health", leader_fields);
 
-void health_leader(struct request *request)
+static void health_leader(struct request *request)
 {
     const struct service_status *node = status_take(request);
     json_t *json = json_object();
@@ -164,10 +166,10 @@ static const char *const mirror_names[] = {"ok", "behind", "failed", "damaged"};
     ROW(TEXT, "prune_wait", status_text(node->prune_wait), .help = "why it isn't", OR_NULL)                  \
     ROW(TIME, "queried_at", status_time(node->wall_ms))
 static const struct field audit_fields[] = {AUDIT(DESCRIBED)};
-const struct schema health_audit_shape = SHAPE("audit health", audit_fields);
+static const struct schema health_audit_shape = SHAPE("audit health", audit_fields);
 
 /* The chain itself is checked by GET /v1/audit/verify. */
-void health_audit(struct request *request)
+static void health_audit(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const uint64_t behind = node->audit_seq > node->mirror_seq ? node->audit_seq - node->mirror_seq : 0;
@@ -193,7 +195,7 @@ void health_audit(struct request *request)
 static const struct field version_fields[] = {VERSION(DESCRIBED)};
 const struct schema version_shape = SHAPE("version", version_fields);
 
-void system_version(struct request *request)
+static void system_version(struct request *request)
 {
     const struct service_status *node = status_take(request);
     json_t *json = json_object();
@@ -201,7 +203,7 @@ void system_version(struct request *request)
     answer_json(request, 200, json);
 }
 
-void system_configuration(struct request *request)
+static void system_configuration(struct request *request)
 {
     json_t *json = service_configuration(request->service);
     if (json == NULL)
@@ -209,3 +211,30 @@ void system_configuration(struct request *request)
     else
         answer_json(request, 200, json);
 }
+
+const struct route health_routes[] = {
+    LOCAL("/v1/health", health_ok, .open = true, .id = "get_health", .about = "Whether the process is alive.",
+          ANSWERS(&health_shape)),
+    LOCAL("/health", health_ok, .open = true, .id = "get_health_alias", .about = "The same as /v1/health.",
+          ANSWERS(&health_shape)),
+    LOCAL("/v1/health/live", health_live, .open = true, .id = "get_live",
+          .about = "Whether this node's loop and disk move: if not, restart it.", ANSWERS(&ready_shape),
+          .not_yet = true),
+    LOCAL("/v1/health/joined", health_joined, .open = true, .id = "get_joined",
+          .about = "Whether this node has taken its place in the cluster since it started.",
+          ANSWERS(&ready_shape), .not_yet = true),
+    LOCAL("/v1/health/read-ready", health_read_ready, .open = true, .id = "get_read_ready",
+          .about = "Whether this node has a state to read from.", ANSWERS(&ready_shape), .not_yet = true),
+    LOCAL("/v1/health/write-ready", health_write_ready, .open = true, .id = "get_write_ready",
+          .about = "Whether this node is the write authority.", ANSWERS(&ready_shape), .not_yet = true),
+    LOCAL("/v1/health/leader", health_leader, .id = "get_health_leader",
+          .about = "The leader, as far as this node knows.", ANSWERS(&health_leader_shape)),
+    LOCAL("/v1/health/audit", health_audit, .current = true, .id = "get_health_audit",
+          .about = "The audit trail's mirror on this node.", ANSWERS(&health_audit_shape)),
+    LOCAL("/v1/version", system_version, .id = "get_version", .about = "The build that this node runs.",
+          ANSWERS(&version_shape)),
+    LOCAL("/v1/support/configuration", system_configuration, .id = "get_configuration",
+          .about = "The effective configuration of this node, secrets redacted.",
+          ANSWERS(&configuration_shape)),
+    {0},
+};

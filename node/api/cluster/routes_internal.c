@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/crypto/authority.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
@@ -16,30 +18,6 @@
 #include "node/http/range.h"
 #include "node/http/router.h"
 #include "node/http/status.h"
-
-struct rejoin_body {
-    const char *cluster_id;
-    uint64_t generation, node_id;
-    const char **urls;
-    size_t url_count;
-};
-#define AT(member) ((uint32_t)offsetof(struct rejoin_body, member))
-static const struct field rejoin_fields[] = {
-    {.name = "cluster_id",
-     .type = FIELD_TEXT,
-     .offset = AT(cluster_id),
-     .required = true,
-     .max = CLUSTER_ID_BYTES - 1},
-    {.name = "generation", .type = FIELD_U64, .offset = AT(generation), .required = true, .min = 1},
-    {.name = "node_id", .type = FIELD_U64, .offset = AT(node_id), .required = true, .min = 1},
-    {.name = "urls",
-     .type = FIELD_TEXTS,
-     .offset = AT(urls),
-     .count_offset = AT(url_count),
-     .required = true,
-     .max = NODES_MAX},
-};
-const struct schema rejoin_schema = SCHEMA("rejoin", struct rejoin_body, rejoin_fields);
 
 struct offer_body {
     const char *authority;
@@ -51,22 +29,10 @@ static const struct field offer_fields[] = {
      .required = true,
      .max = 16384},
 };
-const struct schema offer_schema = SCHEMA("offer", struct offer_body, offer_fields);
-
-struct renew_body {
-    const char *reason;
-};
-static const struct field renew_fields[] = {
-    {.name = "reason",
-     .type = FIELD_TEXT,
-     .offset = offsetof(struct renew_body, reason),
-     .required = true,
-     .max = REASON_BYTES_MAX},
-};
-const struct schema renew_schema = SCHEMA("renew", struct renew_body, renew_fields);
+static const struct schema offer_schema = SCHEMA("offer", struct offer_body, offer_fields);
 
 /* For a member that has missed the last one. */
-void internal_authority(struct request *request)
+static void internal_authority(struct request *request)
 {
     const struct authority *authority = server_authority(request->server);
     struct bytes pem;
@@ -81,7 +47,7 @@ void internal_authority(struct request *request)
 }
 
 /* For a member that finds no others where they were. */
-void internal_addresses(struct request *request)
+static void internal_addresses(struct request *request)
 {
     const struct consensus_status *status = &status_take(request)->consensus;
     json_t *members = json_array();
@@ -95,7 +61,7 @@ void internal_addresses(struct request *request)
                           (json_int_t)status->generation, "members", members));
 }
 
-void internal_checkpoint(struct request *request)
+static void internal_checkpoint(struct request *request)
 {
     request_checkpoint(request, flow_act_answer);
 }
@@ -125,7 +91,7 @@ static void answer_file(struct request *request, int fd, uint64_t file_bytes)
     answer_descriptor(request, partial ? 206 : 200, "application/octet-stream", fd, range.first, bytes);
 }
 
-void internal_checkpoint_file(struct request *request)
+static void internal_checkpoint_file(struct request *request)
 {
     struct error error = {0};
     struct bytes path;
@@ -150,3 +116,24 @@ void internal_checkpoint_file(struct request *request)
     }
     answer_file(request, fd, (uint64_t)about.st_size);
 }
+
+const struct route internal_routes[] = {
+    LOCAL("/v1/internal/authority", internal_authority, .secret = true, .id = "get_authority",
+          .about = "Between nodes: the authority that this one uses, for a node that missed it.",
+          ANSWERS(&trust_shape)),
+    ACT("POST", "/v1/internal/authority", flow_act, .act = SERVICE_OFFER, .secret = true,
+        .id = "offer_authority", .about = "Between nodes: an authority that may be committed soon.",
+        .body = &offer_schema, ANSWERS(&offered_shape),
+        EXAMPLE("{\"authority\": \"-----BEGIN PRIVATE KEY-----\"}")),
+    LOCAL("/v1/internal/addresses", internal_addresses, .id = "get_addresses",
+          .about = "Between nodes: this node's addresses, and those it uses for other members.",
+          ANSWERS(&addresses_shape)),
+    ACT("POST", "/v1/internal/checkpoints", internal_checkpoint, .id = "make_checkpoint",
+        .about = "Between nodes: a copy of the state for one that is far behind; `again`: an earlier one, if "
+                 "it is still there.",
+        .query = "again", ANSWERS(&checkpoint_shape), .location = ""),
+    ACT("GET", "/v1/internal/checkpoints/{checkpoint_id}/files/{file}", internal_checkpoint_file,
+        .id = "get_checkpoint_file", .about = "Between nodes: one file of a checkpoint; supports ranges.",
+        .content = "application/octet-stream"),
+    {0},
+};

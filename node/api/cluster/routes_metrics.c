@@ -6,6 +6,7 @@
 #include "node/api/routes.h"
 #include "node/http/count.h"
 #include "node/http/metrics.h"
+#include "node/http/router.h"
 
 static void count_tokens(struct service *service, struct metrics *metrics)
 {
@@ -20,7 +21,7 @@ static void count_tokens(struct service *service, struct metrics *metrics)
     service_view_close(service, view);
 }
 
-void metrics_show(struct request *request)
+static void metrics_show(struct request *request)
 {
     struct metrics *metrics = memory_zero(1, sizeof(*metrics));
     struct bytes text;
@@ -35,3 +36,10 @@ void metrics_show(struct request *request)
     free(metrics);
     answer_raw(request, 200, METRICS_CONTENT_TYPE, &text);
 }
+
+const struct route metrics_routes[] = {
+    LOCAL("/metrics", metrics_show, .current = true, .permission = PERMISSION_READ_METRICS,
+          .id = "get_metrics", .about = "This node's metrics, as Prometheus text.",
+          .content = METRICS_CONTENT_TYPE),
+    {0},
+};

@@ -1,11 +1,14 @@
 /* Split brain: what this node says of itself and of others, and the search through all nodes' words. */
+#include <jansson.h>
 #include <string.h>
 
 #include "base/bytes.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 
 /* --- what this node says --- */
@@ -94,7 +97,7 @@ static void add_digests(struct request *request, struct view *view, uint64_t fro
             add_digest(request, view, (last / step - back) * step * FSM_DIGEST_EVERY, out);
 }
 
-void internal_statement(struct request *request)
+static void internal_statement(struct request *request)
 {
     const struct service_status *node = status_take(request);
     const struct consensus_status *status = &node->consensus;
@@ -150,7 +153,7 @@ static const struct field split_brain_fields[] = {
      .offset = offsetof(struct split_brain_body, reason),
      .max = REASON_BYTES_MAX},
 };
-const struct schema split_brain_schema =
+static const struct schema split_brain_schema =
     SCHEMA("split-brain detection", struct split_brain_body, split_brain_fields);
 
 static void search(struct request *request, bool commit)
@@ -161,13 +164,96 @@ static void search(struct request *request, bool commit)
     json_decref(body);
 }
 
-void split_brain_look(struct request *request)
+static void split_brain_look(struct request *request)
 {
     search(request, false);
 }
 
-void split_brain_detect(struct request *request)
+static void split_brain_detect(struct request *request)
 {
     if (body_take(request, &split_brain_schema) != NULL)
         search(request, true);
 }
+
+static const char *const strategy_names[] = {"promote-leader", "manual-reconcile", "resync-node"};
+struct recover_body {
+    uint32_t strategy;
+    const char *reason, *node;
+    bool force;
+};
+#define AT(name_of_it) ((uint32_t)offsetof(struct recover_body, name_of_it))
+static const struct field recover_fields[] = {
+    {.name = "strategy",
+     .type = FIELD_ENUM,
+     .offset = AT(strategy),
+     .required = true,
+     .names = strategy_names,
+     .names_count = sizeof strategy_names / sizeof strategy_names[0]},
+    {.name = "reason", .type = FIELD_TEXT, .offset = AT(reason), .required = true, .max = REASON_BYTES_MAX},
+    {.name = "node",
+     .type = FIELD_NAME,
+     .offset = AT(node),
+     .help = "of resync-node: a name or 16 hex digits"},
+    {.name = "force", .type = FIELD_BOOL, .offset = AT(force), .help = "though nothing was found"},
+};
+static const struct schema recover_schema =
+    SCHEMA("split brain recovery", struct recover_body, recover_fields);
+
+static void ha_recover(struct request *request)
+{
+    const struct recover_body *body = body_take(request, request->route->body);
+    if (body == NULL)
+        return;
+    const bool looks_only = strcmp(strategy_names[body->strategy], "manual-reconcile") == 0;
+    request_act(request, looks_only ? SERVICE_RECONCILE : SERVICE_RECOVER, request->json, flow_act_answer);
+}
+
+struct rejoin_body {
+    const char *cluster_id;
+    uint64_t generation, node_id;
+    const char **urls;
+    size_t url_count;
+};
+#undef AT
+#define AT(member) ((uint32_t)offsetof(struct rejoin_body, member))
+static const struct field rejoin_fields[] = {
+    {.name = "cluster_id",
+     .type = FIELD_TEXT,
+     .offset = AT(cluster_id),
+     .required = true,
+     .max = CLUSTER_ID_BYTES - 1},
+    {.name = "generation", .type = FIELD_U64, .offset = AT(generation), .required = true, .min = 1},
+    {.name = "node_id", .type = FIELD_U64, .offset = AT(node_id), .required = true, .min = 1},
+    {.name = "urls",
+     .type = FIELD_TEXTS,
+     .offset = AT(urls),
+     .count_offset = AT(url_count),
+     .required = true,
+     .max = NODES_MAX},
+};
+static const struct schema rejoin_schema = SCHEMA("rejoin", struct rejoin_body, rejoin_fields);
+
+const struct route split_brain_routes[] = {
+    ACT("GET", "/v1/ha/split-brain", split_brain_look, .id = "get_split_brain",
+        .about = "Asks every known node for its view, and checks for conflicts; changes nothing.",
+        ANSWERS(&ha_split_brain_shape)),
+    ACT("POST", "/v1/ha/split-brain/detect", split_brain_detect, .id = "detect_split_brain",
+        .about = "The same search; a new finding is recorded once, while there is a quorum.",
+        .body = &split_brain_schema, ANSWERS(&ha_split_brain_shape), EXAMPLE("{}")),
+    ACT("POST", "/v1/ha/split-brain/recover", ha_recover, .id = "recover_split_brain",
+        .about = "Ends a split brain: the newer leader is confirmed, or a node on the losing side rejoins.",
+        .body = &recover_schema, ANSWERS(&ha_recovered_shape),
+        EXAMPLE("{\"strategy\": \"resync-node\", \"node\": \"n2\", \"reason\": \"it came back after its "
+                "quorum was "
+                "forced elsewhere\"}")),
+    ACT("POST", "/v1/internal/rejoin", flow_act, .act = SERVICE_REJOIN, .id = "rejoin_node",
+        .about = "Between nodes: this node archives its data and rejoins.", .body = &rejoin_schema,
+        ANSWERS(&rejoining_shape),
+        EXAMPLE(
+            "{\"cluster_id\": \"0123456789abcdef0123456789abcdef\", \"generation\": 2, \"node_id\": 4711, "
+            "\"urls\": [\"http://127.0.0.1:7101\"]}")),
+    LOCAL("/v1/internal/statement", internal_statement, .query = "digest_from digest_to",
+          .id = "get_statement", .about = "Between nodes: this node's view of itself and of the others.",
+          ANSWERS(&detect_statement_schema)),
+    {0},
+};

@@ -1,11 +1,15 @@
 /* Flags as files of the flagd format: GET exports all, POST imports some. */
+#include <jansson.h>
+
 #include "base/schema/shape.h"
+#include "fsm/answers.h"
 #include "fsm/flags/flag.h"
 #include "node/api/routes.h"
 #include "node/flags/definition.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 
 #define COMPARED_BYTES_MAX (4u * 1024u * 1024u) /* one flag of the state, unpacked */
 
@@ -22,17 +26,17 @@ static const struct field file_fields[] = {
      .max = REASON_BYTES_MAX,
      .help = "needed where a flag is defined anew"},
 };
-const struct schema flag_file_schema = SHAPE("flag file", file_fields);
+static const struct schema flag_file_schema = SHAPE("flag file", file_fields);
 
 static const struct field exported_fields[] = {
     SHAPE_TEXT("$schema"),
     SHAPE_ANY("flags", .help = "by key"),
     SHAPE_ANY("$evaluators", .help = "rules that several flags name by $ref", OR_LEFT_OUT),
 };
-const struct schema exported_flags_shape = SHAPE("exported flags", exported_fields);
+static const struct schema exported_flags_shape = SHAPE("exported flags", exported_fields);
 
 /* The file becomes what the command takes. */
-enum error_code definitions_check(struct request *request, struct error *error)
+static enum error_code definitions_check(struct request *request, struct error *error)
 {
     bool dry_run = false;
     json_t *flags = NULL;
@@ -51,12 +55,12 @@ enum error_code definitions_check(struct request *request, struct error *error)
         return ERROR_OK;
     }
     if (dry_run)
-        request->parsed = flow_command(request, "flags.import", error);
+        request->parsed = flow_command(request, &flags_import_command, error);
     return !dry_run || request->parsed != NULL ? ERROR_OK : error->code;
 }
 
-enum error_code definitions_trial(struct request *request, struct view *view, json_t **out,
-                                  struct error *error)
+static enum error_code definitions_trial(struct request *request, struct view *view, json_t **out,
+                                         struct error *error)
 {
     const struct flags_import *import = request->parsed;
     json_t *flags = json_array();
@@ -87,8 +91,8 @@ enum error_code definitions_trial(struct request *request, struct view *view, js
     return code;
 }
 
-enum error_code definitions_export(struct request *request, struct view *view, json_t **out,
-                                   struct error *error)
+static enum error_code definitions_export(struct request *request, struct view *view, json_t **out,
+                                          struct error *error)
 {
     json_t *all;
     (void)request;
@@ -98,3 +102,25 @@ enum error_code definitions_export(struct request *request, struct view *view, j
     json_decref(all);
     return ERROR_OK;
 }
+
+const struct route definitions_routes[] = {
+    {.method = "GET",
+     .path = "/v1/flag-definitions",
+     .kind = ROUTE_SCAN, /* all at once: thousands of flags with long texts are much */
+     .view = definitions_export,
+     .id = "export_flags",
+     .about = "All flags but the built-in ones, as a file in the flagd format.",
+     ANSWERS(&exported_flags_shape)},
+    CHANGE(
+        "POST", "/v1/flag-definitions", &flags_import_command, .query = "dry_run",
+        .prepare = definitions_check, .view = definitions_trial, .tried = &flags_import_shape,
+        .body = &flag_file_schema, .id = "import_flags",
+        .about = "Defines the flags of a file in the flagd format, all or none; others stay as they are. "
+                 "With dry_run=true it only says what would change.",
+        .location = "/v1/flag-definitions",
+        EXAMPLE(
+            "{\"flags\": {\"new-checkout\": {\"state\": \"ENABLED\", \"variants\": {\"on\": true, \"off\": "
+            "false}, \"defaultVariant\": \"off\", \"targeting\": {\"fractional\": [[\"on\", 10], [\"off\", "
+            "90]]}, \"safe\": \"off\"}}, \"reason\": \"ten percent\"}")),
+    {0},
+};

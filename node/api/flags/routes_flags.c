@@ -1,21 +1,24 @@
-/* Flags and kill switches: their reads. Their changes are rows of the table. */
+/* The routes of flags. */
+#include <jansson.h>
 #include <string.h>
 
+#include "fsm/answers.h"
 #include "fsm/flags/flag.h"
 #include "node/api/routes.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
 #include "node/http/body.h"
+#include "node/http/router.h"
 
-/* What a flag's answer stems from: a client that polls compares it. */
-static enum error_code with_index(struct view *view, enum error_code code, json_t *json)
+enum error_code add_view_index(struct view *view, enum error_code code, json_t *json)
 {
     if (code == ERROR_OK && json_object_get(json, "index") == NULL)
         json_object_set_new(json, "index", json_integer((json_int_t)view_index(view)));
     return code;
 }
 
-enum error_code flag_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code flag_list(struct request *request, struct view *view, json_t **out,
+                                 struct error *error)
 {
     const enum error_code code = view_flags(view, request->parsed, out, error);
     if (code == ERROR_OK)
@@ -43,14 +46,14 @@ static bool answer_plain_flag(struct request *request, struct view *view)
     return answered;
 }
 
-enum error_code flag_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code flag_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     if (answer_plain_flag(request, view))
         return ERROR_OK;
     enum error_code code = view_flag(view, request_parameter(request, "key"), out, error);
     if (code == ERROR_OK)
         local_view_flags(server_local_switches(request->server), view, *out);
-    return with_index(view, code, *out);
+    return add_view_index(view, code, *out);
 }
 
 /* Some proxies drop the body of a DELETE: what it says may stand in the query. */
@@ -68,25 +71,30 @@ enum error_code flag_remove_check(struct request *request, struct error *error)
     return code;
 }
 
-static void add_local(struct request *request, struct view *view, json_t *shown)
-{
-    const char *consistency = request_query(request, "consistency");
-    local_view_switches(server_local_switches(request->server), view,
-                        consistency != NULL && strcmp(consistency, "stale") == 0, shown);
-}
-
-enum error_code switch_list(struct request *request, struct view *view, json_t **out, struct error *error)
-{
-    const enum error_code code = view_switches(view, request->parsed, out, error);
-    if (code == ERROR_OK)
-        add_local(request, view, *out);
-    return code;
-}
-
-enum error_code switch_get(struct request *request, struct view *view, json_t **out, struct error *error)
-{
-    enum error_code code = view_switch(view, request_parameter(request, "name"), out, error);
-    if (code == ERROR_OK)
-        add_local(request, view, *out);
-    return with_index(view, code, *out);
-}
+const struct route flags_routes[] = {
+    LIST("/v1/flags", flag_list, "limit cursor find", .id = "list_flags",
+         .about = "Flags and their current values, ordered by key.", ANSWERS(&flag_page_shape)),
+    CHANGE("POST", "/v1/flags", &flags_set_command, .id = "set_flags",
+           .about = "Sets several flags: all or nothing.",
+           EXAMPLE("{\"changes\": [{\"key\": \"RESEARCH_LAYER\", \"value\": false}, {\"key\": "
+                   "\"PROMPT_MODE\", \"value\": \"full\", \"expected_version\": 3}], \"reason\": \"incident "
+                   "17\"}")),
+    READ("/v1/flags/{key}", flag_get, "flag_not_found", .id = "get_flag",
+         .about = "One flag, and the reason for its current value.", ANSWERS(&flag_shape)),
+    CHANGE("PUT", "/v1/flags/{key}", &flag_set_command, .id = "set_flag", .about = "Sets one flag.",
+           EXAMPLE("{\"value\": false, \"expected_version\": 3, \"reason\": \"incident 17\"}")),
+    CHANGE("PUT", "/v1/flags/{key}/definition", &flag_define_command, .id = "define_flag",
+           .about = "Creates a flag, or changes its default, safe value or description.",
+           .location = "/v1/flags/{key}",
+           EXAMPLE("{\"type\": \"bool\", \"default\": true, \"safe\": false, \"description\": \"the new "
+                   "checkout\"}")),
+    CHANGE("DELETE", "/v1/flags/{key}/value", &flag_unset_command, .query = "reason expected_version",
+           .prepare = flag_remove_check, .id = "unset_flag",
+           .about = "Clears the value that was set, so the flag's default applies.",
+           EXAMPLE("{\"reason\": \"the trial is over\", \"expected_version\": 3}")),
+    CHANGE("DELETE", "/v1/flags/{key}", &flag_delete_command, .query = "reason expected_version",
+           .prepare = flag_remove_check, .id = "delete_flag",
+           .about = "Deletes a flag for good, unless a kill switch names it or is active for it.",
+           EXAMPLE("{\"reason\": \"a typing error\"}")),
+    {0},
+};

@@ -15,6 +15,7 @@
 #include "node/http/access.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/stream.h"
 
 #define CONTENT_TYPE "application/json; charset=utf-8"
@@ -27,7 +28,7 @@ static const struct field context_fields[] = {
      .type = FIELD_VALUE,
      .help = "an object: targetingKey, and whatever targeting looks at"},
 };
-const struct schema ofrep_context_schema = SHAPE("evaluation context", context_fields);
+static const struct schema ofrep_context_schema = SHAPE("evaluation context", context_fields);
 
 static const struct field answer_fields[] = {
     SHAPE_TEXT("key"),
@@ -37,28 +38,28 @@ static const struct field answer_fields[] = {
     SHAPE_ANY("metadata",
               .help = "of the flag; index and age_ms of one; killSwitch; problem: a mistake in targeting"),
 };
-const struct schema ofrep_answer_shape = SHAPE("evaluation", answer_fields);
+static const struct schema ofrep_answer_shape = SHAPE("evaluation", answer_fields);
 
 static const struct field answers_fields[] = {
     SHAPE_LIST("flags", ofrep_answer_shape),
     SHAPE_ANY("metadata", .help = "index, and age_ms where that is known"),
     SHAPE_ANY("eventStreams", .help = "where changes are told"),
 };
-const struct schema ofrep_answers_shape = SHAPE("evaluations", answers_fields);
+static const struct schema ofrep_answers_shape = SHAPE("evaluations", answers_fields);
 
 static const struct field refusal_fields[] = {
     SHAPE_TEXT("errorCode", .help = "PARSE_ERROR, INVALID_CONTEXT, FLAG_NOT_FOUND or GENERAL"),
     SHAPE_TEXT("errorDetails"),
     SHAPE_TEXT("key", OR_LEFT_OUT),
 };
-const struct schema ofrep_refusal_shape = SHAPE("evaluation refused", refusal_fields);
+static const struct schema ofrep_refusal_shape = SHAPE("evaluation refused", refusal_fields);
 
 static const struct field news_fields[] = {
     SHAPE_TEXT("type", .help = "refetchEvaluation"),
     SHAPE_TEXT("etag"),
     SHAPE_COUNT("lastModified"),
 };
-const struct schema ofrep_news_shape = SHAPE("flag news", news_fields);
+static const struct schema ofrep_news_shape = SHAPE("flag news", news_fields);
 
 static bool sees_flag(const void *limits, const char *key)
 {
@@ -134,7 +135,7 @@ static uint32_t ask(struct request *request, const char *key, struct bytes *out)
     return status;
 }
 
-void ofrep_evaluate(struct request *request)
+static void ofrep_evaluate(struct request *request)
 {
     struct bytes out;
     bytes_init(&out, 0);
@@ -245,7 +246,7 @@ static void wait_for_change(struct request *request)
         refuse(request, NULL, "this node doesn't have the change that you were told of yet");
 }
 
-void ofrep_evaluate_all(struct request *request)
+static void ofrep_evaluate_all(struct request *request)
 {
     const struct stream_receipt receipt = receipt_of(request);
     if (receipt.stream == 0 || stream_hub_has(server_streams(request->server), &receipt)) {
@@ -260,10 +261,44 @@ void ofrep_evaluate_all(struct request *request)
 
 /* --- what tells clients to ask again --- */
 
-void ofrep_stream(struct request *request)
+static void ofrep_stream(struct request *request)
 {
     struct error error = {0};
     const struct stream_filter filter = {.categories = 1u << AUDIT_FLAGS, .refetch = true};
     if (stream_open(server_streams(request->server), request, &filter, UINT64_MAX, &error) != ERROR_OK)
         problem_error(request, &error);
 }
+
+#define OFREP_EXAMPLE EXAMPLE("{\"context\": {\"targetingKey\": \"user-17\", \"plan\": \"premium\"}}")
+
+const struct route ofrep_routes[] = {
+    {.method = "POST",
+     .path = "/ofrep/v1/evaluate/flags/{key}",
+     .kind = ROUTE_LOCAL,
+     .serve = ofrep_evaluate,
+     .permission = PERMISSION_READ_FLAGS,
+     .id = "evaluate_flag",
+     .body = &ofrep_context_schema,
+     .refusal = &ofrep_refusal_shape,
+     .about = "OFREP: evaluates one flag for a context, from this node's state, with or without a quorum.",
+     ANSWERS(&ofrep_answer_shape),
+     OFREP_EXAMPLE},
+    {.method = "POST",
+     .path = "/ofrep/v1/evaluate/flags",
+     .kind = ROUTE_LOCAL,
+     .serve = ofrep_evaluate_all,
+     .query = "flagConfigEtag flagConfigLastModified",
+     .permission = PERMISSION_READ_FLAGS,
+     .id = "evaluate_flags",
+     .body = &ofrep_context_schema,
+     .refusal = &ofrep_refusal_shape,
+     .about =
+         "OFREP: evaluates all flags for a context. With If-None-Match it answers 304 when nothing changed.",
+     ANSWERS(&ofrep_answers_shape),
+     OFREP_EXAMPLE},
+    LOCAL("/ofrep/v1/events", ofrep_stream, .query = "ticket", .permission = PERMISSION_READ_FLAGS,
+          .id = "follow_flags",
+          .about = "OFREP: announces flag changes as server-sent events; clients then evaluate again.",
+          .content = EVENTS_CONTENT_TYPE, ANSWERS(&ofrep_news_shape)),
+    {0},
+};

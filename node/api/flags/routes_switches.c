@@ -1,15 +1,19 @@
-/* Kill switches that are activated at this node without waiting for the others, and what nodes tell each other of them. */
+/* The routes of kill switches, including those that one node activates without waiting for the others. */
+#include <jansson.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/schema/shape.h"
+#include "fsm/answers.h"
 #include "fsm/flags/kill_switch.h"
 #include "node/api/routes.h"
 #include "node/flags/local_switches.h"
+#include "node/flags/local_view.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 #include "node/http/stream.h"
 
@@ -22,7 +26,7 @@ static const struct field activation_fields[] = {
     ROW(local_activation, name, FIELD_NAME, .required = true),
     ROW(local_activation, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
 };
-const struct schema local_activation_schema =
+static const struct schema local_activation_schema =
     SCHEMA("local activation request", struct local_activation, activation_fields);
 
 struct told_acts {
@@ -33,14 +37,14 @@ static const struct field told_fields[] = {
     ROW(told_acts, acts, FIELD_LIST, .count_offset = offsetof(struct told_acts, act_count),
         .schema = &switch_local_schema, .required = true, .min = 1, .max = LOCAL_ACTS_MAX),
 };
-const struct schema told_acts_schema = SCHEMA("local activations", struct told_acts, told_fields);
+static const struct schema told_acts_schema = SCHEMA("local activations", struct told_acts, told_fields);
 
 static const struct field done_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("act_id", .help = "under which it will be on record"),
     SHAPE_TIME("activated_at"),
 };
-const struct schema local_activation_shape = SHAPE("activated here", done_fields);
+static const struct schema local_activation_shape = SHAPE("activated here", done_fields);
 static const struct field reach_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("node", .help = "that answers"),
@@ -53,9 +57,9 @@ static const struct field reach_fields[] = {
     SHAPE_TEXTS("heard", .help = "with names=true: all hosts that ask this node"),
     SHAPE_COUNT("index"),
 };
-const struct schema switch_reach_shape = SHAPE("kill switch reach", reach_fields);
+static const struct schema switch_reach_shape = SHAPE("kill switch reach", reach_fields);
 static const struct field taken_fields[] = {SHAPE_COUNT("taken")};
-const struct schema told_acts_shape = SHAPE("activations taken", taken_fields);
+static const struct schema told_acts_shape = SHAPE("activations taken", taken_fields);
 
 static bool holds_here(struct request *request, struct view *view, const char *name)
 {
@@ -107,7 +111,7 @@ static void activate(struct request *request)
     struct seen seen;
     struct error error = {0};
     if (!read_switch(request, given->name, &seen) ||
-        !access_covers(request, "switch.activate", &(struct switch_activate){.name = given->name}))
+        !access_covers(request, &switch_activate_command, &(struct switch_activate){.name = given->name}))
         return;
     if (seen.level < 2) {
         problem_answer(request, 409, "level_not_reached",
@@ -138,7 +142,7 @@ static void activate(struct request *request)
     json_decref(answer);
 }
 
-void switch_activate_here(struct request *request)
+static void switch_activate_here(struct request *request)
 {
     request->parsed = body_take(request, &local_activation_schema);
     if (request->parsed != NULL)
@@ -173,7 +177,7 @@ static void take_told(struct request *request)
     answer_json(request, 200, json_pack("{s:I}", "taken", (json_int_t)told->act_count));
 }
 
-void internal_switches(struct request *request)
+static void internal_switches(struct request *request)
 {
     request->parsed = body_take(request, &told_acts_schema);
     if (request->parsed != NULL)
@@ -212,7 +216,7 @@ static void ask_hosts(struct request *request)
     json_decref(body);
 }
 
-void switch_reach(struct request *request)
+static void switch_reach(struct request *request)
 {
     const char *name = request_parameter(request, "name");
     struct seen seen;
@@ -248,3 +252,89 @@ bool switch_answer_fate(struct request *request)
     }
     return done;
 }
+
+static void add_local(struct request *request, struct view *view, json_t *shown)
+{
+    const char *consistency = request_query(request, "consistency");
+    local_view_switches(server_local_switches(request->server), view,
+                        consistency != NULL && strcmp(consistency, "stale") == 0, shown);
+}
+
+static enum error_code switch_list(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
+{
+    const enum error_code code = view_switches(view, request->parsed, out, error);
+    if (code == ERROR_OK)
+        add_local(request, view, *out);
+    return code;
+}
+
+static enum error_code switch_get(struct request *request, struct view *view, json_t **out,
+                                  struct error *error)
+{
+    enum error_code code = view_switch(view, request_parameter(request, "name"), out, error);
+    if (code == ERROR_OK)
+        add_local(request, view, *out);
+    return add_view_index(view, code, *out);
+}
+
+const struct route switches_routes[] = {
+    LIST("/v1/kill-switches", switch_list, "limit cursor find", .id = "list_kill_switches",
+         .about = "Kill switches, ordered by name.", ANSWERS(&kill_switch_page_shape)),
+    READ("/v1/kill-switches/{name}", switch_get, "kill_switch_not_found", .id = "get_kill_switch",
+         .about = "One kill switch.", ANSWERS(&kill_switch_shape)),
+    {.method = "GET",
+     .path = "/v1/kill-switches/{name}/reach",
+     .kind = ROUTE_LOCAL,
+     .serve = switch_reach,
+     .permission = PERMISSION_READ,
+     .query = "names",
+     .id = "get_kill_switch_reach",
+     .about = "Whether a kill switch is active on this node, and how many of its clients know.",
+     ANSWERS(&switch_reach_shape)},
+    CHANGE("PUT", "/v1/kill-switches/{name}", &switch_define_command, .id = "define_kill_switch",
+           .about = "Creates a kill switch for a list of flags, a key prefix, or all flags.",
+           .location = "/v1/kill-switches/{name}",
+           EXAMPLE("{\"flags\": [\"RESEARCH_LAYER\"], \"description\": \"the research layer\"}")),
+    CHANGE("DELETE", "/v1/kill-switches/{name}", &switch_delete_command, .query = "reason",
+           .prepare = flag_remove_check, .id = "delete_kill_switch",
+           .about = "Deletes a kill switch for good, unless it is active.",
+           EXAMPLE("{\"reason\": \"a typing error\"}")),
+    CHANGE(
+        "POST", "/v1/kill-switches/{name}/activate", &switch_activate_command, .id = "activate_kill_switch",
+        .about = "Activates a kill switch: every flag that it covers takes its safe value.", REASON_EXAMPLE),
+    {.method = "POST",
+     .path = "/v1/kill-switches/{name}/activate-here",
+     .kind = ROUTE_LOCAL,
+     .serve = switch_activate_here,
+     .body = &local_activation_schema,
+     .permission = PERMISSION_ACTIVATE_SWITCHES,
+     .id = "activate_kill_switch_here",
+     .about = "Activates a kill switch on this node immediately, even without a quorum. The node tells the "
+              "others, and records the activation when it can.",
+     ANSWERS(&local_activation_shape),
+     REASON_EXAMPLE},
+    CHANGE("POST", "/v1/kill-switches/{name}/reset", &switch_reset_command,
+           .proven = &switch_ask_reset_command, .id = "reset_kill_switch",
+           .about =
+               "Resets a kill switch: its flags return to their set values. A second person must approve.",
+           EXAMPLE("{\"reason\": \"mended\", \"approver\": \"lead@example.com\", \"root_cause\": \"a bad "
+                   "index\"}")),
+    CHANGE("POST", "/v1/kill-switches/{name}/approve-reset", &switch_approve_reset_command,
+           .id = "approve_kill_switch_reset",
+           .about = "Approves a reset that someone else requested, which turns the switch off.",
+           EXAMPLE("{}")),
+    {.method = "POST",
+     .path = "/v1/internal/local-switches",
+     .kind = ROUTE_LOCAL,
+     .serve = internal_switches,
+     .body = &told_acts_schema,
+     .by_node = true,
+     .id = "tell_local_switches",
+     .about = "Between nodes: kill switches that were activated locally on one of them.",
+     ANSWERS(&told_acts_shape),
+     EXAMPLE("{\"acts\": [{\"act_id\": \"0123456789abcdef\", \"name\": \"DISABLE_NEW\", \"reason\": "
+             "\"incident 17\", "
+             "\"actor\": \"ann@example.com\", \"at\": \"2026-01-02T03:04:05Z\"}]}")},
+    {0},
+};

@@ -1,7 +1,10 @@
 /* Hosts ask what they should run, and people what hosts there are and how their restarts go. */
+#include <jansson.h>
+
 #include "base/check.h"
 #include "base/net/refusal.h"
 #include "base/schema/json_text.h"
+#include "fsm/answers.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"
@@ -11,6 +14,7 @@
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 
 struct hosts_heard { /* between nodes */
     const char *node_id;
@@ -22,7 +26,7 @@ static const struct field heard_fields[] = {
     ROW(hosts_heard, hosts, FIELD_TEXTS, .count_offset = offsetof(struct hosts_heard, host_count),
         .max = HOSTS_HEARD_MAX),
 };
-const struct schema hosts_heard_schema = SCHEMA("hosts heard", struct hosts_heard, heard_fields);
+static const struct schema hosts_heard_schema = SCHEMA("hosts heard", struct hosts_heard, heard_fields);
 
 static void sync_advance(struct request *request);
 
@@ -76,7 +80,7 @@ static void sync_advance(struct request *request)
     }
 }
 
-void host_sync(struct request *request)
+static void host_sync(struct request *request)
 {
     const struct host_sync_desk desk = {.service = request->service,
                                         .evaluator = server_evaluator(request->server),
@@ -96,7 +100,8 @@ void host_sync(struct request *request)
         sync_advance(request);
 }
 
-enum error_code host_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code host_list(struct request *request, struct view *view, json_t **out,
+                                 struct error *error)
 {
     bool troubled = false;
     if (query_bool(request, "troubled", &troubled, error) != ERROR_OK)
@@ -104,22 +109,23 @@ enum error_code host_list(struct request *request, struct view *view, json_t **o
     return view_hosts(view, request->parsed, troubled, out, error);
 }
 
-enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     return view_host(view, request_parameter(request, "host_id"), out, error);
 }
 
-enum error_code restart_check(struct request *request, struct error *error)
+static enum error_code restart_check(struct request *request, struct error *error)
 {
     bool dry_run = false;
     const enum error_code code = query_bool(request, "dry_run", &dry_run, error);
     if (code != ERROR_OK || !dry_run)
         return code;
-    request->parsed = flow_command(request, "fleet.restart", error);
+    request->parsed = flow_command(request, &fleet_restart_command, error);
     return request->parsed != NULL ? ERROR_OK : error->code;
 }
 
-enum error_code restart_trial(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code restart_trial(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     const enum error_code code = view_restart_trial(view, request->parsed, out, error);
     if (code != ERROR_CONFLICT)
@@ -129,12 +135,55 @@ enum error_code restart_trial(struct request *request, struct view *view, json_t
     return ERROR_OK;
 }
 
-enum error_code restart_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code restart_list(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     return view_restarts(view, request->parsed, out, error);
 }
 
-enum error_code restart_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code restart_get(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     return view_restart(view, request_parameter(request, "artifact"), out, error);
 }
+
+const struct route hosts_routes[] = {
+    LIST("/v1/hosts", host_list, "limit cursor find troubled", .id = "list_hosts",
+         .about = "The hosts that run an agent, with what each has and should have.",
+         ANSWERS(&host_page_shape)),
+    READ("/v1/hosts/{host_id}", host_get, "host_not_found", AGENTS_TOO, .id = "get_host",
+         .about = "One host, with what it has and should have.", ANSWERS(&host_shape)),
+    CHANGE("DELETE", "/v1/hosts/{host_id}", &host_remove_command, .query = "reason", .prepare = query_reason,
+           .id = "remove_host",
+           .about = "Forgets a host: plans stop waiting for it. It reappears if its agent syncs again.",
+           EXAMPLE("{\"reason\": \"scrapped\"}")),
+    CHANGE("POST", "/v1/fleet/adopt", &fleet_adopt_command, .id = "adopt_fleet",
+           .about = "After a restore: adopts the hosts that followed another cluster.",
+           EXAMPLE("{\"cluster_id\": \"0123456789abcdef0123456789abcdef\", \"reason\": \"restored after the "
+                   "fire\"}")),
+    LIST("/v1/restarts", restart_list, "limit cursor", .id = "list_restarts",
+         .about = "The newest restart of each artifact.", ANSWERS(&restart_page_shape)),
+    READ("/v1/restarts/{artifact}", restart_get, "restart_not_found", .id = "get_restart",
+         .about = "The newest restart of one artifact, with the hosts whose turn it is.",
+         ANSWERS(&restart_shape)),
+    CHANGE("POST", "/v1/restarts/{artifact}", &fleet_restart_command, .query = "dry_run",
+           .prepare = restart_check, .view = restart_trial, .tried = &restart_trial_shape,
+           .id = "start_restart", .location = "/v1/restarts/{artifact}",
+           .about = "Restarts the artifact's worker on its hosts, a few at a time.",
+           EXAMPLE("{\"reason\": \"new database password\", \"max_parallel\": 5}")),
+    CHANGE("POST", "/v1/restarts/{artifact}/stop", &fleet_restart_stop_command, .id = "stop_restart",
+           .about = "Stops a restart: no more hosts begin it.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/restarts/{artifact}/resume", &fleet_restart_resume_command, .id = "resume_restart",
+           .about = "Resumes a stopped restart with the hosts that haven't had their turn.",
+           EXAMPLE("{\"reason\": \"web-3 is mended\"}")),
+    ACT("POST", "/v1/hosts/{host_id}/sync", host_sync, .permission = PERMISSION_REPORT, .query = "wait",
+        .id = "sync_host", .about = "An agent reports everything its host has, and gets the changes to make.",
+        .body = &host_sync_schema, ANSWERS(&host_orders_shape),
+        EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "
+                "\"2.4.1\", \"offer_id\": \"871\"}]}")),
+    ACT("POST", "/v1/internal/heard", flow_act, .act = SERVICE_HEARD, .id = "forward_hosts",
+        .about = "Between nodes: the hosts that this one has heard from recently.",
+        .body = &hosts_heard_schema, ANSWERS(&hosts_heard_shape), .by_node = true,
+        EXAMPLE("{\"node_id\": \"0123456789abcdef\", \"hosts\": [\"edge-1\"]}")),
+    {0},
+};

@@ -1,11 +1,12 @@
 /* A preview makes a second request of its {method, path, body}, a trial, and sends it the way of every change: access, query,
  * body, the route's own checks. That way ends at the command, which fsm/preview/ tries. So every refusal is the real one. */
-#include "node/api/preview/routes_preview.h"
 
+#include <jansson.h>
 #include <string.h>
 
 #include "base/schema/shape.h"
 #include "fsm/preview/preview.h"
+#include "node/api/routes.h"
 #include "node/http/access.h"
 #include "node/http/router.h"
 #include "node/http/target.h"
@@ -24,7 +25,8 @@ static const struct field question_fields[] = {
     ROW(question, body, FIELD_VALUE, .max = 1024 * 1024,
         .help = "as it would be sent; reason, root_cause and approver may be stand-ins"),
 };
-const struct schema preview_question_schema = SCHEMA("preview question", struct question, question_fields);
+static const struct schema preview_question_schema =
+    SCHEMA("preview question", struct question, question_fields);
 
 static const struct field hosts_fields[] = {
     SHAPE_COUNT("total", .help = "that the change is about; null: they weren't counted", OR_NULL),
@@ -43,11 +45,11 @@ static const struct field preview_fields[] = {
     SHAPE_STRUCT("hosts", hosts_shape),
     SHAPE_TEXT("token", .help = "for X-Autonomy-Preview; null: there is none, also below level 3", OR_NULL),
 };
-const struct schema preview_shape = SHAPE("change preview", preview_fields);
+static const struct schema preview_shape = SHAPE("change preview", preview_fields);
 
 /* --- the question --- */
 
-enum error_code preview_check(struct request *request, struct error *error)
+static enum error_code preview_check(struct request *request, struct error *error)
 {
     struct question *question = arena_new(&request->arena, sizeof *question);
     if (schema_from_json(&preview_question_schema, request->json, &request->decoded, question, error) !=
@@ -166,7 +168,8 @@ static enum error_code try_command(struct request *trial, struct view *view, jso
     return code;
 }
 
-enum error_code preview_change(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code preview_change(struct request *request, struct view *view, json_t **out,
+                                      struct error *error)
 {
     const struct question *question = request->parsed;
     struct request *trial =
@@ -186,3 +189,20 @@ enum error_code preview_change(struct request *request, struct view *view, json_
     request_free(trial);
     return code;
 }
+
+const struct route preview_routes[] = {
+    {.method = "POST",
+     .path = "/v1/preview",
+     .kind = ROUTE_READ,
+     .view = preview_change,
+     .prepare = preview_check,
+     .previews = true,
+     .body = &preview_question_schema,
+     .id = "preview_change",
+     .about =
+         "Whether a change would be carried out now, what it would do, and a token that holds it to that.",
+     ANSWERS(&preview_shape),
+     EXAMPLE("{\"method\": \"POST\", \"path\": \"/v1/rollouts/checkout-2.4.1/recover\", \"body\": "
+             "{\"strategy\": \"rollback\", \"reason\": \"error rate is up\"}}")},
+    {0},
+};

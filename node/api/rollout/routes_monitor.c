@@ -1,14 +1,19 @@
-/* Health monitors, read. What hosts say about their processes is an act of the monitors' room. */
+/* The routes of health monitors, and of the samples that hosts send them. */
+#include "fsm/answers.h"
+#include "fsm/rollout/health/monitor_reading.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "node/api/routes.h"
 #include "node/http/flow.h"
+#include "node/http/router.h"
 
-enum error_code monitor_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code monitor_list(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     return view_monitors(view, request->parsed, out, error);
 }
 
-enum error_code monitor_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code monitor_get(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     const char *plan_id = request_parameter(request, "plan_id");
     const enum error_code code = view_monitor(view, plan_id, out, error);
@@ -16,3 +21,30 @@ enum error_code monitor_get(struct request *request, struct view *view, json_t *
         rollout_missing(request, view, plan_id, "monitor_not_found");
     return code;
 }
+
+const struct route monitor_routes[] = {
+    ACT("POST", "/v1/rollouts/{plan_id}/samples", flow_act, .act = SERVICE_SAMPLE, .id = "report_sample",
+        .permission = PERMISSION_REPORT,
+        .about =
+            "Reports a host's counters for the plan's version to the health monitor. Kept in memory only.",
+        .body = &monitor_reading_schema, ANSWERS(&monitor_heard_shape),
+        EXAMPLE("{\"host\": \"edge-1\", \"process\": \"2026-01-02T03:04:05Z\", \"seq\": 7, \"errors\": 2, "
+                "\"requests\": 900, \"probe_ok\": true, \"memory_mb\": 210}")),
+    LIST("/v1/monitors", monitor_list, "limit cursor", .id = "list_monitors",
+         .about = "Health monitors, ordered by plan id.", ANSWERS(&monitor_page_shape)),
+    READ("/v1/monitors/{plan_id}", monitor_get, NULL, .id = "get_monitor",
+         .about = "The health monitor of a plan: its decision, its recent checks and its settings.",
+         ANSWERS(&monitor_shape)),
+    CHANGE("POST", "/v1/monitors/{plan_id}/stop", &monitor_stop_command, .id = "stop_monitor",
+           .about = "Ends a watch. The stage stays open: a monitor has to pass before it is promoted.",
+           REASON_EXAMPLE),
+    CHANGE("POST", "/v1/monitors/{plan_id}/acknowledge", &monitor_acknowledge_command,
+           .id = "acknowledge_monitor", .about = "Lets a stage pass although its watch expired as degraded.",
+           REASON_EXAMPLE),
+    ACT("POST", "/v1/internal/samples", flow_act, .act = SERVICE_READINGS, .id = "forward_samples",
+        .about = "Between nodes: hosts' samples, for the leader's health monitors.",
+        .body = &monitor_readings_schema, ANSWERS(&monitor_heard_many_shape), .by_node = true,
+        EXAMPLE("{\"readings\": [{\"artifact\": \"checkout\", \"host\": \"edge-1\", \"process\": \"1\", "
+                "\"seq\": 7, \"errors\": 2, \"requests\": 900, \"probe_ok\": true}]}")),
+    {0},
+};

@@ -1,9 +1,14 @@
 /* Rollback: what there is, what it would do, doing it. */
+#include <jansson.h>
 #include <stddef.h>
 #include <string.h>
 
 #include "base/schema/schema.h"
+#include "fsm/answers.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/rollback/targets.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
@@ -26,9 +31,9 @@ static const struct field preview_fields[] = {
      .help = "PLAN, PLAN/STAGE or current; without it the answer is about the target as such"},
     {.name = "strategy", .type = FIELD_TEXT, .offset = AT(strategy), .max = NAME_BYTES_MAX},
 };
-const struct schema preview_schema = SCHEMA("preview", struct rollback_body, preview_fields);
+static const struct schema preview_schema = SCHEMA("preview", struct rollback_body, preview_fields);
 
-void rollback_list(struct request *request)
+static void rollback_list(struct request *request)
 {
     struct error error = {0};
     json_t *json = NULL;
@@ -56,7 +61,7 @@ static enum error_code resign_check(const char *resource, const char *strategy, 
     return ERROR_OK;
 }
 
-enum error_code rollback_preview_check(struct request *request, struct error *error)
+static enum error_code rollback_preview_check(struct request *request, struct error *error)
 {
     struct rollback_body *body = arena_new(&request->arena, sizeof(*body));
     enum error_code code =
@@ -74,8 +79,8 @@ enum error_code rollback_preview_check(struct request *request, struct error *er
     return code;
 }
 
-enum error_code rollback_preview(struct request *request, struct view *view, json_t **out,
-                                 struct error *error)
+static enum error_code rollback_preview(struct request *request, struct view *view, json_t **out,
+                                        struct error *error)
 {
     const struct rollback_body *body = request->parsed;
     if (!given(body->resource))
@@ -128,19 +133,44 @@ static bool choices_said(struct request *request)
     return true;
 }
 
-void rollback_execute(struct request *request)
+static void rollback_execute(struct request *request)
 {
     if (!choices_said(request))
         return;
     const char *target = json_string_value(json_object_get(request->json, "target"));
     if (target == NULL || strcmp(target, RESIGN) != 0) {
-        flow_change(request, "rollback.execute");
+        flow_change(request, &rollback_execute_command);
         return;
     }
     const char *resource = json_string_value(json_object_get(request->json, "resource"));
     if (!given(resource))
         json_object_set_new(request->json, "resource", json_string("current"));
     const void *body = body_take(request, request->route->body);
-    if (body != NULL && access_covers(request, "rollback.execute", body))
+    if (body != NULL && access_covers(request, &rollback_execute_command, body))
         resign(request);
 }
+
+const struct route rollback_routes[] = {
+    LOCAL("/v1/rollback/targets", rollback_list, .id = "list_rollback_targets",
+          .about = "What can be rolled back, how, and with which limitations.",
+          ANSWERS(&rollback_targets_shape)),
+    {.method = "POST",
+     .path = "/v1/rollback/preview",
+     .kind = ROUTE_READ,
+     .view = rollback_preview,
+     .prepare = rollback_preview_check,
+     .body = &preview_schema,
+     .id = "preview_rollback",
+     .about = "What a rollback would do now, and a token to execute it.",
+     ANSWERS(&rollback_preview_shape, &rollback_resign_shape, &rollback_target_shape,
+             &host_relay_preview_shape),
+     EXAMPLE("{\"target\": \"rollout_plan\", \"resource\": \"checkout-2.4.1\"}")},
+    ACT("POST", "/v1/rollback/execute", rollback_execute, .permission = PERMISSION_RECOVER_PLANS,
+        .foretold = true, .id = "execute_rollback",
+        .about = "Rolls back a plan, a stage, the leadership, or a host's dead letter.",
+        .body = &rollback_execute_schema,
+        ANSWERS(&rollback_done_shape, &ha_rollback_shape, &host_relay_ordered_shape),
+        EXAMPLE("{\"target\": \"rollout_plan\", \"resource\": \"checkout-2.4.1\", \"reason\": \"error rate "
+                "is up\"}")),
+    {0},
+};

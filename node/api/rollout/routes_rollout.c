@@ -1,8 +1,10 @@
-/* Rollout plans: what reading them takes, and what a creation gets beyond its body. */
+/* The routes of plans. */
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "fsm/answers.h"
 #include "fsm/attention/attention.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan_draft.h"
@@ -28,7 +30,7 @@ static void make_plan_id(struct request *request)
     json_object_set_new(request->json, "plan_id", json_sprintf("plan-%s", hex));
 }
 
-enum error_code rollout_create(struct request *request, struct error *error)
+static enum error_code rollout_create(struct request *request, struct error *error)
 {
     bool publish = false, dry_run = false;
     enum error_code code = query_bool(request, "publish", &publish, error);
@@ -39,7 +41,7 @@ enum error_code rollout_create(struct request *request, struct error *error)
     if (publish)
         json_object_set_new(request->json, "publish", json_true());
     if (dry_run) { /* everything that a change goes through, but for the log */
-        request->parsed = flow_command(request, "rollout.create", error);
+        request->parsed = flow_command(request, &rollout_create_command, error);
         return request->parsed != NULL ? ERROR_OK : error->code;
     }
     const json_t *plan_id = json_object_get(request->json, "plan_id");
@@ -48,7 +50,8 @@ enum error_code rollout_create(struct request *request, struct error *error)
     return ERROR_OK;
 }
 
-enum error_code rollout_trial(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_trial(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     struct plan_refusal refusal = {0};
     bytes_init(&refusal.body, 0);
@@ -64,12 +67,14 @@ enum error_code rollout_trial(struct request *request, struct view *view, json_t
     return code;
 }
 
-enum error_code rollout_list(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_list(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     return view_plans(view, request_query(request, "phase"), request->parsed, out, error);
 }
 
-enum error_code rollout_get(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_get(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     const uint64_t now_ms = service_wall_ms(request->service);
     bool with_nodes = true;
@@ -81,13 +86,15 @@ enum error_code rollout_get(struct request *request, struct view *view, json_t *
     return code;
 }
 
-enum error_code rollout_nodes(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_nodes(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     return view_plan_nodes(view, request_parameter(request, "plan_id"), request_query(request, "state"),
                            request->parsed, out, error);
 }
 
-enum error_code rollout_node(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_node(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     const char *plan_id = request_parameter(request, "plan_id");
     enum error_code code = view_plan_node(view, plan_id, request_parameter(request, "node_id"), out, error);
@@ -96,8 +103,8 @@ enum error_code rollout_node(struct request *request, struct view *view, json_t 
     return code;
 }
 
-enum error_code artifact_rollout(struct request *request, struct view *view, json_t **out,
-                                 struct error *error)
+static enum error_code artifact_rollout(struct request *request, struct view *view, json_t **out,
+                                        struct error *error)
 {
     const uint64_t now_ms = service_wall_ms(request->service);
     const enum error_code code =
@@ -107,13 +114,14 @@ enum error_code artifact_rollout(struct request *request, struct view *view, jso
     return code;
 }
 
-enum error_code artifact_undo(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code artifact_undo(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     return view_undo(view, request_parameter(request, "artifact"), request_query(request, "version"), out,
                      error);
 }
 
-enum error_code rollout_stuck_check(struct request *request, struct error *error)
+static enum error_code rollout_stuck_check(struct request *request, struct error *error)
 {
     uint64_t *threshold_ms = arena_new(&request->arena, sizeof(*threshold_ms));
     enum error_code code = query_u64(request, "threshold_seconds", threshold_ms, error);
@@ -122,7 +130,8 @@ enum error_code rollout_stuck_check(struct request *request, struct error *error
     return code;
 }
 
-enum error_code rollout_stuck(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_stuck(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     const uint64_t *threshold_ms = request->parsed;
     return view_stuck(view, *threshold_ms, service_wall_ms(request->service), out, error);
@@ -137,7 +146,8 @@ void rollout_missing(struct request *request, struct view *view, const char *pla
     request->missing = known ? within : "plan_not_found";
 }
 
-enum error_code rollout_gates(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code rollout_gates(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     const char *plan_id = request_parameter(request, "plan_id");
     enum error_code code = view_gates(view, plan_id, request_parameter(request, "stage_id"),
@@ -146,3 +156,69 @@ enum error_code rollout_gates(struct request *request, struct view *view, json_t
         rollout_missing(request, view, plan_id, "stage_not_found");
     return code;
 }
+
+#define PLAN_EXAMPLE                                                                                         \
+    EXAMPLE("{\"plan_id\": \"checkout-2.4.1\", \"artifact\": {\"name\": \"checkout\", \"version\": "         \
+            "\"2.4.1\", \"previous_version\": \"2.4.0\"}, \"stages\": [{\"stage_id\": \"canary\", "          \
+            "\"target\": {\"percent\": 5}, \"gates\": [{\"kind\": \"time_soak\", \"seconds\": 600}, "        \
+            "{\"kind\": \"manual\"}]}, {\"stage_id\": \"all\", \"target\": {\"percent\": 100}}], "           \
+            "\"reason\": \"release 2.4.1\"}")
+
+const struct route rollout_routes[] = {
+    LIST("/v1/rollouts", rollout_list, "limit cursor phase", AGENTS_TOO, .id = "list_rollouts",
+         .about = "Plans, ordered by id.", ANSWERS(&plan_page_shape)),
+    CHANGE("POST", "/v1/rollouts", &rollout_create_command, .query = "publish dry_run",
+           .prepare = rollout_create, .view = rollout_trial, .tried = &plan_trial_shape,
+           .id = "create_rollout", .about = "Creates a plan: a draft, unless it is published at once.",
+           .location = "/v1/rollouts/{plan_id}", PLAN_EXAMPLE),
+    READ("/v1/rollouts/stuck", rollout_stuck, NULL, .prepare = rollout_stuck_check,
+         .query = "threshold_seconds", AGENTS_TOO, .id = "list_stuck_rollouts",
+         .about = "Plans that have not moved for a while, longest stall first.", ANSWERS(&plan_stuck_shape)),
+    READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .query = "nodes", AGENTS_TOO,
+         .id = "get_rollout", .about = "One plan in full: its stages, gates and hosts.",
+         ANSWERS(&plan_answer_shape)),
+    CHANGE("DELETE", "/v1/rollouts/{plan_id}", &rollout_delete_command, .query = "reason",
+           .prepare = query_reason, .id = "delete_rollout",
+           .about = "Deletes a draft; any other plan stays on record.",
+           EXAMPLE("{\"reason\": \"a typing mistake\"}")),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/publish", &rollout_publish_command, .id = "publish_rollout",
+           .about = "Starts a draft, at once or at its start_at.",
+           EXAMPLE("{\"reason\": \"release 2.4.1\"}")),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/pause", &rollout_pause_command, .id = "pause_rollout",
+           .about = "Pauses a plan: no stage is promoted until it is resumed.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/resume", &rollout_resume_command, .id = "resume_rollout",
+           .about = "Resumes a paused plan.", EXAMPLE("{\"reason\": \"it was the load balancer\"}")),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/cancel", &rollout_cancel_command, .id = "cancel_rollout",
+           .about = "Ends a plan that no host has activated.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/halt", &rollout_halt_command, .id = "halt_rollout",
+           .about = "Stops the open stage for good; the plan stays and can be recovered.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/recover", &rollout_recover_command, .id = "recover_rollout",
+           .about = "Retries a plan's gates, rolls the plan back, or skips its failed stage.",
+           EXAMPLE("{\"strategy\": \"rollback\", \"reason\": \"error rate is up\"}")),
+    READ("/v1/rollouts/{plan_id}/stages/{stage_id}/gates", rollout_gates, NULL, AGENTS_TOO, .id = "get_gates",
+         .about = "A stage's gates, and what each waits for.", ANSWERS(&plan_gates_shape)),
+    CHANGE("POST", "/v1/rollouts/{plan_id}/stages/{stage_id}/gates/approve", &rollout_gate_approve_command,
+           .id = "approve_gates", .about = "Passes the open stage's manual gate.",
+           EXAMPLE("{\"reason\": \"canary looks good\"}")),
+    LIST("/v1/rollouts/{plan_id}/nodes", rollout_nodes, "limit cursor state", .not_found = "plan_not_found",
+         AGENTS_TOO, .id = "list_rollout_nodes",
+         .about = "The plan's hosts, ordered by id, or those in one state.", ANSWERS(&plan_node_page_shape)),
+    READ("/v1/rollouts/{plan_id}/nodes/{node_id}", rollout_node, NULL, AGENTS_TOO, .id = "get_rollout_node",
+         .about = "One host's progress in the plan.", ANSWERS(&plan_node_shape)),
+    READ("/v1/artifacts/{artifact}/rollout", artifact_rollout, "not_found", AGENTS_TOO,
+         .id = "get_artifact_rollout", .about = "The artifact's newest plan that has started, in full.",
+         ANSWERS(&plan_answer_shape)),
+    {.method = "GET",
+     .path = "/v1/artifacts/{artifact}/undo",
+     .kind = ROUTE_SCAN,
+     .view = artifact_undo,
+     .not_found = "not_found",
+     .query = "version",
+     .id = "get_artifact_undo",
+     .about = "What `autonomy rollout undo` would roll back, and to which versions; changes nothing.",
+     ANSWERS(&undo_shape)},
+    CHANGE("POST", "/v1/rollouts/{plan_id}/nodes/{node_id}", &rollout_node_command, .id = "report_node",
+           .about = "Reports a host's progress in the plan.",
+           EXAMPLE("{\"state\": \"activated\", \"version\": \"2.4.1\"}")),
+    {0},
+};

@@ -1,11 +1,13 @@
 /* The audit trail: pages of records, recent changes, the chain checked from its first record to its last (all in
  * the slow lanes), and what a prune would take. */
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/bytes.h"
 #include "base/schema/schema.h"
+#include "fsm/answers.h"
 #include "fsm/trail/audit_view.h"
 #include "fsm/trail/changes_view.h"
 #include "fsm/trail/record_text.h"
@@ -14,6 +16,7 @@
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 
 struct audit_page {
@@ -72,13 +75,13 @@ static enum error_code read_format(struct request *request, enum audit_format *f
     return code;
 }
 
-const char *audit_content(uint32_t position)
+static const char *audit_content(uint32_t position)
 {
     const uint32_t format = position + AUDIT_FORMAT_JSON + 1;
     return format < AUDIT_FORMAT_COUNT ? audit_format_media_type((enum audit_format)format) : NULL;
 }
 
-enum error_code audit_query_check(struct request *request, struct error *error)
+static enum error_code audit_query_check(struct request *request, struct error *error)
 {
     struct audit_page *page = arena_new(&request->arena, sizeof(*page));
     const char *cursor = request_query(request, "cursor");
@@ -159,7 +162,8 @@ static bool answer_pruned(struct request *request, struct view *view, const stru
     return true;
 }
 
-enum error_code audit_query(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code audit_query(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
 {
     if (answer_pruned(request, view, request->parsed))
         return ERROR_OK;
@@ -184,14 +188,15 @@ enum error_code audit_query(struct request *request, struct view *view, json_t *
 
 /* --- recent changes --- */
 
-enum error_code audit_changes_check(struct request *request, struct error *error)
+static enum error_code audit_changes_check(struct request *request, struct error *error)
 {
     uint64_t *limit = arena_new(&request->arena, sizeof *limit);
     request->parsed = limit;
     return query_u64(request, "limit", limit, error);
 }
 
-enum error_code audit_changes(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code audit_changes(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
 {
     const uint64_t *limit = request->parsed;
     return view_changes(view, (uint32_t)*limit, out, error);
@@ -222,7 +227,7 @@ static enum error_code read_verify_cursor(struct request *request, struct audit_
     return ERROR_OK;
 }
 
-enum error_code audit_verify_check(struct request *request, struct error *error)
+static enum error_code audit_verify_check(struct request *request, struct error *error)
 {
     struct verify_part *part = arena_new(&request->arena, sizeof(*part));
     enum error_code code = query_u64(request, "limit", &part->limit, error);
@@ -311,7 +316,7 @@ static json_t *anchor_json(const struct audit_anchor *anchor)
     ROW(TEXT, "next_cursor", status_text(cursor), .help = "there is more to check", OR_NULL)                 \
     ROW(TEXT, "detail", status_text(detail), .help = "what is wrong", OR_NULL)
 static const struct field verdict_fields[] = {VERDICT(DESCRIBED)};
-const struct schema audit_verdict_shape = SHAPE("audit verdict", verdict_fields);
+static const struct schema audit_verdict_shape = SHAPE("audit verdict", verdict_fields);
 
 /* What the walk found; unless it was a part, it must have come to `last_seq`, the last record that the state
  * knows of. */
@@ -331,7 +336,8 @@ static json_t *verdict(const struct chain_walk *walk, uint64_t last_seq)
     return json;
 }
 
-enum error_code audit_verify(struct request *request, struct view *view, json_t **out, struct error *error)
+static enum error_code audit_verify(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
 {
     struct chain_walk walk = {.request = request, .part = request->parsed};
     const uint64_t first_seq = view_audit_anchor(view, &walk.anchor);
@@ -353,7 +359,7 @@ enum error_code audit_verify(struct request *request, struct view *view, json_t 
 
 /* --- prune --- */
 
-enum error_code audit_prune_check(struct request *request, struct error *error)
+static enum error_code audit_prune_check(struct request *request, struct error *error)
 {
     struct audit_prune *prune = arena_new(&request->arena, sizeof(*prune));
     enum error_code code = query_u64(request, "before_seq", &prune->before_seq, error);
@@ -365,8 +371,57 @@ enum error_code audit_prune_check(struct request *request, struct error *error)
     return code;
 }
 
-enum error_code audit_prune_preview(struct request *request, struct view *view, json_t **out,
-                                    struct error *error)
+static enum error_code audit_prune_preview(struct request *request, struct view *view, json_t **out,
+                                           struct error *error)
 {
     return view_audit_prune(view, request->parsed, out, error);
 }
+
+const struct route audit_routes[] = {
+    {.method = "GET",
+     .path = "/v1/audit",
+     .kind = ROUTE_SCAN,
+     .view = audit_query,
+     .prepare = audit_query_check,
+     .query = "category event_type actor outcome source resource start_time end_time limit cursor order "
+              "format text",
+     .id = "list_audit_records",
+     .permission = PERMISSION_READ_AUDIT,
+     .about = "Audit records that match all the given filters.",
+     ANSWERS(&audit_page_shape),
+     .contents = audit_content},
+    {.method = "GET",
+     .path = "/v1/changes",
+     .kind = ROUTE_SCAN,
+     .view = audit_changes,
+     .prepare = audit_changes_check,
+     .query = "limit",
+     .id = "list_changes",
+     .permission = PERMISSION_READ_AUDIT,
+     .about = "What people and monitors have decided lately, newest first.",
+     ANSWERS(&changes_shape)},
+    {.method = "GET",
+     .path = "/v1/audit/verify",
+     .kind = ROUTE_WALK,
+     .view = audit_verify,
+     .prepare = audit_verify_check,
+     .query = "limit cursor",
+     .id = "verify_audit",
+     .permission = PERMISSION_READ_AUDIT,
+     .about = "Checks the chain from its first record to its last, or the next part of it.",
+     ANSWERS(&audit_verdict_shape)},
+    {.method = "GET",
+     .path = "/v1/audit/prune",
+     .kind = ROUTE_READ,
+     .view = audit_prune_preview,
+     .prepare = audit_prune_check,
+     .query = "before_seq before keep_days",
+     .id = "preview_audit_prune",
+     .permission = PERMISSION_READ_AUDIT,
+     .about = "What a prune would delete now.",
+     ANSWERS(&audit_prune_shape)},
+    CHANGE("POST", "/v1/audit/prune", &audit_prune_command, .id = "prune_audit",
+           .about = "Deletes the oldest records on every node, for good; an anchor stays.",
+           EXAMPLE("{\"keep_days\": 400, \"reason\": \"retention policy\"}")),
+    {0},
+};

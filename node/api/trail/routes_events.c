@@ -1,11 +1,18 @@
 /* GET /v1/events: what a stream's request asks for; the stream itself is stream.c's. */
 #include <inttypes.h>
+#include <jansson.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "base/crypto/authority.h"
+#include "fsm/trail/record_text.h"
+#include "node/api/answers.h"
 #include "node/api/routes.h"
+#include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/problem.h"
+#include "node/http/router.h"
 #include "node/http/status.h"
 #include "node/http/stream.h"
 
@@ -101,7 +108,7 @@ static void open_events(struct request *request, struct events_question *questio
     }
 }
 
-void events_stream(struct request *request)
+static void events_stream(struct request *request)
 {
     struct error error = {0};
     struct events_question *question = arena_new(&request->arena, sizeof *question);
@@ -117,3 +124,33 @@ void events_stream(struct request *request)
         question->after = UINT64_MAX; /* it has no records to resume */
     open_events(request, question);
 }
+
+#define TICKET_S 60u /* from the page that asks for it to the stream that uses it */
+
+/* A browser can't send a header with an event stream, and URLs end up in logs. So it gets one that is good for a
+ * minute, and for this only. */
+static void events_ticket(struct request *request)
+{
+    struct error error = {0};
+    char ticket[AUTHORITY_PERMIT_BYTES], until[TIME_TEXT_BYTES];
+    if (proof_check(request, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    time_format((service_wall_ms(request->service) / 1000 + TICKET_S) * 1000, until);
+    access_ticket(request, TICKET_S, ticket);
+    answer_json(request, 200, json_pack("{s:s, s:s}", "expires_at", until, "ticket", ticket));
+}
+
+const struct route events_routes[] = {
+    ACT("POST", "/v1/events/ticket", events_ticket, .permission = PERMISSION_READ_AUDIT,
+        .id = "get_events_ticket",
+        .about = "A ticket for GET /v1/events, valid for a minute: for browsers, which can't send a header "
+                 "with that request.",
+        ANSWERS(&ticket_shape)),
+    LOCAL("/v1/events", events_stream, .query = "category event_type last_event_id status ticket",
+          .permission = PERMISSION_READ_AUDIT, .id = "follow_events",
+          .about = "Every audit record as this node applies it, as an endless stream of server-sent events.",
+          .content = EVENTS_CONTENT_TYPE, ANSWERS(&record_shape, &stream_status_shape)),
+    {0},
+};

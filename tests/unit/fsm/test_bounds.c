@@ -231,7 +231,7 @@ static bool append(struct filler *self, struct fixture_log *log)
                                      &error) == ERROR_OK;
     if (fits)
         fixture_append(log, ENTRY_COMMAND, command.data, command.length);
-    self->random.made[type->type] += fits;
+    self->random.made[type->number] += fits;
     bytes_done(&command);
     return fits;
 }

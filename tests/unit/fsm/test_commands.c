@@ -20,13 +20,11 @@ static void types_are_found_by_number_and_name(void **state)
     (void)state;
     uint32_t count = 0;
     for (const struct command_type *type = NULL; (type = command_at(count)) != NULL; count++) {
-        assert_ptr_equal(command_by_type(type->type), type);
+        assert_ptr_equal(command_by_type(type->number), type);
         assert_ptr_equal(command_by_name(type->name), type);
         assert_non_null(type->schema);
         assert_non_null(type->permission);
-        assert_non_null(type->safety_class);
-        assert_ptr_equal(&command_entry_by_type(type->type)->type, type);
-        assert_non_null(command_entry_by_type(type->type)->handler);
+        assert_non_null(type->handler);
     }
     assert_true(count >= 24);
     assert_null(command_by_name("rollout.levitate"));

@@ -19,13 +19,11 @@ enum error_code __wrap_kv_overlay_write(struct kv_overlay *overlay, struct kv_wr
 
 /* A handler of the tests' own stands in for member.sync where a test says so. */
 static command_handler *handler;
-command_handler __real_member_sync_apply, __wrap_member_sync_apply;
-void __wrap_member_sync_apply(struct apply *apply, const void *body)
+command_handler *__real_command_handler_at(const struct command_type *type, uint32_t level);
+command_handler *__wrap_command_handler_at(const struct command_type *type, uint32_t level);
+command_handler *__wrap_command_handler_at(const struct command_type *type, uint32_t level)
 {
-    if (handler)
-        handler(apply, body);
-    else
-        __real_member_sync_apply(apply, body);
+    return handler && type == &member_sync_command ? handler : __real_command_handler_at(type, level);
 }
 
 static struct result run_handler(struct fixture *fixture, command_handler *wanted, const char *request_id)

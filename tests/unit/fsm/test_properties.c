@@ -172,7 +172,7 @@ static void grouping_and_restarts_change_nothing(void **state)
         fixture_log_free(log);
     }
     for (uint32_t i = 0; command_at(i) != NULL; i++) /* every type took part, and all three fates */
-        if (random.made[command_at(i)->type] == 0)
+        if (random.made[command_at(i)->number] == 0)
             fail_msg("no log had a %s", command_at(i)->name);
     print_message("%u stalls, %u restarts, %u accepted, %u refused, %u repeated\n", stalls, restarts,
                   accepted, refused, repeated);

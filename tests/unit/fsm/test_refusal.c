@@ -37,9 +37,12 @@ static void write_much(struct apply *apply, const void *body)
     value_map(apply_answer(apply), 0);
 }
 
-static const struct command_entry commands[] = {
-    {{.type = 200, .name = "test.write", .schema = &writes_schema, .permission = "", .safety_class = ""},
-     write_much},
+static const struct command_type commands[] = {
+    {.number = 200,
+     .name = "test.write",
+     .schema = &writes_schema,
+     .handler = write_much,
+     .permission = PERMISSION_NONE},
 };
 const struct fsm_build fsm_build = {.level = 3, .schema = 2, .commands = commands, .command_count = 1};
 

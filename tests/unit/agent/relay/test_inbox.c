@@ -149,7 +149,7 @@ static void inbox_goes_on_after_a_disk_that_has_failed_once(void **state)
 
 static enum receipt_outcome deliver_version(struct hub *self, unsigned version)
 {
-    uint8_t digest[DIGEST_BYTES], id[SEGMENT_ID_BYTES];
+    uint8_t digest[DIGEST_BYTES], id[SEGMENT_ID_BYTES] = {0};
     const char content = (char)version;
     const struct frame frame = {span_of(id, sizeof id), "evidence", span_text("report"), 1, 0, 0};
     struct receipt receipt = {0}, *const receipts[] = {&receipt};

@@ -56,8 +56,8 @@ static void each_command_of_such_roles_says_what_it_touches(void **state)
     const struct command_type *type;
     (void)state;
     for (uint32_t at = 0; (type = command_at(at)) != NULL; at++)
-        if (touch_is_known(type->name) != roles_have_for_parts(ROLES_OF_PARTS, type->permission))
-            fail_msg("%s and the table in fsm/access/touch.c disagree", type->name);
+        if ((type->touches != TOUCHES_UNSTATED) != roles_have_for_parts(ROLES_OF_PARTS, type->permission))
+            fail_msg("%s needs `touches` in its row exactly if a limited role can send it", type->name);
 }
 
 #define PLAN(id, more)                                                                                       \

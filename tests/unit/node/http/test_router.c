@@ -181,7 +181,7 @@ static void every_row_can_be_served(void **state)
         assert_int_equal(find(found, route->method, path), ERROR_OK);
         assert_ptr_equal(found->route, route);
         if (route->kind == ROUTE_CHANGE) {
-            const struct command_type *type = command_by_name(route->command);
+            const struct command_type *type = route->command;
             assert_non_null(type);
             check_parameters(route, type);
             commands++;

@@ -1,0 +1,25 @@
+# cmake -DOUTPUT=command_list.h -DFOLDER=fsm -P command_list.cmake: a header that declares every command's row in FOLDER, and lists the rows
+# by number. fsm/command_type.h describes a row.
+cmake_minimum_required(VERSION 3.25)
+file(GLOB_RECURSE sources ${FOLDER}/*.c)
+foreach(source ${sources})
+  file(READ ${source} text)
+  string(REGEX MATCHALL "\nconst struct command_type [a-z0-9_]+ =[^,;]*" rows "${text}")
+  foreach(row ${rows})
+    if(NOT row MATCHES "([a-z0-9_]+) = {[ \n]*\\.number = ([0-9]+)$")
+      message(FATAL_ERROR "${source}: a command's row must begin with .number:${row}")
+    elseif(DEFINED name_${CMAKE_MATCH_2})
+      message(FATAL_ERROR "${CMAKE_MATCH_1} and ${name_${CMAKE_MATCH_2}} have the same number; ${OUTPUT} lists those in use")
+    endif()
+    set(name_${CMAKE_MATCH_2} ${CMAKE_MATCH_1})
+    list(APPEND numbers ${CMAKE_MATCH_2})
+  endforeach()
+endforeach()
+
+list(SORT numbers COMPARE NATURAL)
+foreach(number ${numbers})
+  string(APPEND declarations "extern const struct command_type ${name_${number}}; /* ${number} */\n")
+  string(APPEND addresses " &${name_${number}},")
+endforeach()
+file(CONFIGURE OUTPUT ${OUTPUT} # an unchanged header keeps its time, so nothing is compiled again
+  CONTENT "/* Written by cmake/command_list.cmake. */\n#pragma once\n\n${declarations}\n#define COMMAND_LIST${addresses}\n")

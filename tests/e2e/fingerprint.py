@@ -25,7 +25,8 @@ def read_mcp_tools():
     hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "fingerprint", "version": "1"}}
     messages = [{"id": 1, "method": "initialize", "params": hello}, {"id": 2, "method": "tools/list"}]
     answers = output_of("autonomy", "mcp", stdin="".join(json.dumps({"jsonrpc": "2.0", **message}) + "\n" for message in messages))
-    return json.dumps(json.loads(answers.splitlines()[-1])["result"]["tools"], indent=1)
+    tools = json.loads(answers.splitlines()[-1])["result"]["tools"]
+    return json.dumps(sorted(tools, key=lambda tool: tool["name"]), indent=1)
 
 
 def ask_new_node(path):

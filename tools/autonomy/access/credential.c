@@ -12,12 +12,16 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 #include "base/person.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/commands.h"
 
 #define ENDS_SOON_MS (14ull * 86400 * 1000)
+
+static const struct command rbac_token_list_row;
 
 static uint64_t valid_s(const struct cli *cli)
 {
@@ -77,7 +81,7 @@ static enum cli_exit issue_certificate(struct cli *cli, const char *who, const c
     return exit;
 }
 
-enum cli_exit run_credential_issue(struct cli *cli)
+static enum cli_exit run_credential_issue(struct cli *cli)
 {
     const char *who = cli->positional[0], *path = cli_value(cli, "certificate");
     char token[ACCESS_TOKEN_BYTES];
@@ -97,6 +101,33 @@ enum cli_exit run_credential_issue(struct cli *cli)
     explicit_bzero(token, sizeof token);
     return CLI_DONE;
 }
+
+static const struct flag with_credential[] = {
+    FOR_ROW("90d", "how long it is valid"),
+    {.name = "certificate",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "make a certificate instead of a token, with its key, in this file"},
+    REASON_ROW(true),
+    {0}};
+
+/* What makes something new each time: under the same id it would be another request. */
+static const struct flag with_server_once[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("10s"), {0}};
+
+static const struct command rbac_token_issue_row = {
+    .path = "rbac token issue",
+    .summary = "Give someone a token or a certificate",
+    .run = run_credential_issue,
+    .sets = {with_credential, with_server_once, with_output_text},
+    .positional = "WHO",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail =
+        "The token is shown once; the cluster keeps only its digest. Anyone who holds it can act as WHO.",
+    .example = "autonomy rbac token issue ci@example.com --for 30d --reason \"deploys from CI\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it prints a token"},
+};
 
 enum cli_exit credential_revoke(struct cli *cli, const char *id, const char *reason, json_t **answer)
 {
@@ -152,7 +183,7 @@ static enum cli_exit revoke_older(struct cli *cli, const char *who, const char *
         cli, exit, json_pack("{s:I, s:I}", "revoked", (json_int_t)count, "kept_of_hosts", (json_int_t)hosts));
 }
 
-enum cli_exit run_credential_revoke(struct cli *cli)
+static enum cli_exit run_credential_revoke(struct cli *cli)
 {
     json_t *answer = NULL;
     if (cli_value(cli, "issued-before"))
@@ -163,6 +194,28 @@ enum cli_exit run_credential_revoke(struct cli *cli)
     const enum cli_exit exit = credential_revoke(cli, cli->positional[0], cli_value(cli, "reason"), &answer);
     return answer_print(cli, exit, answer);
 }
+
+static const struct flag with_credential_revoke[] = {{.name = "issued-before",
+                                                      .type = FLAG_TIME,
+                                                      .value = "TIME",
+                                                      .help = "only those that were issued before this time"},
+                                                     REASON_ROW(true),
+                                                     {0}};
+
+static const struct command rbac_token_revoke_row = {
+    .path = "rbac token revoke",
+    .summary = "Revoke one by its id, or all that someone has",
+    .run = run_credential_revoke,
+    .sets = {with_credential_revoke, with_server_write, with_output_text},
+    .positional = "ID|WHO",
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Takes effect on each node as soon as the node has applied it, even for open connections. "
+              "Anyone may revoke their own. With --issued-before and no name, all older ones are revoked, "
+              "except those of hosts and the token you are using.",
+    .example = "autonomy rbac token revoke bob@example.com --reason \"lost laptop\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rbac_token_list_row},
+};
 
 void credential_warn(const struct cli *cli)
 {
@@ -196,7 +249,7 @@ static void mark_ends(struct cli *cli, json_t *rows)
     }
 }
 
-enum cli_exit run_credential_list(struct cli *cli)
+static enum cli_exit run_credential_list(struct cli *cli)
 {
     static const char *const names[] = {"ID",        "WHOSE",  "KIND", "GOOD UNTIL",
                                         "ISSUED BY", "REASON", "END",  NULL};
@@ -213,3 +266,15 @@ enum cli_exit run_credential_list(struct cli *cli)
     json_decref(rows);
     return exit;
 }
+
+static const struct command rbac_token_list_row = {
+    .path = "rbac token list",
+    .summary = "Tokens and certificates, with owners",
+    .run = run_credential_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy rbac token list",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const credential_rows[] = {&rbac_token_issue_row, &rbac_token_list_row,
+                                                 &rbac_token_revoke_row, NULL};

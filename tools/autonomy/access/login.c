@@ -15,33 +15,20 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 #include "base/net/http_call.h"
-#include "tools/autonomy/access/access_commands.h"
 #include "tools/autonomy/access/credential.h"
 #include "tools/autonomy/access/login_sso.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/config.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/progress.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/commands.h"
 
 #define TOKEN_BYTES_MAX 512u
 #define CLOCKS_APART_S  3600 /* less is no reason: a certificate holds from a day before it was made */
 #define CONNECT_MS      10000u
-
-const struct flag with_sign_on[] = {
-    {.name = "sso", .type = FLAG_SWITCH, .help = "sign in at the cluster's issuer, in your browser"},
-    {.name = "device",
-     .type = FLAG_SWITCH,
-     .help =
-         "like --sso, with a code for a browser on any device; the default over SSH or without a display"},
-    {.name = "issuer", .type = FLAG_WORD, .value = "NAME", .help = "for --sso, if the cluster has several"},
-    {.name = "callback-port",
-     .type = FLAG_NUMBER,
-     .value = "PORT",
-     .help = "for --sso: where on 127.0.0.1 the browser returns, if the issuer insists on one port"},
-    {.name = "jwt-file", .type = FLAG_PATH, .value = "FILE", .help = "a job's JWT; else AUTONOMY_JWT"},
-    {0}};
 
 /* --- the cluster's authority --- */
 
@@ -381,7 +368,7 @@ static enum cli_exit begin_session(struct cli *cli, const char *url, const struc
 
 /* --- the commands --- */
 
-enum cli_exit run_login(struct cli *cli)
+static enum cli_exit run_login(struct cli *cli)
 {
     struct look look = {0};
     char token[TOKEN_BYTES_MAX] = "";
@@ -415,7 +402,51 @@ enum cli_exit run_login(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_logout(struct cli *cli)
+static const struct flag with_sign_on[] = {
+    {.name = "sso", .type = FLAG_SWITCH, .help = "sign in at the cluster's issuer, in your browser"},
+    {.name = "device",
+     .type = FLAG_SWITCH,
+     .help =
+         "like --sso, with a code for a browser on any device; the default over SSH or without a display"},
+    {.name = "issuer", .type = FLAG_WORD, .value = "NAME", .help = "for --sso, if the cluster has several"},
+    {.name = "callback-port",
+     .type = FLAG_NUMBER,
+     .value = "PORT",
+     .help = "for --sso: where on 127.0.0.1 the browser returns, if the issuer insists on one port"},
+    {.name = "jwt-file", .type = FLAG_PATH, .value = "FILE", .help = "a job's JWT; else AUTONOMY_JWT"},
+    {0}};
+
+static const struct flag with_login[] = {
+    {.name = "pin",
+     .type = FLAG_WORD,
+     .value = "PIN",
+     .help = "the pin of the cluster's authority, as autonomyd prints it; prompted for when absent"},
+    {.name = "token-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "a file with the token; when absent, AUTONOMY_TOKEN, then a prompt or a pipe"},
+    FOR_ROW("90d", "with an admin's token: how long your own token is valid"),
+    OPERATOR_ROW,
+    TIMEOUT_ROW("10s"),
+    {0}};
+
+static const struct command login_row = {
+    .path = "login",
+    .summary = "Log in to a cluster",
+    .run = run_login,
+    .sets = {with_sign_on, with_login},
+    .positional = "URL",
+    .positional_max = 1,
+    .detail = "Saves the token and the cluster's authority for all later commands. The output of autonomyd "
+              "admin-token has everything you need; with --operator you then get your own token, and the "
+              "first person to do so becomes admin. With --sso you sign in with your company's issuer, and "
+              "with --jwt-file or AUTONOMY_JWT a job presents its JWT; both get a session that ends within "
+              "hours.",
+    .example = "autonomy login https://n1.example.net:7101",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is about the person who uses this program"},
+};
+
+static enum cli_exit run_logout(struct cli *cli)
 {
     struct error error = {0};
     json_t *answer = NULL;
@@ -441,3 +472,14 @@ enum cli_exit run_logout(struct cli *cli)
           cli->out);
     return exit;
 }
+
+static const struct command logout_row = {
+    .path = "logout",
+    .summary = "Revoke and forget your token or session",
+    .run = run_logout,
+    .sets = {with_server_write},
+    .example = "autonomy logout",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is about the person who uses this program"},
+};
+
+const struct command *const login_rows[] = {&login_row, &logout_row, NULL};

@@ -2,18 +2,21 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "tools/autonomy/access/access_commands.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 
-const struct flag with_limits[] = {{.name = "only",
-                                    .type = FLAG_WORD,
-                                    .repeat = true,
-                                    .value = "LIMIT",
-                                    .help = "for operator, approver and client: rollout:ARTIFACT, "
-                                            "rollout:ARTIFACT@KEY=VALUE or flag:NAME; a name "
-                                            "may end with *"},
-                                   {0}};
+static const struct command rbac_list_row;
+
+static const struct flag with_limits[] = {{.name = "only",
+                                           .type = FLAG_WORD,
+                                           .repeat = true,
+                                           .value = "LIMIT",
+                                           .help = "for operator, approver and client: rollout:ARTIFACT, "
+                                                   "rollout:ARTIFACT@KEY=VALUE or flag:NAME; a name "
+                                                   "may end with *"},
+                                          {0}};
 
 static enum cli_exit change(struct cli *cli, const char *method)
 {
@@ -32,15 +35,56 @@ static enum cli_exit change(struct cli *cli, const char *method)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_rbac_assign(struct cli *cli)
+static enum cli_exit run_rbac_assign(struct cli *cli)
 {
     return change(cli, "PUT");
 }
 
-enum cli_exit run_rbac_unassign(struct cli *cli)
+static const struct flag with_role[] = {
+    {.name = "role",
+     .type = FLAG_CHOICE,
+     .required = true,
+     .value = "ROLE",
+     .choices = "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked",
+     .help = "the role; docs/security.md says what each permits"},
+    REASON_ROW(true),
+    {0}};
+
+static const struct command rbac_assign_row = {
+    .path = "rbac assign",
+    .summary = "Give someone a role",
+    .run = run_rbac_assign,
+    .sets = {with_role, with_limits, with_server_write, with_output_text},
+    .positional = "WHO",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "The very first role must be admin. From then on, a name without a role may do nothing. "
+              "Needs a cluster with security on. WHO may be a group or a job of an issuer, such as "
+              "okta:sre, and may then end with *. Assigning a role again replaces its limits.",
+    .example = "autonomy rbac assign bob@example.com --role operator --reason \"on call from Monday\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rbac_list_row},
+};
+
+static enum cli_exit run_rbac_unassign(struct cli *cli)
 {
     return change(cli, "DELETE");
 }
+
+static const struct command rbac_unassign_row = {
+    .path = "rbac unassign",
+    .summary = "Remove a role",
+    .run = run_rbac_unassign,
+    .sets = {with_role, with_server_write, with_output_text},
+    .positional = "WHO",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Takes effect on each node as soon as the node has applied it. The last admin can't be "
+              "removed.",
+    .example = "autonomy rbac unassign bob@example.com --role operator --reason \"moved to another team\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rbac_list_row},
+};
 
 /** "operator of rollout:checkout", beside the roles without limits. */
 static json_t *with_limited_roles(json_t *holders)
@@ -55,7 +99,7 @@ static json_t *with_limited_roles(json_t *holders)
     return holders;
 }
 
-enum cli_exit run_rbac_list(struct cli *cli)
+static enum cli_exit run_rbac_list(struct cli *cli)
 {
     static const char *const names[] = {"WHO", "ROLES", "SINCE", "GIVEN BY", "REASON", NULL};
     static const char *const members[] = {"principal", "roles", "changed_at", "changed_by", "reason", NULL};
@@ -70,14 +114,32 @@ enum cli_exit run_rbac_list(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_rbac_whoami(struct cli *cli)
+static const struct command rbac_list_row = {
+    .path = "rbac list",
+    .summary = "Who has which roles",
+    .run = run_rbac_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy rbac list",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_rbac_whoami(struct cli *cli)
 {
     json_t *answer = NULL;
     enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, "/v1/whoami"), NULL, &answer);
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_rbac_check(struct cli *cli)
+static const struct command rbac_whoami_row = {
+    .path = "rbac whoami",
+    .summary = "Who you are to the cluster, and what you may do",
+    .run = run_rbac_whoami,
+    .sets = {with_server_read, with_output_text},
+    .example = "autonomy rbac whoami",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_rbac_check(struct cli *cli)
 {
     const char *wanted = cli->positional[0];
     json_t *answer = NULL, *permission;
@@ -97,7 +159,19 @@ enum cli_exit run_rbac_check(struct cli *cli)
     return CLI_DONE;
 }
 
-enum cli_exit run_rbac_break_glass(struct cli *cli)
+static const struct command rbac_check_row = {
+    .path = "rbac check",
+    .summary = "May I do this? Exit code 4 if not",
+    .run = run_rbac_check,
+    .sets = {with_server_read, with_output_text},
+    .positional = "PERMISSION",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy rbac check rollout:recover",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_rbac_break_glass(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_pack("{s:s, s:I}", "reason", cli_value(cli, "reason"), "valid_s",
                                              (json_int_t)(cli_duration_ms(cli, "for") / 1000));
@@ -106,7 +180,22 @@ enum cli_exit run_rbac_break_glass(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_rbac_acknowledge(struct cli *cli)
+static const struct flag with_break_glass[] = {FOR_ROW("30m", "how long it lasts"), REASON_ROW(true), {0}};
+
+static const struct command rbac_break_glass_row = {
+    .path = "rbac break-glass",
+    .summary = "Take the operator role temporarily, in an emergency",
+    .run = run_rbac_break_glass,
+    .sets = {with_break_glass, with_server_write, with_output_text},
+    .needs_operator = true,
+    .detail = "For responders, or for any person until an admin has named a responder. The reason must be at "
+              "least 20 characters long. Everything you do meanwhile is marked in the trail, and autonomy ha "
+              "status shows the break-glass until someone else has acknowledged it.",
+    .example = "autonomy rbac break-glass --reason \"checkout is down, nobody on call answers\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person takes a role in an emergency, and answers for it"},
+};
+
+static enum cli_exit run_rbac_acknowledge(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_object();
     if (cli_value(cli, "reason"))
@@ -117,7 +206,21 @@ enum cli_exit run_rbac_acknowledge(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_rbac_renew_authority(struct cli *cli)
+static const struct command rbac_acknowledge_row = {
+    .path = "rbac acknowledge",
+    .summary = "Confirm that you reviewed someone's break-glass",
+    .run = run_rbac_acknowledge,
+    .sets = {with_reason, with_server_write, with_output_text},
+    .positional = "WHO",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Ends it if it is still active.",
+    .example = "autonomy rbac acknowledge bob@example.com --reason \"it was right\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person says that they have looked at it"},
+};
+
+static enum cli_exit run_rbac_renew_authority(struct cli *cli)
 {
     json_t *answer = NULL;
     enum cli_exit exit =
@@ -138,3 +241,21 @@ enum cli_exit run_rbac_renew_authority(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct command rbac_renew_authority_row = {
+    .path = "rbac renew-authority",
+    .summary = "Replace the cluster's certificate authority",
+    .run = run_rbac_renew_authority,
+    .sets = {with_reason_must, with_server_write_long, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail = "Use this if someone may have a copy of authority.key. The cluster keeps serving, tokens and "
+              "certificates stay valid, and clients that trust the old authority also trust the new one. "
+              "Invitations and tokens from autonomyd admin-token stop working.",
+    .example = "autonomy rbac renew-authority --reason \"the disk of n3 was stolen\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person then puts a copy of a secret key in a safe place"},
+};
+
+const struct command *const rbac_rows[] = {
+    &rbac_assign_row,      &rbac_unassign_row,        &rbac_list_row,
+    &rbac_whoami_row,      &rbac_check_row,           &rbac_break_glass_row,
+    &rbac_acknowledge_row, &rbac_renew_authority_row, NULL};

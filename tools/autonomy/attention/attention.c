@@ -6,9 +6,11 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define GREET_WAIT_MS 1000u /* whoever types only the program's name may want nothing but its help */
 #define GREET_LINES   8u
@@ -137,7 +139,7 @@ static void print_group(struct cli *cli, const json_t *answer, size_t group)
         fprintf(cli->out, "  ... and %" PRIu64 " more\n", count_of(answer, group) - printed);
 }
 
-enum cli_exit run_attention(struct cli *cli)
+static enum cli_exit run_attention(struct cli *cli)
 {
     json_t *answer = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", ATTENTION_PATH, NULL, &answer);
@@ -151,6 +153,19 @@ enum cli_exit run_attention(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct command attention_row = {
+    .path = "attention",
+    .summary = "What needs someone, the worst first",
+    .run = run_attention,
+    .sets = {with_server_look, with_watched, with_output_text},
+    .detail = "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
+              "decision, and kill switches that are on. It works without a quorum. \"No known problems\" "
+              "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever "
+              "the verdict is; scripts read counts.harm and hosts.known of --output json.",
+    .example = "autonomy attention",
+    .mcp = {.kind = MCP_READS},
+};
 
 /* --- `autonomy` alone --- */
 
@@ -178,9 +193,7 @@ static bool greet_with(struct cli *cli, struct cluster_client *client)
 bool attention_greet(struct cli *cli)
 {
     FILE *out = cli->out;
-    for (uint32_t i = 0; i < command_count; i++) /* its flags say where the cluster is */
-        if (command_table[i].run == run_attention)
-            cli->command = &command_table[i];
+    cli->command = &attention_row; /* its flags say where the cluster is */
     struct cluster_client *client = cli_client(cli);
     cli->out = cli->err; /* with the help */
     cli->colour = screen_able(cli->err) && cli_from_environment("NO_COLOR") == NULL;
@@ -189,3 +202,5 @@ bool attention_greet(struct cli *cli)
     cli->command = NULL;
     return greeted;
 }
+
+const struct command *const attention_rows[] = {&attention_row, NULL};

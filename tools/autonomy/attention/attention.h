@@ -7,7 +7,6 @@
 /* What the node has, so that it is answered without a quorum too; the answer says so then. */
 #define ATTENTION_PATH "/v1/attention?consistency=stale"
 
-enum cli_exit run_attention(struct cli *cli);
 /** Asks briefly and writes to stderr, if a cluster is configured. Nothing fails. @return has it written? */
 bool attention_greet(struct cli *cli);
 /** The verdict with what it rests on, and a line for each row, in at most `lines_max` lines; the first is always there.

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
+#include "tools/autonomy/commands.h"
 
 #define INTERVAL_MIN_MS 100u
 #define INTERVAL_MAX_MS 3600000u
@@ -117,7 +119,7 @@ static enum cli_exit begin(struct show *self)
     return CLI_DONE;
 }
 
-enum cli_exit run_top(struct cli *cli)
+static enum cli_exit run_top(struct cli *cli)
 {
     struct show *self = arena_new(&cli->arena, sizeof *self);
     self->top.cli = cli;
@@ -144,3 +146,30 @@ enum cli_exit run_top(struct cli *cli)
         return (enum cli_exit)(128 + self->screen.ended_by);
     return exit;
 }
+
+static const struct flag with_top[] = {
+    {.name = "interval",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .fallback = "1s",
+     .help = "time between two refreshes"},
+    {.name = "count",
+     .type = FLAG_NUMBER,
+     .value = "N",
+     .help = "stop after N refreshes (0 = never); when absent, 0 on a terminal and 1 elsewhere"},
+    {0}};
+
+static const struct command top_row = {
+    .path = "top",
+    .summary = "The cluster on one screen, kept current",
+    .run = run_top,
+    .sets = {with_top, with_server_look, with_output_text},
+    .detail = "Shows members, plans, kill switches and events, and refreshes until you press q or Ctrl-C. "
+              "It asks every member directly, so a dead or unreachable one doesn't hide the others. In a "
+              "pipe, it prints once; with --output json, one object per line. LAG counts log entries, "
+              "READS/S and CHANGES/S are requests to that node, and WRITES are committed changes.",
+    .example = "autonomy top --interval 2s",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is a screen for people"},
+};
+
+const struct command *const top_rows[] = {&top_row, NULL};

@@ -7,11 +7,13 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define REQUEST_MIN_MS  2000u /* even the last look gets time for an answer */
 #define REQUEST_MAX_MS  10000u
@@ -26,18 +28,6 @@ const struct flag with_wait[] = {
      .fallback = "10m",
      .help = "wait until the hosts have done it, and exit with 8 if a rollout is rolled back instead, 9 if "
              "it fails, 10 if it is superseded, or 11 after DURATION"},
-    {0}};
-const struct flag with_wait_settled[] = {
-    {.name = "nodes",
-     .type = FLAG_WORD,
-     .names = NAMES_MEMBERS,
-     .value = "NODE,NODE",
-     .help = "also wait until these nodes have joined, answer and have caught up"},
-    {.name = "hosts",
-     .type = FLAG_WORD,
-     .names = NAMES_HOSTS,
-     .value = "HOST,HOST",
-     .help = "also wait until these hosts have enrolled, and aren't silent"},
     {0}};
 
 struct awaited {
@@ -457,17 +447,79 @@ static enum cli_exit run_wait(struct cli *cli, enum wait_goal goal, const char *
     return exit;
 }
 
-enum cli_exit run_wait_settled(struct cli *cli)
+static enum cli_exit run_wait_settled(struct cli *cli)
 {
     return run_wait(cli, WAIT_SETTLED, "");
 }
 
-enum cli_exit run_wait_plan(struct cli *cli)
+static const struct flag with_wait_settled[] = {
+    {.name = "nodes",
+     .type = FLAG_WORD,
+     .names = NAMES_MEMBERS,
+     .value = "NODE,NODE",
+     .help = "also wait until these nodes have joined, answer and have caught up"},
+    {.name = "hosts",
+     .type = FLAG_WORD,
+     .names = NAMES_HOSTS,
+     .value = "HOST,HOST",
+     .help = "also wait until these hosts have enrolled, and aren't silent"},
+    {0}};
+
+/* AUTONOMY_TIMEOUT is meant for one request, so it doesn't limit a wait. */
+static const struct flag with_server_wait[] = {URL_ROW,
+                                               OPERATOR_ROW,
+                                               {.name = "timeout",
+                                                .type = FLAG_DURATION,
+                                                .value = "DURATION",
+                                                .fallback = "10m",
+                                                .help = "how long to wait: 30s, 5m, 2h"},
+                                               {0}};
+
+static const struct command wait_settled_row = {
+    .path = "wait settled",
+    .summary = "Wait until the cluster has finished its work",
+    .run = run_wait_settled,
+    .sets = {with_wait_settled, with_server_wait, with_output_text},
+    .detail = "Waits for hosts that are switching or restarting, for changes of members, and for the "
+              "cluster's own work. "
+              "It doesn't wait for approvals, soaks, update windows, silent hosts or missing nodes, and says "
+              "nothing about "
+              "health. Exit codes: 0 settled, 11 still under way, 3 no node ever answered.",
+    .example = "autonomy wait settled --nodes n1,n2,n3 --timeout 2m",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take minutes; `attention` says whether work is pending"},
+};
+
+static enum cli_exit run_wait_plan(struct cli *cli)
 {
     return run_wait(cli, WAIT_ROLLOUT, cli_value(cli, "plan-id"));
 }
 
-enum cli_exit run_wait_restart(struct cli *cli)
+static const struct command wait_plan_row = {
+    .path = "wait plan",
+    .summary = "Wait until a plan has ended on all its hosts",
+    .run = run_wait_plan,
+    .sets = {with_plan_only, with_server_wait, with_output_text},
+    .detail = "Keeps waiting through approvals, pauses and failovers. Exit codes: 0 completed, 8 rolled back "
+              "or cancelled, "
+              "9 failed on some hosts, 10 superseded, 11 still under way. Interrupting the command doesn't "
+              "stop the plan.",
+    .example = "autonomy wait plan checkout-2.4.1 --timeout 30m",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take hours; `rollout plan describe` has the outcome"},
+};
+
+static enum cli_exit run_wait_restart(struct cli *cli)
 {
     return run_wait(cli, WAIT_RESTART, "");
 }
+
+static const struct command wait_restart_row = {
+    .path = "wait restart",
+    .summary = "Wait until an artifact's latest restart has ended",
+    .run = run_wait_restart,
+    .sets = {with_restart_only, with_server_wait, with_output_text},
+    .detail = "Exit codes: 0 every host has restarted, 9 it stopped or skipped hosts, 11 still under way.",
+    .example = "autonomy wait restart checkout --timeout 30m",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take hours; `fleet restarts describe` has the progress"},
+};
+
+const struct command *const wait_rows[] = {&wait_settled_row, &wait_plan_row, &wait_restart_row, NULL};

@@ -284,8 +284,8 @@ static bool known_flag(const struct cli *cli, const char *text)
     if (strncmp(text, "--", 2) != 0)
         return false;
     const char *name = arena_text((struct arena *)&cli->arena, text + 2, strcspn(text + 2, "="));
-    for (uint32_t i = 0; i < command_count; i++)
-        if (command_flag(&command_table[i], name, 0))
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
+        if (command_flag(command_row(i), name, 0))
             return true;
     return strcmp(name, "help") == 0;
 }
@@ -395,13 +395,13 @@ static uint32_t matches(const char *words, const struct command **exact)
     size_t length = strlen(words);
     uint32_t found = 0;
     *exact = NULL;
-    for (uint32_t i = 0; i < command_count; i++) {
-        const char *path = command_table[i].path;
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const char *path = command_row(i)->path;
         if (strncmp(path, words, length) != 0 || (path[length] != ' ' && path[length] != '\0'))
             continue;
         found++;
         if (path[length] == '\0')
-            *exact = &command_table[i];
+            *exact = command_row(i);
     }
     return found;
 }
@@ -465,8 +465,8 @@ static void suggest(struct cli *cli, const char *words, const char *wrong)
 {
     uint32_t shown = 0;
     const size_t length = strlen(words);
-    for (uint32_t i = 0; i < command_count && shown < 4 && strlen(wrong) >= 3; i++) {
-        const char *path = command_table[i].path;
+    for (uint32_t i = 0; command_row(i) != NULL && shown < 4 && strlen(wrong) >= 3; i++) {
+        const char *path = command_row(i)->path;
         if (strncmp(path, words, length) != 0 || !may_mean(cli, path, length, wrong))
             continue;
         fprintf(cli->err, "  did you mean: autonomy %s?\n", path);

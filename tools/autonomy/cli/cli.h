@@ -1,7 +1,7 @@
 /* One invocation of `autonomy`: what was typed, and where its output goes.
  *
- * Commands are rows of one table (commands.c). Parsing, usage errors, help on every level, the reference page
- * and shell completion all read that table; a handler asks for values by flag name and never sees argv. */
+ * Each command is a row beside its handler (commands.h). Parsing, usage errors, help, the reference page, shell completion
+ * and MCP all read those rows. A handler asks for values by flag name and never sees argv. */
 #pragma once
 
 #include <stdbool.h>
@@ -91,6 +91,22 @@ struct flag {
 
 struct cli;
 
+enum mcp_kind {
+    MCP_LEFT_OUT, /* no tool */
+    MCP_READS,    /* one tool */
+    MCP_CHANGES   /* two: a preview, and its execution */
+};
+
+/** How `autonomy mcp` offers a command. */
+struct mcp_rule {
+    enum mcp_kind kind;
+    const struct command
+        *look;        /* CHANGES: the command that shows the current state; NULL: its own --dry-run */
+    bool looks_stale; /* CHANGES: it must work without a quorum, so `look` shows what the node has */
+    bool adds_only;   /* CHANGES: nothing that was there is lost or replaced */
+    const char *why;  /* LEFT_OUT: the reason */
+};
+
 #define COMMAND_SETS_MAX 5u
 
 struct command {
@@ -104,10 +120,11 @@ struct command {
     const char *detail;  /* a paragraph for help; may be NULL */
     const char *example; /* a line that works */
     enum cli_exit (*run)(struct cli *cli);
+    struct mcp_rule mcp;
 };
 
-extern const struct command command_table[];
-extern const uint32_t command_count;
+/** Every command in the order of the help, from 0; NULL past the last. */
+const struct command *command_row(uint32_t position);
 
 /* What the first words of commands stand for, where more than one command begins with it. */
 struct command_group {
@@ -258,108 +275,7 @@ enum cli_exit confirm(struct cli *cli, const char *effect, const char *word) MUS
 /** Asks for a word on the terminal. @return NULL: with --yes, or without a terminal, nobody is asked */
 const char *confirm_ask(struct cli *cli, const char *question);
 
-/* --- handlers, one file a family --- */
-
-enum cli_exit run_plan_create(struct cli *cli);
-enum cli_exit run_plan_verb(struct cli *cli); /* publish, pause, resume, cancel: the path's last word */
-enum cli_exit run_plan_delete(struct cli *cli);
-enum cli_exit run_plan_list(struct cli *cli);
-enum cli_exit run_plan_describe(struct cli *cli);
-enum cli_exit run_plan_nodes(struct cli *cli);
-enum cli_exit run_undo(struct cli *cli);
-enum cli_exit run_stuck(struct cli *cli);
-enum cli_exit run_gate_approve(struct cli *cli);
-enum cli_exit run_halt(struct cli *cli);
-enum cli_exit run_recover(struct cli *cli);
-enum cli_exit run_rollback_preview(struct cli *cli);
-enum cli_exit run_rollback_execute(struct cli *cli);
-enum cli_exit run_ha_status(struct cli *cli);
-enum cli_exit run_ha_quorum(struct cli *cli);
-enum cli_exit run_ha_failover(struct cli *cli);
-enum cli_exit run_split_brain_recover(struct cli *cli); /* recovery.c */
-enum cli_exit run_ha_drill(struct cli *cli);
-enum cli_exit run_ha_members(struct cli *cli);
-enum cli_exit run_level_show(struct cli *cli);
-enum cli_exit run_level_raise(struct cli *cli);
-enum cli_exit run_ha_split_brain(struct cli *cli);
-enum cli_exit run_backup_create(struct cli *cli);
-enum cli_exit run_backup_list(struct cli *cli);
-enum cli_exit run_backup_verify(struct cli *cli);
-enum cli_exit run_backup_restore(struct cli *cli);
-enum cli_exit run_backup_activate(struct cli *cli);
-enum cli_exit run_ha_add(struct cli *cli);
-enum cli_exit run_ha_role(struct cli *cli);   /* promote, demote: the path's last word */
-enum cli_exit run_ha_remove(struct cli *cli); /* remove, replace */
-enum cli_exit run_ha_leave(struct cli *cli);
-enum cli_exit run_migrate_plan(struct cli *cli);
-enum cli_exit run_migrate_rehearse(struct cli *cli);
-enum cli_exit run_migrate_apply(struct cli *cli);
-enum cli_exit run_flags_list(struct cli *cli);
-enum cli_exit run_flags_get(struct cli *cli);
-enum cli_exit run_flags_set(struct cli *cli);
-enum cli_exit run_flags_define(struct cli *cli);
-enum cli_exit run_flags_unset(struct cli *cli);
-enum cli_exit run_flags_delete(struct cli *cli);
-enum cli_exit run_flags_import(struct cli *cli); /* flag_files.c */
-enum cli_exit run_flags_export(struct cli *cli);
-enum cli_exit run_flags_evaluate(struct cli *cli);
-enum cli_exit run_switch_list(struct cli *cli);
-enum cli_exit run_switch_activate(struct cli *cli);
-enum cli_exit run_switch_reset(struct cli *cli);
-enum cli_exit run_switch_approve(struct cli *cli);
-enum cli_exit run_switch_define(struct cli *cli);
-enum cli_exit run_switch_delete(struct cli *cli);
-enum cli_exit run_switch_status(struct cli *cli); /* kill_switch_status.c */
-enum cli_exit run_monitor_list(struct cli *cli);
-enum cli_exit run_monitor_describe(struct cli *cli);
-enum cli_exit run_monitor_end(struct cli *cli); /* stop, acknowledge: the path's last word */
-enum cli_exit run_monitor_simulate(struct cli *cli);
-enum cli_exit run_alert_target_add(struct cli *cli);
-enum cli_exit run_alert_target_list(struct cli *cli);
-enum cli_exit run_alert_target_test(struct cli *cli);
-enum cli_exit run_alert_rule_add(struct cli *cli);
-enum cli_exit run_alert_rule_list(struct cli *cli);
-enum cli_exit run_alert_rule_test(struct cli *cli);
-enum cli_exit run_alert_remove(struct cli *cli); /* a target or a rule: the path's second word */
-enum cli_exit run_rbac_assign(struct cli *cli);
-enum cli_exit run_rbac_unassign(struct cli *cli);
-enum cli_exit run_rbac_list(struct cli *cli);
-enum cli_exit run_fleet_status(struct cli *cli);
-enum cli_exit run_fleet_list(struct cli *cli);
-enum cli_exit run_fleet_adopt(struct cli *cli);
-enum cli_exit run_fleet_add(struct cli *cli);
-enum cli_exit run_fleet_describe(struct cli *cli);
-enum cli_exit run_fleet_remove(struct cli *cli);
-enum cli_exit run_fleet_restart(struct cli *cli); /* restarts.c */
-enum cli_exit run_restarts_list(struct cli *cli);
-enum cli_exit run_restarts_describe(struct cli *cli);
-enum cli_exit run_restarts_verb(struct cli *cli); /* stop, resume: the path's last word */
-enum cli_exit run_relay_status(struct cli *cli);
-enum cli_exit run_rbac_whoami(struct cli *cli);
-enum cli_exit run_rbac_check(struct cli *cli);
-enum cli_exit run_rbac_break_glass(struct cli *cli);
-enum cli_exit run_rbac_acknowledge(struct cli *cli);
-enum cli_exit run_rbac_renew_authority(struct cli *cli);
-enum cli_exit run_credential_issue(struct cli *cli);
-enum cli_exit run_credential_revoke(struct cli *cli);
-enum cli_exit run_credential_list(struct cli *cli);
-enum cli_exit run_login(struct cli *cli);
-enum cli_exit run_logout(struct cli *cli);
-enum cli_exit run_audit_query(struct cli *cli);
-enum cli_exit run_audit_export(struct cli *cli);
-enum cli_exit run_audit_prune(struct cli *cli);
-enum cli_exit run_audit_verify(struct cli *cli);
-enum cli_exit run_events(struct cli *cli);
-enum cli_exit run_flags_watch(struct cli *cli);
-enum cli_exit run_top(struct cli *cli);
-enum cli_exit run_mcp(struct cli *cli);
-enum cli_exit run_bundle(struct cli *cli);
-enum cli_exit run_artifact_build(struct cli *cli);
-enum cli_exit run_artifact_keygen(struct cli *cli);
-enum cli_exit run_version(struct cli *cli);
-enum cli_exit run_config_set(struct cli *cli);
-enum cli_exit run_config_get(struct cli *cli);
-enum cli_exit run_completion(struct cli *cli);
+/* --- rollback.c --- */
 
 /** Prints what rollback of `resource` would do now (POST /v1/rollback/preview). */
 enum cli_exit rollback_show_preview(struct cli *cli, const char *target, const char *resource,

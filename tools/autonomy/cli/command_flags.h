@@ -1,72 +1,132 @@
-/* The flags that commands take, in sets; a command's row names its sets (commands.c). Each ends with an empty
- * row. */
+/* Flags that the commands of several files share: whole sets, which end with an empty row, and single rows. */
 #pragma once
 
 #include "tools/autonomy/cli/cli.h"
 
 extern const struct flag with_output_text[];
-extern const struct flag with_output_json[];
 extern const struct flag with_server_read[];
 extern const struct flag with_server_read_long[];
 extern const struct flag with_server_look[];
-extern const struct flag with_server_look_long[], with_server_wait[];
-extern const struct flag with_server_whole[];
-extern const struct flag with_server_write[], with_server_once[];
+extern const struct flag with_server_look_long[];
+extern const struct flag with_server_write[];
 extern const struct flag with_server_write_long[];
 extern const struct flag with_watched[];
 extern const struct flag with_confirmed[];
-extern const struct flag with_plan_reason[];
 extern const struct flag with_plan_only[];
-extern const struct flag with_plan_create[];
-extern const struct flag with_plan_list[];
-extern const struct flag with_plan_nodes[];
-extern const struct flag with_undo[];
-extern const struct flag with_stuck[];
-extern const struct flag with_gate_approve[];
-extern const struct flag with_halt[];
-extern const struct flag with_recover[];
-extern const struct flag with_rollback_preview[];
-extern const struct flag with_rollback_execute[];
-extern const struct flag with_failover[];
-extern const struct flag with_level_raise[];
-extern const struct flag with_cluster_set[];
-extern const struct flag with_drill[];
-extern const struct flag with_flags_remove[];
 extern const struct flag with_reason[];
 extern const struct flag with_reason_must[];
-extern const struct flag with_split_brain_recover[];
-extern const struct flag with_split_brain[];
-extern const struct flag with_backup_create[];
-extern const struct flag with_backup_restore[];
-extern const struct flag with_member_change[];
-extern const struct flag with_member_replace[];
-extern const struct flag with_member_add[];
-extern const struct flag with_flags_set[];
-extern const struct flag with_flags_define[];
-extern const struct flag with_flags_import[];
-extern const struct flag with_flags_evaluate[];
-extern const struct flag with_mcp[];
-extern const struct flag with_role[];
-extern const struct flag with_credential[];
-extern const struct flag with_host_add[], with_restart[], with_restart_only[];
-extern const struct flag with_relay[];
-extern const struct flag with_break_glass[];
-extern const struct flag with_credential_revoke[];
-extern const struct flag with_login[];
-extern const struct flag with_switch_activate[];
-extern const struct flag with_switch_reset[];
-extern const struct flag with_switch_define[];
-extern const struct flag with_switch_status[];
-extern const struct flag with_monitor_simulate[];
-extern const struct flag with_alert_target[];
-extern const struct flag with_alert_rule[];
-extern const struct flag with_audit_query[];
-extern const struct flag with_audit_export[];
-extern const struct flag with_audit_verify[];
-extern const struct flag with_audit_prune[];
-extern const struct flag with_events[];
-extern const struct flag with_flags_watch[];
-extern const struct flag with_top[];
-extern const struct flag with_bundle[];
-extern const struct flag with_artifact_build[];
-extern const struct flag with_version[];
+extern const struct flag with_restart_only[];
+
+#define OUTPUT_ROW(fallback_value)                                                                           \
+    {                                                                                                        \
+        .name = "output", .type = FLAG_CHOICE, .value = "FORMAT", .choices = "text|json",                    \
+        .fallback = (fallback_value), .help = "how to print the result"                                      \
+    }
+#define URL_ROW                                                                                              \
+    {                                                                                                        \
+        .name = "orchestrator-url", .type = FLAG_WORD, .value = "URL", .env = "AUTONOMY_ORCHESTRATOR_URL",   \
+        .help = "the node to ask, or several separated by commas"                                            \
+    }
+#define OPERATOR_ROW                                                                                         \
+    {                                                                                                        \
+        .name = "operator", .type = FLAG_WORD, .value = "ID", .env = "AUTONOMY_OPERATOR",                    \
+        .help = "who you are, for the record"                                                                \
+    }
+#define TIMEOUT_ROW(how_long)                                                                                \
+    {                                                                                                        \
+        .name = "timeout", .type = FLAG_DURATION, .value = "DURATION", .env = "AUTONOMY_TIMEOUT",            \
+        .fallback = (how_long), .help = "how long to try: 500ms, 5s, 1m"                                     \
+    }
+#define REQUEST_ROW                                                                                          \
+    {                                                                                                        \
+        .name = "request-id", .type = FLAG_WORD, .value = "ID",                                              \
+        .help = "repeat an earlier request: it takes effect only once"                                       \
+    }
+#define PLAN_ROW                                                                                             \
+    {                                                                                                        \
+        .name = "plan-id", .type = FLAG_WORD, .required = true, .names = NAMES_PLANS, .value = "PLAN",       \
+        .help = "which plan"                                                                                 \
+    }
+#define REASON_ROW(must)                                                                                     \
+    {                                                                                                        \
+        .name = "reason", .type = FLAG_SENTENCE, .required = (must), .loose = !(must), .value = "REASON",    \
+        .help = "why, for the record"                                                                        \
+    }
+/* Of what a dry run only looks at. */
+#define REASON_OF_CHANGE_ROW                                                                                 \
+    {                                                                                                        \
+        .name = "reason", .type = FLAG_SENTENCE, .required = true, .unless = "dry-run", .value = "REASON",   \
+        .help = "why, for the record"                                                                        \
+    }
+#define PACE_ROW                                                                                             \
+    {                                                                                                        \
+        .name = "pace", .type = FLAG_CHOICE, .value = "PACE", .choices = "immediate|staged",                 \
+        .help = "for a rollback: all hosts at once, or stage by stage"                                       \
+    }
+#define WAVE_ROW                                                                                             \
+    {                                                                                                        \
+        .name = "wave-timeout", .type = FLAG_DURATION, .value = "DURATION",                                  \
+        .help = "for a rollback: stop waiting for silent hosts after this time; 5m when absent"              \
+    }
+#define DRY_RUN_ROW                                                                                          \
+    {                                                                                                        \
+        .name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"         \
+    }
+#define PRESET_ROW(flag_name, what)                                                                          \
+    {                                                                                                        \
+        .name = (flag_name), .type = FLAG_CHOICE, .value = "PRESET",                                         \
+        .choices = "default|production|staging|development", .help = (what)                                  \
+    }
+#define FOR_ROW(how_long, what)                                                                              \
+    {                                                                                                        \
+        .name = "for", .type = FLAG_DURATION, .value = "DURATION", .fallback = (how_long), .help = (what)    \
+    }
+#define RESTART_ROW                                                                                          \
+    {                                                                                                        \
+        .name = "artifact", .type = FLAG_WORD, .required = true, .value = "NAME",                            \
+        .help = "the artifact whose worker is restarted"                                                     \
+    }
+/* AUTONOMY_AUDIT_DIR doesn't stand in for it: whoever has a cluster asks the cluster. */
+#define AUDIT_DIR_ROW                                                                                        \
+    {                                                                                                        \
+        .name = "audit-dir", .type = FLAG_PATH, .value = "FOLDER",                                           \
+        .help = "read a node's audit folder instead, offline"                                                \
+    }
+#define AUDIT_ROWS                                                                                           \
+    AUDIT_DIR_ROW,                                                                                           \
+        {.name = "category",                                                                                 \
+         .type = FLAG_CHOICE,                                                                                \
+         .value = "CATEGORY",                                                                                \
+         .choices = "rollout|ha|relay|cert|auth|system|rollback|flags",                                      \
+         .help = "only this category"},                                                                      \
+        {.name = "event-type",                                                                               \
+         .type = FLAG_WORD,                                                                                  \
+         .value = "EVENT",                                                                                   \
+         .help = "only these events: rollback.executed,flags.set"},                                          \
+        {.name = "actor",                                                                                    \
+         .type = FLAG_WORD,                                                                                  \
+         .value = "ID",                                                                                      \
+         .help = "only actions of this person or program"},                                                  \
+        {.name = "outcome",                                                                                  \
+         .type = FLAG_CHOICE,                                                                                \
+         .value = "OUTCOME",                                                                                 \
+         .choices = "success|failure|denied|pending",                                                        \
+         .help = "only this outcome"},                                                                       \
+        {.name = "source",                                                                                   \
+         .type = FLAG_CHOICE,                                                                                \
+         .value = "SOURCE",                                                                                  \
+         .choices = "orchestrator|edge|cli",                                                                 \
+         .help = "only actions from this source"},                                                           \
+        {.name = "resource",                                                                                 \
+         .type = FLAG_WORD,                                                                                  \
+         .value = "R",                                                                                       \
+         .help = "only this plan with its stages, this flag, node, ..."},                                    \
+        {.name = "start-time",                                                                               \
+         .also = "since",                                                                                    \
+         .type = FLAG_TIME,                                                                                  \
+         .value = "TIME",                                                                                    \
+         .help = "only records from this time on"},                                                          \
+    {                                                                                                        \
+        .name = "end-time", .also = "until", .type = FLAG_TIME, .side = TIME_PAST_END, .value = "TIME",      \
+        .help = "only records up to the end of this day, minute or second"                                   \
+    }

@@ -288,8 +288,8 @@ static void offer_words(struct completer *self, const char *words)
 {
     const char *last = "";
     size_t length = strlen(words);
-    for (uint32_t i = 0; i < command_count; i++) {
-        const struct command *command = &command_table[i];
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const struct command *command = command_row(i);
         if (!help_in_group(command->path, words))
             continue;
         const char *rest = command->path + length + (length > 0 ? 1 : 0);

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "tools/autonomy/cli/cli.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/commands.h"
 
 static const char bash_script[] =
     "_autonomy() {\n"
@@ -48,7 +50,7 @@ static const char fish_script[] = "function __autonomy_complete\n"
                                   "end\n"
                                   "complete -c autonomy -f -a '(__autonomy_complete)'\n";
 
-enum cli_exit run_completion(struct cli *cli)
+static enum cli_exit run_completion(struct cli *cli)
 {
     static const struct {
         const char *shell, *script;
@@ -61,3 +63,16 @@ enum cli_exit run_completion(struct cli *cli)
         }
     return cli_fail(cli, CLI_USAGE, "there is completion for bash, zsh and fish, not for \"%s\"", shell);
 }
+
+static const struct command completion_row = {
+    .path = "completion",
+    .summary = "Print a completion script for your shell",
+    .run = run_completion,
+    .positional = "bash|zsh|fish",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "source <(autonomy completion bash)",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is for shells"},
+};
+
+const struct command *const completion_rows[] = {&completion_row, NULL};

@@ -9,8 +9,10 @@
 
 #include "base/disk/file.h"
 #include "base/document/document.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define KEY "orchestrator.url" /* the one setting there is; what else the file has stays in it */
 
@@ -77,7 +79,7 @@ static enum cli_exit failed(struct cli *cli, const struct error *error)
     return CLI_FAILED;
 }
 
-enum cli_exit run_config_get(struct cli *cli)
+static enum cli_exit run_config_get(struct cli *cli)
 {
     struct error error = {0};
     json_t *settings = NULL;
@@ -98,6 +100,16 @@ enum cli_exit run_config_get(struct cli *cli)
     }
     return CLI_DONE;
 }
+
+static const struct command config_get_row = {
+    .path = "config get",
+    .summary = "Show your own settings",
+    .run = run_config_get,
+    .positional = "[KEY]",
+    .positional_max = 1,
+    .example = "autonomy config get orchestrator.url",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is about the person who uses this program"},
+};
 
 static enum error_code write_settings(struct arena *arena, const json_t *settings, struct error *error)
 {
@@ -147,7 +159,7 @@ enum error_code config_url_save(struct arena *arena, const char *url, struct err
     return code;
 }
 
-enum cli_exit run_config_set(struct cli *cli)
+static enum cli_exit run_config_set(struct cli *cli)
 {
     struct error error = {0};
     struct cluster_client probe;
@@ -161,3 +173,16 @@ enum cli_exit run_config_set(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, KEY " needs a URL, not \"%s\"", url);
     return config_url_save(&cli->arena, url, &error) == ERROR_OK ? CLI_DONE : failed(cli, &error);
 }
+
+static const struct command config_set_row = {
+    .path = "config set",
+    .summary = "Save one of your own settings",
+    .run = run_config_set,
+    .positional = "KEY VALUE",
+    .positional_min = 2,
+    .positional_max = 2,
+    .example = "autonomy config set orchestrator.url http://127.0.0.1:7101",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is about the person who uses this program"},
+};
+
+const struct command *const config_rows[] = {&config_set_row, &config_get_row, NULL};

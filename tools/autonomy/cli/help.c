@@ -156,9 +156,9 @@ bool help_in_group(const char *path, const char *group)
 
 static const struct command *command_at(const char *path)
 {
-    for (uint32_t i = 0; i < command_count; i++)
-        if (strcmp(command_table[i].path, path) == 0)
-            return &command_table[i];
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
+        if (strcmp(command_row(i)->path, path) == 0)
+            return command_row(i);
     return NULL;
 }
 
@@ -194,13 +194,13 @@ static void print_start(FILE *out, const char *next)
     char head[64], before[64] = "";
     help_first_aid(out);
     fputs("\nMore commands:\n", out);
-    for (uint32_t i = 0; i < command_count; i++) {
-        const char *path = command_table[i].path;
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const char *path = command_row(i)->path;
         const int length = (int)strcspn(path, " ");
         snprintf(head, sizeof head, "%.*s", length, path);
         if (strcmp(head, before) != 0 && strcmp(head, first_aid[0]) != 0 && strcmp(head, first_aid[1]) != 0 &&
             !is_needed_once(head))
-            print_row(out, head, 25, *help_word(head) ? help_word(head) : command_table[i].summary);
+            print_row(out, head, 25, *help_word(head) ? help_word(head) : command_row(i)->summary);
         memcpy(before, head, sizeof before);
     }
     fprintf(out, "\n%sfor more: autonomy COMMAND --help; for every command: autonomy help all\n", next);
@@ -209,29 +209,29 @@ static void print_start(FILE *out, const char *next)
 static void print_commands(FILE *out, const char *group)
 {
     uint32_t width = 0;
-    for (uint32_t i = 0; i < command_count; i++)
-        if (help_in_group(command_table[i].path, group) && strlen(command_table[i].path) > width)
-            width = (uint32_t)strlen(command_table[i].path);
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
+        if (help_in_group(command_row(i)->path, group) && strlen(command_row(i)->path) > width)
+            width = (uint32_t)strlen(command_row(i)->path);
     fputs("\nCommands:\n", out);
-    for (uint32_t i = 0; i < command_count; i++)
-        if (help_in_group(command_table[i].path, group))
-            print_row(out, command_table[i].path, width, command_table[i].summary);
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
+        if (help_in_group(command_row(i)->path, group))
+            print_row(out, command_row(i)->path, width, command_row(i)->summary);
 }
 
 void help_group(FILE *out, const char *group, const char *next)
 {
-    const struct command *first = command_table;
+    uint32_t first = 0;
     if (!*group) {
         print_start(out, next);
         return;
     }
-    while (!help_in_group(first->path, group))
-        CHECK(++first < command_table + command_count, "help for a group without commands: %s", group);
+    while (!help_in_group(command_row(first)->path, group))
+        CHECK(command_row(++first) != NULL, "help for a group without commands: %s", group);
     if (*help_word(group))
         fprintf(out, "%s.\n\n", help_word(group));
     fprintf(out, "Usage:\n  autonomy %s COMMAND [flags]\n", group);
     print_commands(out, group);
-    print_example(out, first->example);
+    print_example(out, command_row(first)->example);
     fprintf(out, "\n%sfor more: autonomy %s COMMAND --help\n", next, group);
 }
 
@@ -344,6 +344,6 @@ void help_markdown(FILE *out)
         "| 6, 7 | of `ha split-brain detect` only: possible, or somebody was silent; detected |\n"
         "| 130 | interrupted by Ctrl-C or SIGTERM; stderr says what was done by then |\n",
         out);
-    for (uint32_t i = 0; i < command_count; i++)
-        markdown_command(out, &command_table[i]);
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
+        markdown_command(out, command_row(i));
 }

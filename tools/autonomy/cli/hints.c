@@ -303,10 +303,10 @@ static const struct command *command_at(const char *text)
     if (strncmp(text, PROGRAM, strlen(PROGRAM)) != 0)
         return NULL;
     text += strlen(PROGRAM);
-    for (uint32_t i = 0; i < command_count; i++) {
-        const size_t length = strlen(command_table[i].path);
-        if (strncmp(text, command_table[i].path, length) == 0 && strchr(" ;)\n", text[length]))
-            return &command_table[i];
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const size_t length = strlen(command_row(i)->path);
+        if (strncmp(text, command_row(i)->path, length) == 0 && strchr(" ;)\n", text[length]))
+            return command_row(i);
     }
     return NULL;
 }

@@ -148,22 +148,22 @@ static size_t word_length(const struct command *command)
 /* True for the first command of its first word. */
 static bool opens_word(uint32_t row)
 {
-    size_t length = word_length(&command_table[row]);
+    size_t length = word_length(command_row(row));
     for (uint32_t i = 0; i < row; i++)
-        if (word_length(&command_table[i]) == length &&
-            strncmp(command_table[i].path, command_table[row].path, length) == 0)
+        if (word_length(command_row(i)) == length &&
+            strncmp(command_row(i)->path, command_row(row)->path, length) == 0)
             return false;
     return true;
 }
 
 static const char *word_summary(uint32_t row)
 {
-    const char *path = command_table[row].path;
-    size_t length = word_length(&command_table[row]);
+    const char *path = command_row(row)->path;
+    size_t length = word_length(command_row(row));
     for (const struct command_group *group = command_groups; group->word; group++)
         if (strlen(group->word) == length && strncmp(group->word, path, length) == 0)
             return group->summary;
-    return command_table[row].summary;
+    return command_row(row)->summary;
 }
 
 static bool of_word(const struct command *command, const char *word)
@@ -176,16 +176,16 @@ static void print_word(FILE *out, const char *name, uint32_t row)
     const char *word = name + strlen("autonomy-");
     print_head(out, name, word_summary(row));
     fputs(".SH SYNOPSIS\n.nf\n", out);
-    for (uint32_t i = row; i < command_count; i++) {
-        if (!of_word(&command_table[i], word))
+    for (uint32_t i = row; command_row(i) != NULL; i++) {
+        if (!of_word(command_row(i), word))
             continue;
-        roff_printed(out, print_synopsis, &command_table[i], NULL);
+        roff_printed(out, print_synopsis, command_row(i), NULL);
         fputc('\n', out);
     }
     fputs(".fi\n.SH COMMANDS\n", out);
-    for (uint32_t i = row; i < command_count; i++)
-        if (of_word(&command_table[i], word))
-            roff_command(out, &command_table[i]);
+    for (uint32_t i = row; command_row(i) != NULL; i++)
+        if (of_word(command_row(i), word))
+            roff_command(out, command_row(i));
     fputs(exit_status, out);
     fputs(".SH SEE ALSO\n.BR autonomy (1),\n.BR autonomyd (8)\n", out);
 }
@@ -201,8 +201,8 @@ static void print_reference(FILE *out, const struct command *command, const char
 
 static void print_commands(FILE *out)
 {
-    for (uint32_t i = 0; i < command_count; i++) {
-        const struct command *command = &command_table[i];
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const struct command *command = command_row(i);
         if (opens_word(i)) {
             fprintf(out, ".SS %.*s\n", (int)word_length(command), command->path);
             roff_text(out, word_summary(i));
@@ -232,9 +232,9 @@ void man_print(FILE *out)
     fputs(exit_status, out);
     fputs(environment, out);
     fputs(".SH SEE ALSO\n", out);
-    for (uint32_t i = 0; i < command_count; i++)
+    for (uint32_t i = 0; command_row(i) != NULL; i++)
         if (opens_word(i))
-            print_reference(out, &command_table[i], ",");
+            print_reference(out, command_row(i), ",");
     fputs(".BR autonomyd (8)\n", out);
 }
 
@@ -259,11 +259,11 @@ static enum error_code write_page(struct arena *arena, const char *folder, const
 enum error_code man_write(struct arena *arena, const char *folder, struct error *error)
 {
     enum error_code code = write_page(arena, folder, "autonomy", UINT32_MAX, error);
-    for (uint32_t i = 0; i < command_count && code == ERROR_OK; i++) {
+    for (uint32_t i = 0; command_row(i) != NULL && code == ERROR_OK; i++) {
         if (!opens_word(i))
             continue;
         const char *name =
-            arena_printf(arena, "autonomy-%.*s", (int)word_length(&command_table[i]), command_table[i].path);
+            arena_printf(arena, "autonomy-%.*s", (int)word_length(command_row(i)), command_row(i)->path);
         code = write_page(arena, folder, name, i, error);
     }
     return code;

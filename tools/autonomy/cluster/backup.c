@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define COUNT(rows)   (uint32_t)(sizeof(rows) / sizeof((rows)[0]))
 #define LABEL_WIDTH   14u
@@ -16,6 +18,8 @@ static const struct label backup_labels[] = {{"Backup ID", "backup_id", NULL}, {
                                              {"Checksum", "checksum", NULL},   {"Path", "path", NULL},
                                              {"Node", "node", NULL},           {"Index", "index", NULL},
                                              {"Bytes", "bytes", NULL}};
+
+static const struct command ha_backup_list_row;
 
 static void print_backup(struct cli *cli, const char *head, const json_t *answer)
 {
@@ -27,7 +31,7 @@ static void print_backup(struct cli *cli, const char *head, const json_t *answer
     labels_print(cli, answer, "  ", LABEL_WIDTH, backup_labels, COUNT(backup_labels));
 }
 
-enum cli_exit run_backup_create(struct cli *cli)
+static enum cli_exit run_backup_create(struct cli *cli)
 {
     json_t *answer = NULL;
     json_t *body = json_pack("{s:s*}", "reason", cli_value(cli, "reason"));
@@ -41,7 +45,22 @@ enum cli_exit run_backup_create(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_backup_list(struct cli *cli)
+static const struct flag with_backup_create[] = {REASON_ROW(false), {0}};
+
+static const struct command ha_backup_create_row = {
+    .path = "ha backup create",
+    .summary = "Back up the leader's state, and verify the copy",
+    .run = run_backup_create,
+    .sets = {with_backup_create, with_server_write_long, with_output_text},
+    .needs_operator = true,
+    .detail = "The command succeeds once every block of the copy has been read back from disk and its "
+              "checksums match. The backup stays until you remove its folder: backup.keep only applies to "
+              "scheduled backups.",
+    .example = "autonomy ha backup create --reason \"before the upgrade\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &ha_backup_list_row, .adds_only = true},
+};
+
+static enum cli_exit run_backup_list(struct cli *cli)
 {
     static const char *const names[] = {"BACKUP ID", "CREATED AT", "STATUS", "SCHEDULED", "NODE",
                                         "INDEX",     "BYTES",      "PATH",   NULL};
@@ -57,12 +76,22 @@ enum cli_exit run_backup_list(struct cli *cli)
     return exit;
 }
 
+static const struct command ha_backup_list_row = {
+    .path = "ha backup list",
+    .summary = "Backups on record, newest first",
+    .run = run_backup_list,
+    .sets = {with_server_look, with_output_text},
+    .detail = "SCHEDULED backups are removed once there are backup.keep newer ones; all others stay.",
+    .example = "autonomy ha backup list",
+    .mcp = {.kind = MCP_READS},
+};
+
 static const char *path_of(struct cli *cli, const char *verb)
 {
     return arena_printf(&cli->arena, "/v1/ha/backups/%s/%s", cli_escape(cli, cli->positional[0]), verb);
 }
 
-enum cli_exit run_backup_verify(struct cli *cli)
+static enum cli_exit run_backup_verify(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_object();
     progress_say(&cli->progress, "reading every byte of it");
@@ -81,6 +110,24 @@ enum cli_exit run_backup_verify(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+/* What takes as long as its disk needs, and is asked for again meanwhile. */
+static const struct flag with_server_whole[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("10m"), REQUEST_ROW, {0}};
+
+static const struct command ha_backup_verify_row = {
+    .path = "ha backup verify",
+    .summary = "Check every byte of a backup",
+    .run = run_backup_verify,
+    .sets = {with_server_whole, with_output_text},
+    .positional = "ID",
+    .names = NAMES_BACKUPS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Runs on the node that has the backup. The exit code is 1 if the backup is damaged. Without a "
+              "running cluster, use: autonomyd backup verify FOLDER.",
+    .example = "autonomy ha backup verify 20260102T030405Z-4711",
+    .mcp = {.kind = MCP_READS},
+};
 
 /** The node starts again: until it leads a cluster of another id than before. */
 static enum cli_exit wait_for_cluster(struct cli *cli, const char *old_cluster)
@@ -106,7 +153,7 @@ static enum cli_exit wait_for_cluster(struct cli *cli, const char *old_cluster)
     return CLI_UNKNOWN;
 }
 
-enum cli_exit run_backup_restore(struct cli *cli)
+static enum cli_exit run_backup_restore(struct cli *cli)
 {
     const char *new_cluster = cli_value(cli, "new-cluster");
     if (!new_cluster && !cli_on(cli, "confirm")) {
@@ -136,10 +183,57 @@ enum cli_exit run_backup_restore(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_backup_activate(struct cli *cli)
+static const struct flag with_backup_restore[] = {
+    {.name = "confirm",
+     .type = FLAG_SWITCH,
+     .help = "restore the cluster to the backup; --yes and AUTONOMY_ASSUME_YES don't replace this flag"},
+    {.name = "new-cluster",
+     .type = FLAG_PATH,
+     .value = "DIR",
+     .help = "create a data folder for a new cluster instead, on the node that has the backup"},
+    REASON_ROW(false),
+    {0}};
+
+static const struct command ha_backup_restore_row = {
+    .path = "ha backup restore",
+    .summary = "Restore a cluster from a backup",
+    .run = run_backup_restore,
+    .sets = {with_backup_restore, with_server_write_long, with_output_text},
+    .positional = "ID",
+    .names = NAMES_BACKUPS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "With --confirm, a cluster of one node returns to the backup; its current data is moved "
+              "aside, not deleted. A cluster of several nodes must be stopped first: the runbook "
+              "backup-restore.md lists the steps.",
+    .example = "autonomy ha backup restore 20260102T030405Z-4711 --confirm",
+    .mcp = {.kind = MCP_LEFT_OUT,
+            .why = "a person follows the runbook for it, with a confirmation of its own"},
+};
+
+static enum cli_exit run_backup_activate(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
     const enum cli_exit exit = cli_call(cli, "POST", "/v1/ha/activate", body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct command ha_backup_activate_row = {
+    .path = "ha backup activate",
+    .summary = "Make a restored copy the live cluster",
+    .run = run_backup_activate,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .needs_operator = true,
+    .detail = "A copy made with --new-cluster is only for inspection: it sends no alerts, watches no "
+              "rollout, gives hosts nothing, and lets no node join. This command lifts those restrictions. "
+              "Send it to the copy itself, with --orchestrator-url.",
+    .example = "autonomy ha backup activate --orchestrator-url http://127.0.0.1:9101 --reason \"the site "
+               "burnt down\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person decides which cluster acts"},
+};
+
+const struct command *const backup_rows[] = {&ha_backup_create_row,   &ha_backup_list_row,
+                                             &ha_backup_verify_row,   &ha_backup_restore_row,
+                                             &ha_backup_activate_row, NULL};

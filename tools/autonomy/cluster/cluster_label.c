@@ -1,8 +1,9 @@
-#include "tools/autonomy/cluster/cluster_label.h"
 
 #include <jansson.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/commands.h"
 
 #define WIDTH 8u
 
@@ -18,14 +19,23 @@ static enum cli_exit print_label(struct cli *cli, enum cli_exit exit, json_t *la
     return exit;
 }
 
-enum cli_exit run_cluster_show(struct cli *cli)
+static enum cli_exit run_cluster_show(struct cli *cli)
 {
     json_t *label = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, "/v1/cluster"), NULL, &label);
     return print_label(cli, exit, label);
 }
 
-enum cli_exit run_cluster_set(struct cli *cli)
+static const struct command cluster_show_row = {
+    .path = "cluster show",
+    .summary = "The cluster's name, colour and URL",
+    .run = run_cluster_show,
+    .sets = {with_server_read, with_output_text},
+    .example = "autonomy cluster show",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_cluster_set(struct cli *cli)
 {
     const char *name = cli_value(cli, "name"), *colour = cli_value(cli, "colour"),
                *url = cli_value(cli, "url");
@@ -38,3 +48,33 @@ enum cli_exit run_cluster_set(struct cli *cli)
     json_decref(body);
     return print_label(cli, exit, label);
 }
+
+static const struct flag with_cluster_set[] = {
+    {.name = "name", .type = FLAG_WORD, .value = "NAME", .help = "what people call the cluster: shop-eu"},
+    {.name = "colour",
+     .also = "color",
+     .type = FLAG_CHOICE,
+     .value = "COLOUR",
+     .choices = "grey|blue|green|red|violet|orange",
+     .help = "of the console's top bar"},
+    {.name = "url",
+     .type = FLAG_WORD,
+     .blank = true,
+     .value = "URL",
+     .help = "where browsers reach the cluster, for the links in alerts; \"\" removes it"},
+    REASON_ROW(true),
+    {0}};
+
+static const struct command cluster_set_row = {
+    .path = "cluster set",
+    .summary = "Name the cluster, and say where alerts link to",
+    .run = run_cluster_set,
+    .sets = {with_cluster_set, with_server_write, with_output_text},
+    .needs_operator = true,
+    .detail = "The console shows the name on the colour, so that nobody mistakes one cluster for another. "
+              "What you leave out stays as it is.",
+    .example = "autonomy cluster set --name shop-eu --colour blue --reason \"production\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it decides where the links in alerts lead"},
+};
+
+const struct command *const cluster_label_rows[] = {&cluster_show_row, &cluster_set_row, NULL};

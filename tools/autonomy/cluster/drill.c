@@ -9,9 +9,11 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define WHOLE_AGAIN_MS 15000u /* after a handover, until every member follows the new leader */
 #define LOOK_MS        200u
@@ -90,7 +92,7 @@ static enum cli_exit there_and_back(struct cli *cli, json_t *rows)
     return exit == CLI_DONE ? look(cli, first, WHOLE_AGAIN_MS, &last) : exit;
 }
 
-enum cli_exit run_ha_drill(struct cli *cli)
+static enum cli_exit run_ha_drill(struct cli *cli)
 {
     static const char *const names[] = {"FROM", "TO", "EPOCH", "WRITE GAP MS", NULL};
     static const char *const keys[] = {"previous_holder", "new_holder", "new_epoch", "write_gap_ms", NULL};
@@ -105,3 +107,17 @@ enum cli_exit run_ha_drill(struct cli *cli)
     json_decref(rows);
     return exit;
 }
+
+static const struct flag with_drill[] = {REASON_ROW(true), {0}};
+
+const struct command ha_drill_row = {
+    .path = "ha drill",
+    .summary = "Hand leadership over and back, and measure how long writes waited",
+    .run = run_ha_drill,
+    .sets = {with_drill, with_server_write_long, with_output_text},
+    .needs_operator = true,
+    .detail = "Refused unless all members are reachable, so that the cluster could lose one. Writes wait "
+              "during the drill and don't fail. Each handover is recorded with the reason.",
+    .example = "autonomy ha drill --reason \"the monthly drill\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &ha_status_row},
+};

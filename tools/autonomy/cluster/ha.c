@@ -2,9 +2,11 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define COUNT(rows) (uint32_t)(sizeof(rows) / sizeof((rows)[0]))
 #define LABEL_WIDTH 28u
@@ -101,7 +103,7 @@ static void print_break_glass(struct cli *cli)
     json_decref(rows);
 }
 
-enum cli_exit run_ha_status(struct cli *cli)
+static enum cli_exit run_ha_status(struct cli *cli)
 {
     json_t *status = NULL;
     enum cli_exit exit = cli_call(cli, "GET", "/v1/ha/status", NULL, &status);
@@ -118,7 +120,16 @@ enum cli_exit run_ha_status(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_ha_quorum(struct cli *cli)
+const struct command ha_status_row = {
+    .path = "ha status",
+    .summary = "The answering node, and the cluster as it sees it",
+    .run = run_ha_status,
+    .sets = {with_server_look, with_watched, with_output_text},
+    .example = "autonomy ha status",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_ha_quorum(struct cli *cli)
 {
     static const struct label labels[] = {
         {"Write-Ready", "write_ready", NULL},
@@ -150,7 +161,16 @@ enum cli_exit run_ha_quorum(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_ha_failover(struct cli *cli)
+static const struct command ha_quorum_status_row = {
+    .path = "ha quorum status",
+    .summary = "Whether the cluster can take writes",
+    .run = run_ha_quorum,
+    .sets = {with_server_look, with_watched, with_output_text},
+    .example = "autonomy ha quorum status --output json",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_ha_failover(struct cli *cli)
 {
     static const struct label labels[] = {{"Previous Holder", "previous_holder", NULL},
                                           {"Previous Epoch", "previous_epoch", NULL},
@@ -179,7 +199,27 @@ enum cli_exit run_ha_failover(struct cli *cli)
     return success ? CLI_DONE : CLI_FAILED;
 }
 
-enum cli_exit run_ha_members(struct cli *cli)
+static const struct flag with_failover[] = {REASON_ROW(true),
+                                            {.name = "target-node",
+                                             .type = FLAG_WORD,
+                                             .names = NAMES_MEMBERS,
+                                             .value = "NODE",
+                                             .help = "the new leader; the best candidate when absent"},
+                                            {0}};
+
+static const struct command ha_failover_trigger_row = {
+    .path = "ha failover trigger",
+    .summary = "Hand leadership to another node",
+    .run = run_ha_failover,
+    .sets = {with_failover, with_server_write_long, with_output_text},
+    .needs_operator = true,
+    .detail = "The command succeeds once the new leader has committed its first entry.",
+    .example = "autonomy ha failover trigger --operator you@example.com --reason \"the leader runs out of "
+               "memory\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &ha_status_row},
+};
+
+static enum cli_exit run_ha_members(struct cli *cli)
 {
     json_t *members = NULL;
     enum cli_exit exit = cli_list(cli, "/v1/ha/members", 0, &members);
@@ -190,3 +230,21 @@ enum cli_exit run_ha_members(struct cli *cli)
     json_decref(members);
     return exit;
 }
+
+static const struct command ha_members_list_row = {
+    .path = "ha members list",
+    .summary = "The cluster's members",
+    .run = run_ha_members,
+    .sets = {with_server_look, with_watched, with_output_text},
+    .example = "autonomy ha members list",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const ha_rows[] = {&ha_status_row,
+                                         &ha_quorum_status_row,
+                                         &ha_failover_trigger_row,
+                                         &ha_split_brain_recover_row,
+                                         &ha_split_brain_detect_row,
+                                         &ha_drill_row,
+                                         &ha_members_list_row,
+                                         NULL};

@@ -4,9 +4,11 @@
 
 #include "base/limits.h"
 #include "base/net/address.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define COUNT(rows) (uint32_t)(sizeof(rows) / sizeof((rows)[0]))
 #define LABEL_WIDTH 20u
@@ -58,12 +60,53 @@ static enum cli_exit change(struct cli *cli, const char *method, const char *nam
     return exit;
 }
 
-enum cli_exit run_ha_role(struct cli *cli)
+static enum cli_exit run_ha_role(struct cli *cli)
 {
     bool up = strstr(cli->command->path, "promote") != NULL;
     return change(cli, "PATCH", cli->positional[0], json_pack("{s:s}", "role", up ? "voter" : "standby"),
                   up ? "Member promoted" : "Member demoted");
 }
+
+#define MEMBER_ROWS                                                                                          \
+    REASON_ROW(true),                                                                                        \
+        {.name = "force",                                                                                    \
+         .type = FLAG_SWITCH,                                                                                \
+         .help = "continue even if a voter is unreachable and no other could fail; this is recorded"},       \
+    {                                                                                                        \
+        .name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"         \
+    }
+
+static const struct flag with_member_change[] = {MEMBER_ROWS, {0}};
+
+static const struct command ha_members_promote_row = {
+    .path = "ha members promote",
+    .summary = "Turn a standby into a voter",
+    .run = run_ha_role,
+    .sets = {with_member_change, with_server_write_long, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_MEMBERS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Standbys become voters automatically, unless they were demoted or have `stay_standby: true`.",
+    .example = "autonomy ha members promote n4 --reason \"the new machine has proved itself\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
+static const struct command ha_members_demote_row = {
+    .path = "ha members demote",
+    .summary = "Turn a voter into a standby, until it is promoted",
+    .run = run_ha_role,
+    .sets = {with_member_change, with_server_write_long, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_MEMBERS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "If the node leads, it hands leadership over first.",
+    .example = "autonomy ha members demote n2 --reason \"it gets a new disk\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
 
 /** @param id  its name or its id
  * @param with  its replacement; NULL: none */
@@ -79,12 +122,54 @@ static enum cli_exit remove_member(struct cli *cli, const char *name, const char
     return change(cli, "DELETE", id, json_pack("{s:s*}", "replacement", with), done);
 }
 
-enum cli_exit run_ha_remove(struct cli *cli)
+static enum cli_exit run_ha_remove(struct cli *cli)
 {
     const char *with = cli_value(cli, "with");
     return remove_member(cli, cli->positional[0], cli->positional[0], with,
                          with ? "Member replaced" : "Member removed");
 }
+
+static const struct flag with_member_replace[] = {{.name = "with",
+                                                   .type = FLAG_WORD,
+                                                   .required = true,
+                                                   .names = NAMES_MEMBERS,
+                                                   .value = "NODE",
+                                                   .help = "the standby that takes its place"},
+                                                  MEMBER_ROWS,
+                                                  {0}};
+
+static const struct command ha_members_replace_row = {
+    .path = "ha members replace",
+    .summary = "Replace a voter with a standby, for good",
+    .run = run_ha_remove,
+    .sets = {with_member_replace, with_server_write_long, with_confirmed, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_MEMBERS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "A dead voter is removed before the standby is promoted, a live one after it, so that the "
+              "cluster never depends on more nodes than necessary. If the leader dies in the middle, the "
+              "next one finishes the change.",
+    .example = "autonomy ha members replace n3 --with n4 --reason \"its machine is gone\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
+static const struct command ha_members_remove_row = {
+    .path = "ha members remove",
+    .summary = "Remove a member from the cluster, for good",
+    .run = run_ha_remove,
+    .sets = {with_member_change, with_server_write_long, with_confirmed, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_MEMBERS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "The member's id is never used again. Started with an empty data folder, the node joins as a "
+              "new member. If it leads, it hands leadership over first.",
+    .example = "autonomy ha members remove n2 --reason \"its disk is lost\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
 
 /* --- the one that is asked --- */
 
@@ -150,7 +235,7 @@ static enum cli_exit leave(struct cli *cli, struct cluster_client *client, const
     return remove_member(cli, name, id ? id : name, NULL, "The node has left: stop it");
 }
 
-enum cli_exit run_ha_leave(struct cli *cli)
+static enum cli_exit run_ha_leave(struct cli *cli)
 {
     const char *urls = cli_value(cli, "orchestrator-url");
     struct cluster_client *client = cli_client(cli);
@@ -167,6 +252,19 @@ enum cli_exit run_ha_leave(struct cli *cli)
     json_decref(status);
     return exit;
 }
+
+static const struct command ha_members_leave_row = {
+    .path = "ha members leave",
+    .summary = "Remove the node that is asked from the cluster, for good",
+    .run = run_ha_leave,
+    .sets = {with_member_change, with_server_write_long, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail = "Like `remove`, for the node at --orchestrator-url: its own URL, or one on this host. Fallback "
+              "URLs don't count. Run it before you stop a node for good, such as when you scale down; not "
+              "before a restart. If the node has left already, it succeeds.",
+    .example = "autonomy ha members leave --reason \"scaling down to three\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "`ha members remove` does the same, and names the node"},
+};
 
 /* --- a new one --- */
 
@@ -254,7 +352,7 @@ static void print_configuration(struct cli *cli, const json_t *members, const ch
 
 /* A node asks for itself to be let in (`join:`), since only it knows its id; what it needs for that is
  * printed. */
-enum cli_exit run_ha_add(struct cli *cli)
+static enum cli_exit run_ha_add(struct cli *cli)
 {
     json_t *members = NULL, *configuration = NULL;
     const char *url = arena_printf(&cli->arena, "http://%s:%s", host_of(cli), cli_value(cli, "api-port"));
@@ -282,3 +380,52 @@ enum cli_exit run_ha_add(struct cli *cli)
     json_decref(members);
     return exit;
 }
+
+static const struct flag with_member_add[] = {
+    {.name = "host",
+     .type = FLAG_WORD,
+     .required = true,
+     .value = "HOST",
+     .help = "the name or address at which the other nodes reach it"},
+    {.name = "api-port",
+     .type = FLAG_NUMBER,
+     .value = "PORT",
+     .fallback = "7101",
+     .help = "the port of its HTTP interface"},
+    {.name = "wire-port",
+     .type = FLAG_NUMBER,
+     .value = "PORT",
+     .fallback = "7201",
+     .help = "the port for other nodes"},
+    {.name = "data-dir",
+     .type = FLAG_PATH,
+     .value = "FOLDER",
+     .fallback = "/var/lib/autonomy",
+     .help = "where it keeps its data; the folder must be empty or missing"},
+    {.name = "standby",
+     .type = FLAG_SWITCH,
+     .help = "keep it as a standby until it is promoted or replaces a voter"},
+    {0}};
+
+static const struct command ha_members_add_row = {
+    .path = "ha members add",
+    .summary = "Print the configuration for a new node",
+    .run = run_ha_add,
+    .sets = {with_member_add, with_server_look},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Changes nothing. A node that you start with this configuration joins the cluster, and "
+              "becomes a voter automatically once it has caught up. Add any other settings that the "
+              "existing nodes have, such as paths and limits.",
+    .example = "autonomy ha members add n4 --host n4.example.net > n4.yaml",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const ha_members_rows[] = {&ha_members_add_row,
+                                                 &ha_members_promote_row,
+                                                 &ha_members_demote_row,
+                                                 &ha_members_replace_row,
+                                                 &ha_members_remove_row,
+                                                 &ha_members_leave_row,
+                                                 NULL};

@@ -2,8 +2,10 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 
 static json_int_t number(const json_t *object, const char *name)
 {
@@ -21,7 +23,7 @@ static void print_level(struct cli *cli, const json_t *level)
     rows_print(cli, json_object_get(level, "members"), names, keys, "no members");
 }
 
-enum cli_exit run_level_show(struct cli *cli)
+static enum cli_exit run_level_show(struct cli *cli)
 {
     json_t *level = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, "/v1/ha/level"), NULL, &level);
@@ -32,6 +34,15 @@ enum cli_exit run_level_show(struct cli *cli)
     json_decref(level);
     return exit;
 }
+
+static const struct command ha_level_show_row = {
+    .path = "ha level show",
+    .summary = "The cluster's level, and the level each member supports",
+    .run = run_level_show,
+    .sets = {with_server_read, with_output_text},
+    .example = "autonomy ha level show",
+    .mcp = {.kind = MCP_READS},
+};
 
 /* The highest that any member understands: what the cluster would be at if all were upgraded. */
 static json_int_t highest(const json_t *level)
@@ -82,7 +93,7 @@ static enum cli_exit raise_to(struct cli *cli, json_int_t to)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_level_raise(struct cli *cli)
+static enum cli_exit run_level_raise(struct cli *cli)
 {
     json_t *level = NULL;
     json_int_t to = 0;
@@ -106,3 +117,27 @@ enum cli_exit run_level_raise(struct cli *cli)
     json_decref(level);
     return exit;
 }
+
+static const struct flag with_level_raise[] = {
+    REASON_ROW(true),
+    {.name = "to",
+     .type = FLAG_NUMBER,
+     .value = "LEVEL",
+     .help = "the new level; when absent, the highest that any member supports"},
+    {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"},
+    {0}};
+
+static const struct command ha_level_raise_row = {
+    .path = "ha level raise",
+    .summary = "Turn on the new behaviour of an upgrade",
+    .run = run_level_raise,
+    .sets = {with_level_raise, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail = "This is the last step of an upgrade. Until then, nodes of the newer build behave like the "
+              "older ones, and you can go back to the older build; afterwards the older build refuses to "
+              "start. Refused while any member, even an unreachable one, doesn't support the level.",
+    .example = "autonomy ha level raise --reason \"all nodes run the new version\" --dry-run",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
+const struct command *const level_rows[] = {&ha_level_show_row, &ha_level_raise_row, NULL};

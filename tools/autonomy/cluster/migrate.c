@@ -4,9 +4,11 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define PATH    "/v1/ha/migration"
 #define LOOK_MS 200u /* between two looks at one that is under way */
@@ -53,7 +55,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
         fputs("\nReady: autonomy migrate apply --reason REASON\n", cli->out);
 }
 
-enum cli_exit run_migrate_plan(struct cli *cli)
+static enum cli_exit run_migrate_plan(struct cli *cli)
 {
     json_t *plan = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", PATH, NULL, &plan);
@@ -65,7 +67,16 @@ enum cli_exit run_migrate_plan(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_migrate_rehearse(struct cli *cli)
+static const struct command migrate_plan_row = {
+    .path = "migrate plan",
+    .summary = "The schema of the stored data, and the steps to the next one",
+    .run = run_migrate_plan,
+    .sets = {with_server_look, with_output_text},
+    .example = "autonomy migrate plan",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_migrate_rehearse(struct cli *cli)
 {
     json_t *answer = NULL;
     json_t *body = json_pack("{s:s*}", "reason", cli_value(cli, "reason"));
@@ -82,6 +93,18 @@ enum cli_exit run_migrate_rehearse(struct cli *cli)
     }
     return answer_print(cli, exit, answer);
 }
+
+static const struct command migrate_rehearse_row = {
+    .path = "migrate rehearse",
+    .summary = "Try the migration on a copy of the data",
+    .run = run_migrate_rehearse,
+    .sets = {with_reason, with_server_write_long, with_output_text},
+    .needs_operator = true,
+    .detail = "Runs on the leader, changes nothing but the audit trail, and works before the level is "
+              "raised. `migrate apply` requires a successful rehearsal from the last 24 hours.",
+    .example = "autonomy migrate rehearse --timeout 10m",
+    .mcp = {.kind = MCP_CHANGES, .look = &migrate_plan_row, .adds_only = true},
+};
 
 /* Looks at the migration until the state has this schema. @param plan  the last look */
 static enum cli_exit wait_for(struct cli *cli, json_int_t schema, json_t **plan)
@@ -123,7 +146,7 @@ static enum cli_exit apply_all(struct cli *cli, json_t **plan)
     return exit;
 }
 
-enum cli_exit run_migrate_apply(struct cli *cli)
+static enum cli_exit run_migrate_apply(struct cli *cli)
 {
     json_t *plan = NULL;
     enum cli_exit exit = cli_call(cli, "GET", PATH, NULL, &plan);
@@ -141,3 +164,19 @@ enum cli_exit run_migrate_apply(struct cli *cli)
     json_decref(plan);
     return exit;
 }
+
+static const struct command migrate_apply_row = {
+    .path = "migrate apply",
+    .summary = "Migrate the stored data on every node",
+    .run = run_migrate_apply,
+    .sets = {with_reason_must, with_server_write_long, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail = "The cluster keeps serving during the migration. Requires the level that the schema belongs "
+              "to, and a rehearsal and a backup from the last 24 hours. An interrupted migration resumes "
+              "automatically, and repeating the command does no harm.",
+    .example = "autonomy migrate apply --reason \"release 2.0\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &migrate_plan_row},
+};
+
+const struct command *const migrate_rows[] = {&migrate_plan_row, &migrate_rehearse_row, &migrate_apply_row,
+                                              NULL};

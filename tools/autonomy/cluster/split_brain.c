@@ -2,8 +2,10 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define COUNT(rows) (uint32_t)(sizeof(rows) / sizeof((rows)[0]))
 #define LABEL_WIDTH 28u
@@ -69,7 +71,7 @@ static enum cli_exit verdict(const json_t *found)
     return clean ? CLI_DONE : CLI_POSSIBLE;
 }
 
-enum cli_exit run_ha_split_brain(struct cli *cli)
+static enum cli_exit run_ha_split_brain(struct cli *cli)
 {
     json_t *found = NULL;
     json_t *body = json_pack("{s:s*}", "reason", cli_value(cli, "reason"));
@@ -87,3 +89,18 @@ enum cli_exit run_ha_split_brain(struct cli *cli)
     json_decref(found);
     return exit;
 }
+
+static const struct flag with_split_brain[] = {REASON_ROW(false), {0}};
+
+const struct command ha_split_brain_detect_row = {
+    .path = "ha split-brain detect",
+    .summary = "Check all nodes for conflicting claims",
+    .run = run_ha_split_brain,
+    .sets = {with_split_brain, with_server_write_long, with_watched, with_output_text},
+    .detail =
+        "Works from any node, with or without a quorum. While there is a quorum, a new finding is "
+        "recorded, once. Exit codes: 0 if every node answered and none contradict each other, 6 if a split "
+        "brain is possible or a node didn't answer, 7 if there is a split brain.",
+    .example = "autonomy ha split-brain detect",
+    .mcp = {.kind = MCP_READS},
+};

@@ -1,8 +1,10 @@
 #include <jansson.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/commands.h"
 
-enum cli_exit run_version(struct cli *cli)
+static enum cli_exit run_version(struct cli *cli)
 {
     json_t *server = NULL;
     if (cli_on(cli, "server")) {
@@ -22,3 +24,17 @@ enum cli_exit run_version(struct cli *cli)
     json_decref(server);
     return CLI_DONE;
 }
+
+static const struct flag with_version[] = {
+    {.name = "server", .type = FLAG_SWITCH, .help = "also ask the node for its version"}, {0}};
+
+static const struct command version_row = {
+    .path = "version",
+    .summary = "The version of this program and of the node",
+    .run = run_version,
+    .sets = {with_version, with_server_look, with_output_text},
+    .example = "autonomy version --server",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const version_rows[] = {&version_row, NULL};

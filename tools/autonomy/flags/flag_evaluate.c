@@ -5,8 +5,10 @@
 
 #include "base/document/document.h"
 #include "base/schema/json_lenient.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
 /* --- what a rule compares an attribute with --- */
@@ -184,7 +186,7 @@ static void print_evaluation(struct cli *cli, const json_t *answer)
         hint_say(cli, "the flag has no value for this context: programs use the default in their code");
 }
 
-enum cli_exit run_flags_evaluate(struct cli *cli)
+static enum cli_exit run_flags_evaluate(struct cli *cli)
 {
     json_t *context = json_object(), *answer = NULL;
     enum cli_exit exit = read_context(cli, context);
@@ -204,3 +206,31 @@ enum cli_exit run_flags_evaluate(struct cli *cli)
     json_decref(body);
     return exit;
 }
+
+static const struct flag with_flags_evaluate[] = {
+    {.name = "context",
+     .type = FLAG_SENTENCE,
+     .repeat = true,
+     .value = "KEY=VALUE",
+     .help = "an attribute, such as targetingKey=user-17; KEY:=JSON sets its type, too"},
+    {.name = "context-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "a file with all the attributes, as an object"},
+    {0}};
+
+const struct command flags_evaluate_row = {
+    .path = "flags evaluate",
+    .summary = "A flag's value for a user, and why",
+    .run = run_flags_evaluate,
+    .sets = {with_flags_evaluate, with_server_look, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Gives the answer that programs get, from the node's own state, even without a quorum. In "
+              "zip=99999 the value is a string if the flag's rule compares zip with strings, and a number "
+              "otherwise; zip:=99999 and zip:='\"99999\"' are JSON.",
+    .example = "autonomy flags evaluate new-checkout --context targetingKey=user-17 --context plan=premium",
+    .mcp = {.kind = MCP_READS},
+};

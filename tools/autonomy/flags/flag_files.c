@@ -5,9 +5,11 @@
 #include "base/document/document.h"
 #include "base/limits.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
 #define FLAGS_AT_ONCE  64u
@@ -202,7 +204,7 @@ static enum cli_exit import(struct import *self, json_t *flags)
     return exit;
 }
 
-enum cli_exit run_flags_import(struct cli *cli)
+static enum cli_exit run_flags_import(struct cli *cli)
 {
     struct document file;
     json_t *flags = NULL;
@@ -222,9 +224,33 @@ enum cli_exit run_flags_import(struct cli *cli)
     return exit;
 }
 
+static const struct flag with_flags_import[] = {
+    REASON_ROW(false),
+    {.name = "safe",
+     .type = FLAG_SENTENCE,
+     .value = "VARIANT",
+     .help = "the value under a kill switch for flags that have no `safe`, such as off"},
+    {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would change, and change nothing"},
+    {0}};
+
+const struct command flags_import_row = {
+    .path = "flags import",
+    .summary = "Define the flags of a file in the flagd format",
+    .run = run_flags_import,
+    .sets = {with_flags_import, with_server_write, with_output_text},
+    .positional = "FILE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "The whole file is checked first. Flags whose definition is unchanged are left alone, and so "
+              "are flags that aren't in the file. A value that was set stays in effect until flags unset. "
+              "Use - for standard input.",
+    .example = "autonomy flags import flags.json --reason \"ten percent\" --dry-run",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},
+};
+
 /* --- export --- */
 
-enum cli_exit run_flags_export(struct cli *cli)
+static enum cli_exit run_flags_export(struct cli *cli)
 {
     json_t *file = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, "/v1/flag-definitions"), NULL, &file);
@@ -233,3 +259,13 @@ enum cli_exit run_flags_export(struct cli *cli)
     json_decref(file);
     return exit;
 }
+
+const struct command flags_export_row = {
+    .path = "flags export",
+    .summary = "Print all flags as a file in the flagd format",
+    .run = run_flags_export,
+    .sets = {with_server_read},
+    .detail = "Built-in flags are left out: every cluster has them.",
+    .example = "autonomy flags export > flags.json",
+    .mcp = {.kind = MCP_READS},
+};

@@ -5,11 +5,13 @@
 
 #include "base/bytes.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
 static const char *key_path(struct cli *cli, const char *key, const char *rest)
@@ -41,7 +43,7 @@ struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *pu
     return json;
 }
 
-enum cli_exit run_flags_list(struct cli *cli)
+static enum cli_exit run_flags_list(struct cli *cli)
 {
     static const char *const names[] = {"KEY",     "TYPE",   "VALUE",  "STORED",
                                         "VERSION", "REASON", "SWITCH", NULL};
@@ -57,13 +59,35 @@ enum cli_exit run_flags_list(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_flags_get(struct cli *cli)
+const struct command flags_list_row = {
+    .path = "flags list",
+    .summary = "All flags and their current values",
+    .run = run_flags_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy flags list",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_flags_get(struct cli *cli)
 {
     json_t *flag = NULL;
     enum cli_exit exit =
         cli_call(cli, "GET", cli_read_path(cli, key_path(cli, cli->positional[0], "")), NULL, &flag);
     return answer_print(cli, exit, flag);
 }
+
+const struct command flags_get_row = {
+    .path = "flags get",
+    .summary = "One flag",
+    .run = run_flags_get,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy flags get PROMPT_MODE",
+    .mcp = {.kind = MCP_READS},
+};
 
 /* @return NULL: it is no value of that type. "1" and "0" go to a bool flag as they are. */
 static json_t *literal_value(const char *type, const char *text)
@@ -208,7 +232,7 @@ static bool words_are_adjacent(const struct cli *cli)
     return false;
 }
 
-enum cli_exit run_flags_set(struct cli *cli)
+static enum cli_exit run_flags_set(struct cli *cli)
 {
     json_t *changes = json_array(), *answer = NULL;
     if (cli->positional_count == 2 && words_are_adjacent(cli) && !strchr(cli->positional[0], '=') &&
@@ -233,7 +257,31 @@ enum cli_exit run_flags_set(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_flags_define(struct cli *cli)
+static const struct flag with_flags_set[] = {
+    REASON_ROW(true),
+    {.name = "expected-version",
+     .type = FLAG_NUMBER,
+     .value = "N",
+     .help = "refuse if the flag is no longer at this version (one flag only)"},
+    {0}};
+
+const struct command flags_set_row = {
+    .path = "flags set",
+    .summary = "Set one flag, or several at once",
+    .run = run_flags_set,
+    .sets = {with_flags_set, with_server_write, with_output_text},
+    .positional = "KEY=VALUE...",
+    .names = NAMES_CHANGES,
+    .positional_min = 1,
+    .positional_max = CLI_POSITIONALS_MAX,
+    .detail = "All of them are set, or none. One flag may also be given as KEY VALUE: flags set new_pay "
+              "off. Unless the flag holds strings, VALUE may be the name of a variant. DISABLE_NEW=1 "
+              "activates that kill switch.",
+    .example = "autonomy flags set PROMPT_MODE=verbose RESEARCH_LAYER=0 --reason \"trial\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &flags_list_row},
+};
+
+static enum cli_exit run_flags_define(struct cli *cli)
 {
     const char *key = cli->positional[0], *type = cli_value(cli, "type");
     json_t *fallback = typed_value(cli, key, type, NULL, cli_value(cli, "default"));
@@ -250,6 +298,48 @@ enum cli_exit run_flags_define(struct cli *cli)
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct flag with_flags_define[] = {
+    {.name = "type",
+     .type = FLAG_CHOICE,
+     .required = true,
+     .value = "TYPE",
+     .choices = "bool|string|integer|object",
+     .help = "the type of its values, which are never converted"},
+    {.name = "default",
+     .blank = true,
+     .type = FLAG_SENTENCE,
+     .required = true,
+     .value = "VALUE",
+     .help = "the value while nothing is set"},
+    {.name = "safe",
+     .blank = true,
+     .type = FLAG_SENTENCE,
+     .required = true,
+     .value = "VALUE",
+     .help = "the value while a kill switch is active"},
+    {.name = "description", .type = FLAG_SENTENCE, .loose = true, .value = "TEXT", .help = "what it does"},
+    {.name = "reason",
+     .type = FLAG_SENTENCE,
+     .loose = true,
+     .value = "REASON",
+     .help = "why, for the record; required if the flag already exists"},
+    {0}};
+
+static const struct command flags_define_row = {
+    .path = "flags define",
+    .summary = "Create a flag, or change its definition",
+    .run = run_flags_define,
+    .sets = {with_flags_define, with_server_write, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Changing an existing flag requires --reason and --operator. Its safe value can't change "
+              "while a kill switch is active for it.",
+    .example = "autonomy flags define NEW_CART --type bool --default false --safe false",
+    .mcp = {.kind = MCP_CHANGES, .look = &flags_list_row},
+};
 
 static json_t *removal(struct cli *cli)
 {
@@ -268,15 +358,64 @@ static enum cli_exit remove_at(struct cli *cli, const char *rest)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_flags_unset(struct cli *cli)
+static enum cli_exit run_flags_unset(struct cli *cli)
 {
     return remove_at(cli, "/value");
 }
 
-enum cli_exit run_flags_delete(struct cli *cli)
+static const struct flag with_flags_remove[] = {REASON_ROW(true),
+                                                {.name = "expected-version",
+                                                 .type = FLAG_NUMBER,
+                                                 .value = "N",
+                                                 .help = "refuse if the flag is no longer at this version"},
+                                                {0}};
+
+const struct command flags_unset_row = {
+    .path = "flags unset",
+    .summary = "Return a flag to its default value",
+    .run = run_flags_unset,
+    .sets = {with_flags_remove, with_server_write, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy flags unset PROMPT_MODE --reason \"the trial is over\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &flags_get_row},
+};
+
+static enum cli_exit run_flags_delete(struct cli *cli)
 {
     const char *key = cli->positional[0];
     enum cli_exit exit =
         confirm(cli, arena_printf(&cli->arena, "deletes flag \"%s\" for good, with what is set", key), key);
     return exit == CLI_DONE ? remove_at(cli, "") : exit;
 }
+
+static const struct command flags_delete_row = {
+    .path = "flags delete",
+    .summary = "Delete a flag for good",
+    .run = run_flags_delete,
+    .sets = {with_flags_remove, with_server_write, with_confirmed, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Refused while a kill switch names the flag or is active for it. Programs that still ask for "
+              "the flag get an error, so make sure that none does. If you define it again later, its "
+              "version numbers continue.",
+    .example = "autonomy flags delete NWE_CART --reason \"a typing error\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &flags_get_row},
+};
+
+const struct command *const flags_rows[] = {&flags_list_row,
+                                            &flags_watch_row,
+                                            &flags_get_row,
+                                            &flags_set_row,
+                                            &flags_define_row,
+                                            &flags_import_row,
+                                            &flags_export_row,
+                                            &flags_evaluate_row,
+                                            &flags_unset_row,
+                                            &flags_delete_row,
+                                            NULL};

@@ -2,9 +2,11 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
 static const char *switch_path(struct cli *cli, const char *rest)
@@ -55,7 +57,7 @@ static const char *scope_of(struct cli *cli, const json_t *item)
     return *prefix ? arena_printf(&cli->arena, "prefix %s", prefix) : member_text(cli, item, "flags");
 }
 
-enum cli_exit run_switch_list(struct cli *cli)
+static enum cli_exit run_switch_list(struct cli *cli)
 {
     static const char *const names[] = {"NAME", "ACTIVE", "HOLDS", "REASON", "ACTOR", "ACTIVATED", NULL};
     static const char *const members[] = {"reason", "activated_by", "activated_at"};
@@ -84,7 +86,16 @@ enum cli_exit run_switch_list(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_switch_activate(struct cli *cli)
+static const struct command kill_switch_list_row = {
+    .path = "kill-switch list",
+    .summary = "All kill switches and which are active",
+    .run = run_switch_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy kill-switch list",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_switch_activate(struct cli *cli)
 {
     const enum cli_exit exit =
         send_and_warn(cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
@@ -95,7 +106,31 @@ enum cli_exit run_switch_activate(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_switch_reset(struct cli *cli)
+static const struct flag with_switch_activate[] = {
+    REASON_ROW(true),
+    {.name = "local",
+     .type = FLAG_SWITCH,
+     .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
+    {0}};
+
+static const struct command kill_switch_activate_row = {
+    .path = "kill-switch activate",
+    .summary = "Set its flags to their safe values",
+    .run = run_switch_activate,
+    .sets = {with_switch_activate, with_server_write, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Without a quorum, --local still works: programs that ask that node get safe values at "
+              "once. The node tells the others, and records the activation as soon as there is a "
+              "majority.",
+    .example = "autonomy kill-switch activate DISABLE_NEW --reason \"INCIDENT: errors after promotion\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &kill_switch_list_row, .looks_stale = true},
+};
+
+static enum cli_exit run_switch_reset(struct cli *cli)
 {
     json_t *body = json_pack("{s:s, s:s, s:s}", "reason", cli_value(cli, "reason"), "approver",
                              cli_value(cli, "approver"), "root_cause", cli_value(cli, "root-cause"));
@@ -106,12 +141,64 @@ enum cli_exit run_switch_reset(struct cli *cli)
     return send(cli, "POST", "/reset", body);
 }
 
-enum cli_exit run_switch_approve(struct cli *cli)
+static const struct flag with_switch_reset[] = {
+    REASON_ROW(true),
+    {.name = "approver",
+     .type = FLAG_WORD,
+     .required = true,
+     .value = "ID",
+     .help = "who approved this; must not be the operator"},
+    {.name = "root-cause",
+     .type = FLAG_SENTENCE,
+     .required = true,
+     .value = "TEXT",
+     .help = "what caused the incident"},
+    {.name = "force", .type = FLAG_SWITCH, .help = "reset without 15 healthy minutes; this is recorded"},
+    {.name = "asked-at",
+     .type = FLAG_TIME,
+     .value = "TIME",
+     .help = "when this was decided; a later activation stays in effect"},
+    {0}};
+
+static const struct command kill_switch_reset_row = {
+    .path = "kill-switch reset",
+    .summary = "Restore its flags to their set values",
+    .run = run_switch_reset,
+    .sets = {with_switch_reset, with_server_write, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .example = "autonomy kill-switch reset DISABLE_NEW --reason \"fix is out\" --approver lead@example.com "
+               "--root-cause \"leak in the worker\"",
+    .mcp = {.kind = MCP_LEFT_OUT,
+            .why = "a second person has to approve it, and a program can't answer for them"},
+};
+
+static enum cli_exit run_switch_approve(struct cli *cli)
 {
     return send(cli, "POST", "/approve-reset", json_object());
 }
 
-enum cli_exit run_switch_define(struct cli *cli)
+static const struct command kill_switch_approve_row = {
+    .path = "kill-switch approve",
+    .summary = "Approve a reset that someone else requested",
+    .run = run_switch_approve,
+    .sets = {with_server_write, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "With security on, a reset takes effect when another person approves it within half an hour. "
+              "kill-switch "
+              "list shows who has asked, and why.",
+    .example = "autonomy kill-switch approve DISABLE_NEW",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person decides it"},
+};
+
+static enum cli_exit run_switch_define(struct cli *cli)
 {
     const char *flags = cli_value(cli, "flags"), *prefix = cli_value(cli, "prefix");
     bool all = cli_on(cli, "all");
@@ -129,7 +216,32 @@ enum cli_exit run_switch_define(struct cli *cli)
     return send_and_warn(cli, "PUT", "", body);
 }
 
-enum cli_exit run_switch_delete(struct cli *cli)
+static const struct flag with_switch_define[] = {
+    {.name = "flags", .type = FLAG_WORD, .value = "KEY,KEY", .help = "the switch controls these flags"},
+    {.name = "prefix",
+     .type = FLAG_WORD,
+     .value = "PREFIX",
+     .help = "the switch controls every flag with this prefix"},
+    {.name = "all", .type = FLAG_SWITCH, .help = "the switch controls every flag"},
+    {.name = "description", .type = FLAG_SENTENCE, .loose = true, .value = "TEXT", .help = "what it is for"},
+    REASON_ROW(false),
+    {0}};
+
+static const struct command kill_switch_define_row = {
+    .path = "kill-switch define",
+    .summary = "Create a kill switch",
+    .run = run_switch_define,
+    .sets = {with_switch_define, with_server_write, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .example = "autonomy kill-switch define cart --prefix CART_",
+    .mcp = {.kind = MCP_CHANGES, .look = &kill_switch_list_row},
+};
+
+static enum cli_exit run_switch_delete(struct cli *cli)
 {
     const char *name = cli->positional[0];
     enum cli_exit exit =
@@ -137,3 +249,22 @@ enum cli_exit run_switch_delete(struct cli *cli)
     return exit == CLI_DONE ? send(cli, "DELETE", "", json_pack("{s:s}", "reason", cli_value(cli, "reason")))
                             : exit;
 }
+
+static const struct command kill_switch_delete_row = {
+    .path = "kill-switch delete",
+    .summary = "Delete a kill switch for good",
+    .run = run_switch_delete,
+    .sets = {with_reason_must, with_server_write, with_confirmed, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Its flags stay. Refused while the switch is active.",
+    .example = "autonomy kill-switch delete crat --reason \"a typing error\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &kill_switch_list_row},
+};
+
+const struct command *const kill_switch_rows[] = {
+    &kill_switch_list_row,    &kill_switch_activate_row, &kill_switch_status_row, &kill_switch_reset_row,
+    &kill_switch_approve_row, &kill_switch_define_row,   &kill_switch_delete_row, NULL};

@@ -7,9 +7,11 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/limits.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define ASK_MS            1000u /* one node */
 #define BALANCER_ROUNDS   4u    /* so many times as many tries as there are members */
@@ -211,7 +213,7 @@ static enum cli_exit show(struct cli *cli, const char *name, const char *path, c
                : cli_fail(cli, CLI_FAILED, "not everybody has it yet");
 }
 
-enum cli_exit run_switch_status(struct cli *cli)
+static enum cli_exit run_switch_status(struct cli *cli)
 {
     const char *name = cli->positional[0];
     const char *path = arena_printf(&cli->arena, "/v1/kill-switches/%s/reach", cli_escape(cli, name));
@@ -225,3 +227,25 @@ enum cli_exit run_switch_status(struct cli *cli)
     json_decref(one);
     return exit;
 }
+
+static const struct flag with_switch_status[] = {
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .help = "wait until all nodes and their clients know it, and fail if they don't in time"},
+    {0}};
+
+const struct command kill_switch_status_row = {
+    .path = "kill-switch status",
+    .summary = "Where it is active, and how many programs know it",
+    .run = run_switch_status,
+    .sets = {with_switch_status, with_server_look, with_output_text},
+    .positional = "NAME",
+    .names = NAMES_SWITCHES,
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "CLIENTS are programs that keep a connection open to hear of changes. BEHIND are those "
+              "that haven't fetched the latest change yet.",
+    .example = "autonomy kill-switch status DISABLE_NEW --wait 10s",
+    .mcp = {.kind = MCP_READS},
+};

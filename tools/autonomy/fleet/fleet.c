@@ -6,10 +6,12 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "tools/autonomy/access/credential.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/commands.h"
 
 static enum cli_exit hosts_get(struct cli *cli, json_t **out)
 {
@@ -37,7 +39,7 @@ static const char *state_text(struct cli *cli, const json_t *artifact)
     return strcmp(state, "by_hand") == 0 ? "by hand" : state;
 }
 
-enum cli_exit run_fleet_list(struct cli *cli)
+static enum cli_exit run_fleet_list(struct cli *cli)
 {
     static const char *const names[] = {"HOST", "ARTIFACT", "VERSION", "WANTED", "STATE", "SINCE", NULL};
     json_t *hosts = NULL, *host, *artifact;
@@ -74,6 +76,15 @@ enum cli_exit run_fleet_list(struct cli *cli)
     json_decref(hosts);
     return exit;
 }
+
+static const struct command fleet_list_row = {
+    .path = "fleet list",
+    .summary = "Every host with what it has and should have",
+    .run = run_fleet_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy fleet list",
+    .mcp = {.kind = MCP_READS},
+};
 
 /* --- in sums --- */
 
@@ -138,7 +149,7 @@ static void print_unadopted(struct cli *cli, const json_t *rows)
     }
 }
 
-enum cli_exit run_fleet_status(struct cli *cli)
+static enum cli_exit run_fleet_status(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "VERSION", "HOSTS", "CHANGING", "FAILED", "SILENT", NULL};
     static const char *const members[] = {"artifact", "version", "hosts", "changing",
@@ -180,6 +191,17 @@ enum cli_exit run_fleet_status(struct cli *cli)
     return exit;
 }
 
+static const struct command fleet_status_row = {
+    .path = "fleet status",
+    .summary = "How many hosts run which version",
+    .run = run_fleet_status,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; "
+              "offer it again with autonomy rollout recover --strategy retry.",
+    .example = "autonomy fleet status --watch",
+    .mcp = {.kind = MCP_READS},
+};
+
 /* --- one host --- */
 
 static const char *host_path(struct cli *cli)
@@ -198,7 +220,7 @@ static void put_in_words(struct cli *cli, json_t *artifact)
     json_object_set_new(artifact, "state", json_string(state));
 }
 
-enum cli_exit run_fleet_describe(struct cli *cli)
+static enum cli_exit run_fleet_describe(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "VERSION", "WANTED", "STATE",
                                         "PLAN",     "DETAIL",  "WHY",    NULL};
@@ -218,7 +240,20 @@ enum cli_exit run_fleet_describe(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_fleet_remove(struct cli *cli)
+static const struct command fleet_describe_row = {
+    .path = "fleet describe",
+    .summary = "One host with its labels and artifacts",
+    .run = run_fleet_describe,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .positional = "HOST",
+    .names = NAMES_HOSTS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy fleet describe edge-17",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_fleet_remove(struct cli *cli)
 {
     const char *host = cli->positional[0];
     json_t *answer = NULL;
@@ -231,7 +266,23 @@ enum cli_exit run_fleet_remove(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_fleet_adopt(struct cli *cli)
+static const struct command fleet_remove_row = {
+    .path = "fleet remove",
+    .summary = "Forget a host that is gone",
+    .run = run_fleet_remove,
+    .sets = {with_reason_must, with_server_write, with_confirmed, with_output_text},
+    .positional = "HOST",
+    .names = NAMES_HOSTS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Plans stop waiting for it. If its agent is still running, the host reappears with its next "
+              "request.",
+    .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &fleet_describe_row},
+};
+
+static enum cli_exit run_fleet_adopt(struct cli *cli)
 {
     const char *cluster_id = cli->positional[0];
     json_t *answer = NULL;
@@ -246,6 +297,22 @@ enum cli_exit run_fleet_adopt(struct cli *cli)
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct command fleet_adopt_row = {
+    .path = "fleet adopt",
+    .summary = "Take over the hosts of a cluster that was restored",
+    .run = run_fleet_adopt,
+    .sets = {with_reason_must, with_server_write, with_confirmed, with_output_text},
+    .positional = "CLUSTER_ID",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Hosts that followed another cluster get nothing from this one until you adopt them, because "
+              "its plans may be older than what they run. Check the plans first. On a host, edgectl doctor "
+              "shows which cluster it followed.",
+    .example = "autonomy fleet adopt 0123456789abcdef0123456789abcdef --reason \"restored after the fire\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &fleet_status_row},
+};
 
 /* --- a new host --- */
 
@@ -322,7 +389,7 @@ static void print_settings(FILE *out, const char *host, const char *labels, cons
             labels, urls, proven ? TOKEN_LINE "\n" : "");
 }
 
-enum cli_exit run_fleet_add(struct cli *cli)
+static enum cli_exit run_fleet_add(struct cli *cli)
 {
     const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "", *patterns = "";
     char token[TOKEN_BYTES] = "";
@@ -362,3 +429,34 @@ enum cli_exit run_fleet_add(struct cli *cli)
     explicit_bzero(token, sizeof token);
     return CLI_DONE;
 }
+
+static const struct flag with_host_add[] = {{.name = "labels",
+                                             .type = FLAG_WORD,
+                                             .value = "KEY=VALUE,...",
+                                             .help = "labels that plans use to select hosts"},
+                                            FOR_ROW("365d", "how long its token is valid"),
+                                            {0}};
+
+static const struct command fleet_add_row = {
+    .path = "fleet add",
+    .summary = "Print commands that set up a host's agent",
+    .run = run_fleet_add,
+    .sets = {with_host_add, with_server_write},
+    .positional = "HOST",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Prints shell commands: run them as root on the host, after installing autonomy-edge there. "
+              "With security on, they include a token that is valid for this host only. The host is "
+              "registered as soon as its agent connects. A host that is already set up keeps its settings, "
+              "and gets only the new token.",
+    .example = "autonomy fleet add edge-17 --labels region=eu",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it prints a token"},
+};
+
+const struct command *const fleet_rows[] = {&fleet_status_row,
+                                            &fleet_list_row,
+                                            &fleet_add_row,
+                                            &fleet_adopt_row,
+                                            &fleet_describe_row,
+                                            &fleet_remove_row,
+                                            NULL};

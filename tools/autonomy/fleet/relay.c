@@ -7,9 +7,11 @@
 #include "base/clock.h"
 #include "base/net/http_call.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define ANSWER_BYTES_MAX (1024u * 1024u)
 #define LOCAL_MS         10000u
@@ -208,7 +210,7 @@ static void print_letters(struct cli *cli, const json_t *row)
     sentences_print(cli, json_object_get(row, "letters"), names, members, "");
 }
 
-enum cli_exit run_relay_status(struct cli *cli)
+static enum cli_exit run_relay_status(struct cli *cli)
 {
     const char *only = cli_value(cli, "host");
     json_t *hosts = NULL;
@@ -227,3 +229,31 @@ enum cli_exit run_relay_status(struct cli *cli)
     json_decref(rows);
     return exit;
 }
+
+static const struct flag with_relay[] = {
+    {.name = "host",
+     .type = FLAG_WORD,
+     .names = NAMES_HOSTS,
+     .value = "HOST",
+     .help = "only this host, with its dead letters"},
+    {.name = "socket",
+     .type = FLAG_PATH,
+     .value = "PATH",
+     .help = "ask the agent on this machine instead, such as /run/edged/ctl.sock"},
+    {0}};
+
+static const struct command relay_status_row = {
+    .path = "relay status",
+    .summary = "Files that hosts relay, and which are stuck",
+    .run = run_relay_status,
+    .sets = {with_relay, with_server_read, with_watched, with_output_text},
+    .detail = "Lists hosts whose relay has something to report, worst first. For each peer it shows the "
+              "backlog, roughly how long it will take, and why it is stuck. DENIED: a peer rejects the "
+              "host's token. BEHIND, STALLED: it has accepted nothing for ten minutes, or for "
+              "relay.alert_seconds. Resend dead letters with autonomy rollback execute --target "
+              "relay_deadletter --resource HOST/SEGMENT/PEER, HOST/all or HOST/stream=NAME.",
+    .example = "autonomy relay status --host edge-17",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const relay_rows[] = {&relay_status_row, NULL};

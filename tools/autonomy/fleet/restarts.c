@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 
 #define LABEL_COLUMNS 14u
 
@@ -134,7 +136,7 @@ static enum cli_exit start_restart(struct cli *cli, const json_t *body, const js
     return exit;
 }
 
-enum cli_exit run_fleet_restart(struct cli *cli)
+static enum cli_exit run_fleet_restart(struct cli *cli)
 {
     const char *reason = cli_value(cli, "reason");
     json_t *trial = NULL;
@@ -153,9 +155,45 @@ enum cli_exit run_fleet_restart(struct cli *cli)
     return exit;
 }
 
+static const struct flag with_restart[] = {
+    RESTART_ROW,
+    {.name = "labels",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "only hosts that have all of these"},
+    {.name = "max-parallel",
+     .type = FLAG_NUMBER,
+     .value = "N",
+     .fallback = "1",
+     .help = "how many hosts restart at once, after the first; up to 256"},
+    {.name = "healthy-for",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .fallback = "60s",
+     .help = "how long each new worker has to run well; up to 1h"},
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+static const struct command fleet_restart_row = {
+    .path = "fleet restart",
+    .summary = "Restart an artifact's worker, a few hosts at a time",
+    .run = run_fleet_restart,
+    .sets = {with_restart, with_wait, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail = "One host goes first, then --max-parallel at a time, in the order of their names. Each keeps "
+              "its version, and waits "
+              "for its window and its hold. The restart stops when a new worker doesn't run well. The "
+              "cluster carries it out, "
+              "and without --wait the command returns at once.",
+    .example =
+        "autonomy fleet restart --artifact checkout --max-parallel 5 --reason \"new database password\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
 /* --- those that there are --- */
 
-enum cli_exit run_restarts_list(struct cli *cli)
+static enum cli_exit run_restarts_list(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "PHASE",   "RESTARTED", "CURRENT",
                                         "FAILED",   "SKIPPED", "STARTED",   NULL};
@@ -170,7 +208,16 @@ enum cli_exit run_restarts_list(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_restarts_describe(struct cli *cli)
+static const struct command fleet_restarts_list_row = {
+    .path = "fleet restarts list",
+    .summary = "The newest restart of each artifact",
+    .run = run_restarts_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy fleet restarts list",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_restarts_describe(struct cli *cli)
 {
     static const struct label labels[] = {{"Artifact", "artifact", NULL},
                                           {"Phase", "phase", NULL},
@@ -199,7 +246,16 @@ enum cli_exit run_restarts_describe(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_restarts_verb(struct cli *cli)
+static const struct command fleet_restarts_describe_row = {
+    .path = "fleet restarts describe",
+    .summary = "A restart's progress, with waiting and failed hosts",
+    .run = run_restarts_describe,
+    .sets = {with_restart_only, with_server_read, with_watched, with_output_text},
+    .example = "autonomy fleet restarts describe --artifact checkout --watch",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_restarts_verb(struct cli *cli)
 {
     const char *verb = arena_printf(&cli->arena, "/%s", strrchr(cli->command->path, ' ') + 1);
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
@@ -207,3 +263,30 @@ enum cli_exit run_restarts_verb(struct cli *cli)
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct command fleet_restarts_stop_row = {
+    .path = "fleet restarts stop",
+    .summary = "Keep further hosts from restarting",
+    .run = run_restarts_verb,
+    .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
+    .needs_operator = true,
+    .detail = "Hosts that have already begun will finish. You can resume it later, or start another "
+              "restart in its place.",
+    .example = "autonomy fleet restarts stop --artifact checkout --reason \"the password is wrong\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &fleet_restarts_describe_row},
+};
+
+static const struct command fleet_restarts_resume_row = {
+    .path = "fleet restarts resume",
+    .summary = "Continue a restart that has stopped",
+    .run = run_restarts_verb,
+    .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
+    .needs_operator = true,
+    .detail = "Hosts that have had their turn get no second one, including those that failed.",
+    .example = "autonomy fleet restarts resume --artifact checkout --reason \"web-3 is mended\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &fleet_restarts_describe_row},
+};
+
+const struct command *const restarts_rows[] = {&fleet_restart_row,           &fleet_restarts_list_row,
+                                               &fleet_restarts_describe_row, &fleet_restarts_stop_row,
+                                               &fleet_restarts_resume_row,   NULL};

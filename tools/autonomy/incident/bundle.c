@@ -14,9 +14,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/hash.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/config.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/incident/incident.h"
 #include "tools/autonomy/incident/redact.h"
 
@@ -149,7 +151,7 @@ static enum cli_exit collect_all(struct bundle *self, const char *path)
     return CLI_DONE;
 }
 
-enum cli_exit run_bundle(struct cli *cli)
+static enum cli_exit run_bundle(struct cli *cli)
 {
     struct bundle bundle = {.cli = cli, .wall_ms = clock_utc_ms()};
     const char *path = cli_value(cli, "output");
@@ -175,3 +177,44 @@ enum cli_exit run_bundle(struct cli *cli)
     json_decref(bundle.rows);
     return exit == CLI_DONE && cli_on(cli, "incident") ? incident_attach_bundle(cli, path) : exit;
 }
+
+static const struct flag with_bundle[] = {
+    {.name = "output",
+     .type = FLAG_PATH,
+     .value = "FILE.tar.gz",
+     .help = "the file to write; when absent, a timestamped file in this folder"},
+    {.name = "config-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .env = "AUTONOMY_CONFIG_FILE",
+     .help = "a node's configuration, redacted; when absent, the installed node's"},
+    {.name = "audit-dir",
+     .type = FLAG_PATH,
+     .value = "FOLDER",
+     .env = "AUTONOMY_AUDIT_DIR",
+     .help = "a node's audit folder; when absent, the installed node's, if you may read it"},
+    {.name = "log-file",
+     .type = FLAG_PATH,
+     .repeat = true,
+     .value = "FILE",
+     .help = "a log whose end is included, redacted; when absent, `log` beside the configuration file"},
+    {.name = "incident",
+     .type = FLAG_NUMBER,
+     .optional = true,
+     .value = "[NUMBER]",
+     .help = "attach the bundle to this incident, or to the only open one"},
+    {0}};
+
+static const struct command support_bundle_generate_row = {
+    .path = "support-bundle generate",
+    .summary = "Collect the data for an investigation in one file",
+    .run = run_bundle,
+    .sets = {with_bundle, with_server_look_long},
+    .detail = "Secrets are redacted. A source that can't be read is listed as `failed` in manifest.json. An "
+              "existing file is never overwritten.",
+    .example = "autonomy support-bundle generate --output /tmp/incident.tar.gz --config-file "
+               "/etc/autonomy/autonomyd.yaml",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a file on this machine"},
+};
+
+const struct command *const bundle_rows[] = {&support_bundle_generate_row, NULL};

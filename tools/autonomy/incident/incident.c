@@ -8,9 +8,11 @@
 #include "base/clock.h"
 #include "base/disk/file.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 #define OPEN_ONES          "/v1/incidents?state=open"
 #define LOOKS_BACK_MS      3600000u /* as the cluster does without `since` */
@@ -69,6 +71,13 @@ static enum cli_exit find_number(struct cli *cli, bool or_newest, const char **o
     json_decref(rows);
     return exit;
 }
+
+const struct flag with_incident[] = {{.name = "incident",
+                                      .type = FLAG_WORD,
+                                      .as_word = true,
+                                      .value = "NUMBER",
+                                      .help = "which incident; when absent, the only open one"},
+                                     {0}};
 
 enum cli_exit incident_path(struct cli *cli, bool or_newest, const char **out)
 {
@@ -159,7 +168,7 @@ static void search_trail(struct cli *cli, json_t *attach)
     json_decref(found);
 }
 
-enum cli_exit run_incident_open(struct cli *cli)
+static enum cli_exit run_incident_open(struct cli *cli)
 {
     if (cli_client(cli) == NULL)
         return CLI_USAGE;
@@ -186,6 +195,33 @@ enum cli_exit run_incident_open(struct cli *cli)
     return exit;
 }
 
+static const struct flag with_incident_open[] = {
+    {.name = "since", .type = FLAG_TIME, .value = "TIME", .help = "when it began; an hour ago when absent"},
+    {.name = "attach",
+     .type = FLAG_SENTENCE,
+     .repeat = true,
+     .value = "WHAT",
+     .help = "attach this, too: plan/ID, switch/NAME, NAME=TEXT and so on"},
+    {.name = "no-search", .type = FLAG_SWITCH, .help = "attach only what --attach names"},
+    {0}};
+
+static const struct command incident_open_row = {
+    .path = "incident open",
+    .summary = "Open one, with what was rolled back or turned off",
+    .run = run_incident_open,
+    .sets = {with_incident_open, with_server_write, with_output_text},
+    .positional = "TITLE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "It looks an hour back in the audit trail, and attaches the plans that were rolled back, "
+              "halted or paused by "
+              "their monitor, and the kill switches that were activated. While it is the only open incident, "
+              "the other "
+              "commands need no number.",
+    .example = "autonomy incident open \"checkout errors\" --since 03:05",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it pages people, and a person decides that"},
+};
+
 /* --- notes --- */
 
 /* Nothing was written, so the note needs its time, and the number as this node knows it. */
@@ -206,7 +242,7 @@ static void say_to_repeat(struct cli *cli, uint64_t typed_ms)
     cluster_answer_done(&answer);
 }
 
-enum cli_exit run_incident_note(struct cli *cli)
+static enum cli_exit run_incident_note(struct cli *cli)
 {
     const uint64_t typed_ms = clock_utc_ms();
     struct cluster_answer probe;
@@ -233,6 +269,24 @@ enum cli_exit run_incident_note(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct flag with_incident_note[] = {
+    {.name = "at", .type = FLAG_TIME, .value = "TIME", .help = "when it happened; now when absent"}, {0}};
+
+static const struct command incident_note_row = {
+    .path = "incident note",
+    .summary = "Write down what you saw or decided",
+    .run = run_incident_note,
+    .sets = {with_incident_note, with_incident, with_server_write, with_output_text},
+    .positional = "TEXT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "A note is never edited: correct it with another one. Without a quorum, this prints the "
+              "command to repeat "
+              "later, with --at filled in.",
+    .example = "autonomy incident note \"the payment provider sees it, too\" --at 03:12",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "notes say what people saw"},
+};
 
 /* --- attaching --- */
 
@@ -271,7 +325,7 @@ static enum cli_exit add_file(struct cli *cli, const char *path, json_t *files)
     return CLI_DONE;
 }
 
-enum cli_exit run_incident_attach(struct cli *cli)
+static enum cli_exit run_incident_attach(struct cli *cli)
 {
     json_t *attach = json_array(), *files = json_array(), *answer = NULL;
     json_t *body = json_pack("{s:o, s:o}", "attach", attach, "files", files);
@@ -294,6 +348,29 @@ enum cli_exit run_incident_attach(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct flag with_incident_attach[] = {
+    {.name = "file",
+     .type = FLAG_PATH,
+     .repeat = true,
+     .value = "FILE",
+     .help = "a file, such as a support bundle; only its name, size and SHA-256 are kept"},
+    {0}};
+
+static const struct command incident_attach_row = {
+    .path = "incident attach",
+    .summary = "Add plans, switches, references or files",
+    .run = run_incident_attach,
+    .sets = {with_incident_attach, with_incident, with_server_write, with_output_text},
+    .positional = "[WHAT...]",
+    .positional_max = 64,
+    .detail = "WHAT is plan/ID, switch/NAME, flag/KEY, host/NAME, node/NAME, incident/NUMBER, or a reference "
+              "NAME=TEXT. "
+              "The checks read the references review, fix, told and cause. A reference replaces an earlier "
+              "one of its name.",
+    .example = "autonomy incident attach review=https://wiki.example.com/checkout-1220",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a reference meets a check on a person's word"},
+};
 
 enum cli_exit incident_attach_bundle(struct cli *cli, const char *file)
 {
@@ -345,7 +422,7 @@ static enum cli_exit ask_for_reason(struct cli *cli, const char *path, const cha
     return CLI_FAILED;
 }
 
-enum cli_exit run_incident_close(struct cli *cli)
+static enum cli_exit run_incident_close(struct cli *cli)
 {
     const char *path = NULL, *reason = cli_value(cli, "reason");
     json_t *answer = NULL;
@@ -366,3 +443,29 @@ enum cli_exit run_incident_close(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct flag with_incident_close[] = {
+    {.name = "cause", .type = FLAG_SENTENCE, .value = "TEXT", .help = "the root cause"},
+    {.name = "reason",
+     .type = FLAG_SENTENCE,
+     .loose = true,
+     .value = "REASON",
+     .help = "why you close it though checks are open or unknown"},
+    {0}};
+
+static const struct command incident_close_row = {
+    .path = "incident close",
+    .summary = "Close it, and record the answer of every check",
+    .run = run_incident_close,
+    .sets = {with_incident_close, with_incident, with_server_write, with_output_text},
+    .detail = "Checks that are open or unknown don't prevent it: they are listed, and need one reason. An "
+              "incident can't be "
+              "reopened, but it still takes notes and attachments.",
+    .example =
+        "autonomy incident close --cause \"a leak in the new worker\" --reason \"the review is on Monday\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person answers for the checks that are still open"},
+};
+
+const struct command *const incident_rows[] = {
+    &incident_open_row,  &incident_note_row, &incident_attach_row, &incident_check_row,
+    &incident_close_row, &incident_show_row, &incident_list_row,   NULL};

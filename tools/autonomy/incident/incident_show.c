@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/incident/incident.h"
 
 #define LABEL_COLUMNS 16u
@@ -191,7 +193,7 @@ static enum cli_exit read_incident(struct cli *cli, const char **path, json_t **
     return exit != CLI_DONE ? exit : cli_call(cli, "GET", cli_read_path(cli, *path), NULL, out);
 }
 
-enum cli_exit run_incident_check(struct cli *cli)
+static enum cli_exit run_incident_check(struct cli *cli)
 {
     const char *path = NULL;
     json_t *incident = NULL;
@@ -204,7 +206,19 @@ enum cli_exit run_incident_check(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_incident_show(struct cli *cli)
+const struct command incident_check_row = {
+    .path = "incident check",
+    .summary = "What is done, and what is still missing",
+    .run = run_incident_check,
+    .sets = {with_incident, with_server_read, with_watched, with_output_text},
+    .detail = "Each check is met, open, unknown, or none: nothing is attached that it could be about. The "
+              "answers are "
+              "today's, also for a closed incident. If none is open, the newest is shown.",
+    .example = "autonomy incident check --watch",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_incident_show(struct cli *cli)
 {
     const bool markdown = strcmp(cli_value(cli, "format"), "markdown") == 0;
     const char *path = NULL;
@@ -226,7 +240,25 @@ enum cli_exit run_incident_show(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_incident_list(struct cli *cli)
+static const struct flag with_incident_show[] = {{.name = "format",
+                                                  .type = FLAG_CHOICE,
+                                                  .value = "FORMAT",
+                                                  .choices = "text|markdown",
+                                                  .fallback = "text",
+                                                  .help = "markdown: to begin the report with"},
+                                                 {0}};
+
+const struct command incident_show_row = {
+    .path = "incident show",
+    .summary = "Its facts, timeline and checks",
+    .run = run_incident_show,
+    .sets = {with_incident, with_incident_show, with_server_read_long, with_output_text},
+    .detail = "If none is open, the newest is shown.",
+    .example = "autonomy incident show 7 --format markdown",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_incident_list(struct cli *cli)
 {
     static const char *const names[] = {"NUMBER", "SINCE", "CLOSED", "TITLE", NULL};
     static const char *const members[] = {"id", "since", "closed", "title", NULL};
@@ -239,3 +271,21 @@ enum cli_exit run_incident_list(struct cli *cli)
     json_decref(incidents);
     return exit;
 }
+
+static const struct flag with_incident_list[] = {
+    {.name = "state", .type = FLAG_CHOICE, .value = "STATE", .choices = "open|closed", .help = "only these"},
+    {.name = "limit",
+     .type = FLAG_NUMBER,
+     .value = "N",
+     .fallback = "100",
+     .help = "at most this many; 0: all"},
+    {0}};
+
+const struct command incident_list_row = {
+    .path = "incident list",
+    .summary = "Incidents, newest first",
+    .run = run_incident_list,
+    .sets = {with_incident_list, with_server_read, with_watched, with_output_text},
+    .example = "autonomy incident list --state open",
+    .mcp = {.kind = MCP_READS},
+};

@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/commands.h"
 
 #define READ_BYTES  65536u
 #define CHILDREN_AT 2u /* in what is waited for: after input and output */
@@ -102,7 +104,7 @@ static void wait_and_work(struct mcp_server *server, struct inbox *inbox)
     }
 }
 
-enum cli_exit run_mcp(struct cli *cli)
+static enum cli_exit run_mcp(struct cli *cli)
 {
     struct mcp_server *server = memory_zero(1, sizeof *server);
     struct inbox inbox = {0};
@@ -126,3 +128,28 @@ enum cli_exit run_mcp(struct cli *cli)
     free(server);
     return CLI_DONE;
 }
+
+static const struct flag with_mcp[] = {
+    URL_ROW,
+    OPERATOR_ROW,
+    {.name = "timeout",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .env = "AUTONOMY_TIMEOUT",
+     .help = "how long each command tries; without it, each has its own default"},
+    {0}};
+
+static const struct command mcp_row = {
+    .path = "mcp",
+    .summary = "Let an AI assistant use these commands",
+    .run = run_mcp,
+    .sets = {with_mcp},
+    .detail =
+        "Speaks the Model Context Protocol on standard input and output. Reading needs one call; a change "
+        "needs two: the first shows what would happen and returns a token, and the second takes that token "
+        "and a reason. The assistant has the roles of the person whose token it uses.",
+    .example = "autonomy mcp --orchestrator-url http://127.0.0.1:7101",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is this server"},
+};
+
+const struct command *const mcp_rows[] = {&mcp_row, NULL};

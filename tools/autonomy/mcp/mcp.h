@@ -2,8 +2,7 @@
  *
  *   mcp.c            standard input and output, line by line, and the commands under way
  *   mcp_protocol.c   one message: who asks in which revision, and what is answered
- *   mcp_rules.c      which command reads, which changes, and which is no tool
- *   mcp_tools.c      the tools that follow from that, with their schemas
+ *   mcp_tools.c      the tools that follow from the commands' rows, with their schemas
  *   mcp_line.c       a tool's arguments as a command line
  *   mcp_child.c      a command line as a process of its own
  *   mcp_calls.c      calls that wait for such a process, and what becomes of its output
@@ -20,26 +19,6 @@
 #include "tools/autonomy/cli/cli.h"
 #include "tools/autonomy/mcp/mcp_child.h"
 
-/* --- mcp_rules.c --- */
-
-enum mcp_kind {
-    MCP_READS,   /* one tool */
-    MCP_CHANGES, /* two: a preview, and what executes it */
-    MCP_LEFT_OUT /* none */
-};
-
-struct mcp_rule {
-    const char *path; /* of the command */
-    enum mcp_kind kind;
-    const char *look; /* CHANGES: the command that shows what is there now; NULL: its own --dry-run */
-    bool looks_stale; /* CHANGES: it must work without a quorum, so `look` shows what the node has */
-    bool adds_only;   /* CHANGES: nothing that was there is lost or replaced */
-    const char *why;  /* LEFT_OUT: the reason */
-};
-
-extern const struct mcp_rule mcp_rules[];
-extern const uint32_t mcp_rule_count;
-
 /* --- mcp_tools.c --- */
 
 #define MCP_NAME_BYTES 64u
@@ -50,13 +29,10 @@ enum mcp_part { MCP_TOOL_READS, MCP_TOOL_PREVIEWS, MCP_TOOL_EXECUTES, MCP_TOOL_F
 struct mcp_tool {
     char name[MCP_NAME_BYTES];
     enum mcp_part part;
-    const struct mcp_rule *rule;   /* NULL: of MCP_TOOL_FLAGS */
-    const struct command *command; /* likewise */
+    const struct command *command; /* NULL: of MCP_TOOL_FLAGS */
 };
 
-const struct command *mcp_command(const char *path);
-const struct mcp_rule *mcp_rule_of(const struct command *command);
-/** The n-th tool, in an order that never changes. @return false past the last */
+/** The n-th tool, in the order of the help. @return false past the last */
 bool mcp_tool_at(uint32_t n, struct mcp_tool *out);
 bool mcp_tool_find(const char *name, struct mcp_tool *out);
 /** Every tool as `tools/list` shows it. @return a new array */

@@ -118,7 +118,7 @@ static json_t *finish_preview(struct mcp_server *server, struct mcp_call *call, 
 {
     if (mcp_ran_failed(ran))
         return mcp_finish_plain(server, call, ran);
-    const struct mcp_rule *rule = mcp_rule_of(call->line.command);
+    const struct mcp_rule *rule = &call->line.command->mcp;
     json_t *shown = mcp_ran_json(ran);
     shown = shown ? narrow(shown, &call->line) : json_string(ran->cut ? "too much to show" : ran->output);
     tie(&call->line, shown);
@@ -180,10 +180,10 @@ struct json_t *mcp_preview(struct mcp_server *server, const struct mcp_tool *too
     shows = mcp_line_copy(&line);
     give_reason(&shows, "preview");
     const bool fits = mcp_line_check(&shows, server->cli, &error) == ERROR_OK;
-    if (fits && tool->rule->look) {
+    if (fits && tool->command->mcp.look) {
         mcp_line_done(&shows);
-        shows = look_line(&line, mcp_command(tool->rule->look));
-        if (tool->rule->looks_stale)
+        shows = look_line(&line, tool->command->mcp.look);
+        if (tool->command->mcp.looks_stale)
             mcp_line_add(&shows, "consistency", "stale");
     } else if (fits)
         mcp_line_add(&shows, "dry-run", NULL);

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/commands.h"
 
 #define THE_SWITCH     "DISABLE_NEW"
 #define KEY_FORM       "a flag's key has letters, digits, spaces and . _ - : /"
@@ -179,10 +180,10 @@ static json_t *read_question(const json_t *arguments, struct mcp_line *line)
         return refused_off();
     if (flag && !sets && !wide_name_valid(flag))
         return refused("unknown_flag", KEY_FORM, NULL);
-    *line = mcp_line_new(mcp_command(sets    ? "flags set"
-                                     : !gets ? "flags unset"
-                                     : flag  ? "flags get"
-                                             : "flags list"));
+    *line = mcp_line_new(sets    ? &flags_set_row
+                         : !gets ? &flags_unset_row
+                         : flag  ? &flags_get_row
+                                 : &flags_list_row);
     if (!gets)
         mcp_line_add(line, "reason", reason && !text_is_blank(reason) ? reason : REASON_DEFAULT);
     if (flag && !sets)

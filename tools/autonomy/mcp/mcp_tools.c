@@ -12,21 +12,13 @@
 
 /* --- which there are --- */
 
-const struct command *mcp_command(const char *path)
-{
-    for (uint32_t i = 0; i < command_count; i++)
-        if (strcmp(command_table[i].path, path) == 0)
-            return &command_table[i];
-    return NULL;
-}
-
 /* "rollback execute" makes rollback_preview and rollback_execute. */
 static void name_tool(struct mcp_tool *tool)
 {
     static const char verb[] = " execute";
-    const char *path = tool->rule->path, *ending = tool->part == MCP_TOOL_PREVIEWS   ? ENDING_PREVIEW
-                                                   : tool->part == MCP_TOOL_EXECUTES ? ENDING_EXECUTE
-                                                                                     : "";
+    const char *path = tool->command->path, *ending = tool->part == MCP_TOOL_PREVIEWS   ? ENDING_PREVIEW
+                                                      : tool->part == MCP_TOOL_EXECUTES ? ENDING_EXECUTE
+                                                                                        : "";
     size_t length = strlen(path);
     if (tool->part != MCP_TOOL_READS && length > sizeof verb &&
         strcmp(path + length - (sizeof verb - 1), verb) == 0)
@@ -40,8 +32,9 @@ static void name_tool(struct mcp_tool *tool)
 
 bool mcp_tool_at(uint32_t n, struct mcp_tool *out)
 {
-    for (uint32_t i = 0; i < mcp_rule_count; i++) {
-        const struct mcp_rule *rule = &mcp_rules[i];
+    const struct command *command;
+    for (uint32_t i = 0; (command = command_row(i)) != NULL; i++) {
+        const struct mcp_rule *rule = &command->mcp;
         const uint32_t tools = rule->kind == MCP_READS ? 1 : rule->kind == MCP_CHANGES ? 2 : 0;
         if (n >= tools) {
             n -= tools;
@@ -50,9 +43,7 @@ bool mcp_tool_at(uint32_t n, struct mcp_tool *out)
         *out = (struct mcp_tool){.part = tools == 1 ? MCP_TOOL_READS
                                          : n == 0   ? MCP_TOOL_PREVIEWS
                                                     : MCP_TOOL_EXECUTES,
-                                 .rule = rule,
-                                 .command = mcp_command(rule->path)};
-        CHECK(out->command, "there is no command %s", rule->path);
+                                 .command = command};
         name_tool(out);
         return true;
     }
@@ -70,14 +61,6 @@ bool mcp_tool_find(const char *name, struct mcp_tool *out)
 
 /* --- what they take --- */
 
-const struct mcp_rule *mcp_rule_of(const struct command *command)
-{
-    for (uint32_t i = 0; i < mcp_rule_count; i++)
-        if (strcmp(mcp_rules[i].path, command->path) == 0)
-            return &mcp_rules[i];
-    return NULL;
-}
-
 static bool is_one_of(const char *name, const char *const *names)
 {
     while (*names && strcmp(*names, name) != 0)
@@ -92,8 +75,7 @@ bool mcp_flag_is_open(const struct command *command, const struct flag *flag)
         "preview-token",    NULL};
     static const char *const of_changes[] = {"reason", "dry-run", /* what the pair is for */
                                              "wait", NULL};
-    const struct mcp_rule *rule = mcp_rule_of(command);
-    const bool changes = rule && rule->kind == MCP_CHANGES;
+    const bool changes = command->mcp.kind == MCP_CHANGES;
     return flag->type != FLAG_PATH && !is_one_of(flag->name, always) &&
            !(changes && is_one_of(flag->name, of_changes));
 }
@@ -227,11 +209,11 @@ static json_t *annotate(const struct mcp_tool *tool)
 {
     const bool executes = tool->part == MCP_TOOL_EXECUTES;
     const struct command *asked = tool->part == MCP_TOOL_READS ? tool->command
-                                  : tool->rule->look           ? mcp_command(tool->rule->look)
+                                  : tool->command->mcp.look    ? tool->command->mcp.look
                                                                : NULL;
     const bool records = asked && command_flag(asked, "request-id", 0);
     return json_pack("{s:b, s:b, s:b, s:b}", "readOnlyHint", !executes && !records, "destructiveHint",
-                     executes && !tool->rule->adds_only, "idempotentHint", 1, "openWorldHint", 0);
+                     executes && !tool->command->mcp.adds_only, "idempotentHint", 1, "openWorldHint", 0);
 }
 
 static json_t *describe_tool(const struct mcp_tool *tool)

@@ -11,32 +11,12 @@
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
 #include "base/disk/path.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
-#include "tools/autonomy/rollout/artifact_commands.h"
+#include "tools/autonomy/commands.h"
 
 #define SHA256_TEXT_BYTES (2 * DIGEST_BYTES + 1)
-
-const struct flag with_artifact_key[] = {{.name = "key",
-                                          .type = FLAG_PATH,
-                                          .required = true,
-                                          .value = "KEYFILE",
-                                          .help = "the secret key, of `autonomy artifact keygen`"},
-                                         {0}};
-const struct flag with_artifact_program[] = {{.name = "name",
-                                              .type = FLAG_WORD,
-                                              .value = "NAME",
-                                              .help = "the artifact's name; for a single program only"},
-                                             {.name = "version",
-                                              .type = FLAG_WORD,
-                                              .value = "VERSION",
-                                              .help = "its version; for a single program only"},
-                                             {0}};
-const struct flag with_artifact_probe[] = {{.name = "probe",
-                                            .type = FLAG_WORD,
-                                            .value = "URL",
-                                            .help = "where a single program answers 2xx while it is well"},
-                                           {0}};
 
 static enum cli_exit refuse(struct cli *cli, const struct error *error)
 {
@@ -196,7 +176,7 @@ static bool is_folder(const char *path)
     return stat(path, &status) == 0 && S_ISDIR(status.st_mode);
 }
 
-enum cli_exit run_artifact_build(struct cli *cli)
+static enum cli_exit run_artifact_build(struct cli *cli)
 {
     const bool folder = is_folder(cli->positional[0]);
     enum tarball_kind kind = TARBALL_TAR;
@@ -210,6 +190,52 @@ enum cli_exit run_artifact_build(struct cli *cli)
     const enum cli_exit exit = check_program_flags(cli, !folder);
     return exit != CLI_DONE ? exit : folder ? build_folder(cli) : build_program(cli);
 }
+
+static const struct flag with_artifact_build[] = {
+    {.name = "archive",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "the file to write; when absent, NAME-VERSION.tar.gz in this folder"},
+    {.name = "sign",
+     .type = FLAG_PATH,
+     .value = "KEYFILE",
+     .help =
+         "sign it with this key, from `autonomy artifact keygen`; the signature is also written to FILE.sig"},
+    {0}};
+
+static const struct flag with_artifact_program[] = {
+    {.name = "name",
+     .type = FLAG_WORD,
+     .value = "NAME",
+     .help = "the artifact's name; for a single program only"},
+    {.name = "version",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "its version; for a single program only"},
+    {0}};
+
+static const struct flag with_artifact_probe[] = {
+    {.name = "probe",
+     .type = FLAG_WORD,
+     .value = "URL",
+     .help = "where a single program answers 2xx while it is well"},
+    {0}};
+
+static const struct command artifact_build_row = {
+    .path = "artifact build",
+    .summary = "Pack a folder or a program for hosts to run",
+    .run = run_artifact_build,
+    .sets = {with_artifact_build, with_artifact_program, with_artifact_probe, with_output_text},
+    .positional = "PATH [ARGUMENT]...",
+    .positional_min = 1,
+    .positional_max = CLI_POSITIONALS_MAX,
+    .detail = "PATH is a folder that has an artifact.yaml with name and version. Or it is a single "
+              "program (an ELF file, or a script with #!), which becomes the worker: give --name and "
+              "--version, and its arguments after --. The same files always give the same archive, no "
+              "matter who packs them. Works offline.",
+    .example = "autonomy artifact build ./checkout --archive checkout-2.4.1.tar.gz --sign release.key",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a file on this machine"},
+};
 
 /* --- sign --- */
 
@@ -261,7 +287,7 @@ static enum error_code check_file(struct cli *cli, struct artifact *out, struct 
     return code == ERROR_NO_SPACE ? refuse_tmpdir(ENOSPC, error) : code;
 }
 
-enum cli_exit run_artifact_sign(struct cli *cli)
+static enum cli_exit run_artifact_sign(struct cli *cli)
 {
     const char *file = cli->positional[0];
     enum tarball_kind kind;
@@ -284,9 +310,31 @@ enum cli_exit run_artifact_sign(struct cli *cli)
                             : refuse_file(cli, &error);
 }
 
+static const struct flag with_artifact_key[] = {{.name = "key",
+                                                 .type = FLAG_PATH,
+                                                 .required = true,
+                                                 .value = "KEYFILE",
+                                                 .help = "the secret key, of `autonomy artifact keygen`"},
+                                                {0}};
+
+static const struct command artifact_sign_row = {
+    .path = "artifact sign",
+    .summary = "Check and sign an archive or a program as it is",
+    .run = run_artifact_sign,
+    .sets = {with_artifact_key, with_artifact_program, with_output_text},
+    .positional = "FILE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "FILE is a tar or zip archive with an artifact.yaml, or a single program with --name and "
+              "--version. It is unpacked into a temporary folder as a host would unpack it, and refused "
+              "if no host would accept it. The signature is also written to FILE.sig. Works offline.",
+    .example = "autonomy artifact sign checkout-2.4.1.zip --key release.key",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a secret key on this machine"},
+};
+
 /* --- keygen --- */
 
-enum cli_exit run_artifact_keygen(struct cli *cli)
+static enum cli_exit run_artifact_keygen(struct cli *cli)
 {
     const char *path = cli->positional[0];
     char public_key[SIGNATURE_KEY_TEXT_BYTES];
@@ -301,3 +349,20 @@ enum cli_exit run_artifact_keygen(struct cli *cli)
     return answer_print(cli, CLI_DONE,
                         json_pack("{s:s, s:s}", "secret_key_file", path, "public_key", public_key));
 }
+
+static const struct command artifact_keygen_row = {
+    .path = "artifact keygen",
+    .summary = "Make a key that signs artifacts",
+    .run = run_artifact_keygen,
+    .sets = {with_output_text},
+    .positional = "FILE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Writes the secret key to FILE; keep it where you build releases. Hosts get the public "
+              "key as one of `trusted_keys` in edged.yaml, and then run nothing unsigned.",
+    .example = "autonomy artifact keygen release.key",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a secret key on this machine"},
+};
+
+const struct command *const artifact_rows[] = {&artifact_build_row, &artifact_sign_row, &artifact_keygen_row,
+                                               NULL};

@@ -4,8 +4,10 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 
 void monitor_mark_unmeasured(json_t *row)
 {
@@ -20,7 +22,7 @@ void monitor_mark_unmeasured(json_t *row)
     }
 }
 
-enum cli_exit run_monitor_list(struct cli *cli)
+static enum cli_exit run_monitor_list(struct cli *cli)
 {
     static const char *const names[] = {"PLAN",   "STAGE",      "STATE",  "DECISION",
                                         "CHECKS", "NEXT CHECK", "REASON", NULL};
@@ -37,6 +39,15 @@ enum cli_exit run_monitor_list(struct cli *cli)
     json_decref(monitors);
     return exit;
 }
+
+static const struct command monitor_list_row = {
+    .path = "monitor list",
+    .summary = "The health monitors of all plans",
+    .run = run_monitor_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy monitor list --watch",
+    .mcp = {.kind = MCP_READS},
+};
 
 static const char *path_of(struct cli *cli, const char *verb)
 {
@@ -75,7 +86,7 @@ static void print_monitor(struct cli *cli, json_t *monitor)
     rows_print(cli, checks, names, members, "no check yet");
 }
 
-enum cli_exit run_monitor_describe(struct cli *cli)
+static enum cli_exit run_monitor_describe(struct cli *cli)
 {
     json_t *monitor = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, path_of(cli, "")), NULL, &monitor);
@@ -87,8 +98,21 @@ enum cli_exit run_monitor_describe(struct cli *cli)
     return exit;
 }
 
+static const struct command monitor_describe_row = {
+    .path = "monitor describe",
+    .summary = "One monitor: its decision, recent checks and settings",
+    .run = run_monitor_describe,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .positional = "PLAN",
+    .names = NAMES_PLANS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy monitor describe checkout-2.4.1",
+    .mcp = {.kind = MCP_READS},
+};
+
 /* stop, acknowledge: the command's last word. */
-enum cli_exit run_monitor_end(struct cli *cli)
+static enum cli_exit run_monitor_end(struct cli *cli)
 {
     json_t *answer = NULL;
     const char *verb = strrchr(cli->command->path, ' ') + 1;
@@ -98,3 +122,36 @@ enum cli_exit run_monitor_end(struct cli *cli)
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct command monitor_stop_row = {
+    .path = "monitor stop",
+    .summary = "End a watch; the stage stays open",
+    .run = run_monitor_end,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "PLAN",
+    .names = NAMES_PLANS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "A monitor still has to pass before the stage is promoted: pause and resume the plan to begin "
+              "a new watch, or leave the stage with rollout recover --strategy skip_failed.",
+    .example = "autonomy monitor stop checkout-2.4.1 --reason \"its probes are broken\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &monitor_describe_row},
+};
+
+static const struct command monitor_acknowledge_row = {
+    .path = "monitor acknowledge",
+    .summary = "Pass a stage whose watch expired as degraded",
+    .run = run_monitor_end,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "PLAN",
+    .names = NAMES_PLANS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .example = "autonomy monitor acknowledge checkout-2.4.1 --reason \"the errors are a client's\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &monitor_describe_row},
+};
+
+const struct command *const monitor_rows[] = {&monitor_list_row, &monitor_describe_row, &monitor_stop_row,
+                                              &monitor_acknowledge_row, NULL};

@@ -7,8 +7,10 @@
 #include "base/bytes.h"
 #include "base/document/document.h"
 #include "fsm/rollout/health/monitor_rule.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/monitor.h"
 
 #define SAMPLE_BYTES_MAX (256u * 1024u) /* one, unpacked */
@@ -206,7 +208,7 @@ static void print(const struct simulation *self)
                 (unsigned long long)self->left);
 }
 
-enum cli_exit run_monitor_simulate(struct cli *cli)
+static enum cli_exit run_monitor_simulate(struct cli *cli)
 {
     const char *path = cli_value(cli, "samples");
     struct monitor_settings settings = {0};
@@ -223,3 +225,52 @@ enum cli_exit run_monitor_simulate(struct cli *cli)
     json_decref(self.checks);
     return exit;
 }
+
+static const struct flag with_monitor_simulate[] = {
+    {.name = "samples",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "one sample per check: a JSON object per line, or a JSON or YAML list; - reads standard input"},
+    {.name = "requests",
+     .unit = "/min",
+     .type = FLAG_NUMBER,
+     .value = "NUMBER",
+     .help = "requests per minute: simulate watches with this traffic instead of samples"},
+    {.name = "errors",
+     .type = FLAG_WORD,
+     .value = "RATE",
+     .help = "how many of these requests fail, such as 5%"},
+    {.name = "old-errors",
+     .type = FLAG_WORD,
+     .value = "RATE",
+     .help = "the same for the old version, which gets as many requests"},
+    {.name = "outage",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .help = "once in each watch, half of all requests fail for this long"},
+    {.name = "watches",
+     .type = FLAG_NUMBER,
+     .value = "NUMBER",
+     .fallback = "1000",
+     .help = "how many watches to simulate"},
+    PRESET_ROW("preset", "the preset that the settings start from"),
+    {0}};
+
+static const struct command monitor_simulate_row = {
+    .path = "monitor simulate",
+    .summary = "Try a health monitor's settings on samples or made-up traffic",
+    .run = run_monitor_simulate,
+    .sets = {with_monitor_simulate, with_output_text},
+    .positional = "SETTING=VALUE...",
+    .positional_max = CLI_POSITIONALS_MAX,
+    .detail =
+        "Works offline. Each line is what one host counted since the previous check: errors, requests, "
+        "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. Anything a "
+        "line omits counts as healthy. old_errors and old_requests are what hosts on the old version "
+        "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors it "
+        "says how often such a version would be rolled back. docs/monitor.md has the settings.",
+    .example = "autonomy monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},
+};
+
+const struct command *const monitor_simulate_rows[] = {&monitor_simulate_row, NULL};

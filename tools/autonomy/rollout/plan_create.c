@@ -9,9 +9,11 @@
 #include "base/document/document.h"
 #include "fsm/rollout/record/plan.h"
 #include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/monitor.h"
 #include "tools/autonomy/rollout/plan_text.h"
 
@@ -430,7 +432,7 @@ static const char *create_path(struct cli *cli)
     return cli_query(cli, path, "dry_run", cli_on(cli, "dry-run") ? "true" : NULL);
 }
 
-enum cli_exit run_plan_create(struct cli *cli)
+static enum cli_exit run_plan_create(struct cli *cli)
 {
     struct document file = {0};
     json_t *answer = NULL;
@@ -468,3 +470,69 @@ enum cli_exit run_plan_create(struct cli *cli)
     document_done(&file);
     return exit;
 }
+
+static const struct flag with_plan_create[] = {
+    {.name = "file",
+     .type = FLAG_PATH,
+     .letter = 'f',
+     .value = "FILE",
+     .help = "the plan as YAML or JSON; - reads standard input"},
+    {.name = "plan-id", .type = FLAG_WORD, .value = "PLAN", .help = "the plan's name; generated when absent"},
+    {.name = "artifact", .type = FLAG_WORD, .value = "NAME", .help = "what is rolled out"},
+    {.name = "artifact-version", .type = FLAG_WORD, .value = "VERSION", .help = "the version to roll out"},
+    {.name = "artifact-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "the archive, as autonomy artifact build wrote it: gives the digest, the signature in FILE.sig, "
+             "and a file:// URL if the plan has none"},
+    {.name = "artifact-url", .type = FLAG_WORD, .value = "URL", .help = "where hosts download it"},
+    {.name = "artifact-sha256",
+     .type = FLAG_WORD,
+     .value = "HEX",
+     .help = "its SHA-256 digest, 64 hex digits"},
+    {.name = "artifact-signature",
+     .type = FLAG_WORD,
+     .value = "BASE64",
+     .help = "as autonomy artifact build prints it; hosts with trusted keys need it"},
+    {.name = "previous-version",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "the version that a rollback returns to"},
+    {.name = "stage",
+     .type = FLAG_WORD,
+     .repeat = true,
+     .value = "ID:TARGET[:GATE]...",
+     .help =
+         "one stage, in order. TARGET is 5%, label=KEY=VALUE, both (5%,label=KEY=VALUE) or hosts=A,B (also "
+         "nodes=A,B). GATE "
+         "is "
+         "soak=10m, success=95%, "
+         "manual or health, followed by min=3 (hosts that must have answered), healthy=30s (how long a host "
+         "must run the version before it counts), deadline=10m (silent hosts count as failed), late=halt or "
+         "late=rollback (if the gates fail then) or parallel=5 (hosts with an agent that change at the same "
+         "time)"},
+    PRESET_ROW("monitor", "watch each stage with a health monitor, and roll back if it says so"),
+    {.name = "start-at",
+     .type = FLAG_TIME,
+     .side = TIME_AHEAD,
+     .value = "TIME",
+     .help = "don't start the published plan before this time"},
+    {.name = "publish", .type = FLAG_SWITCH, .help = "publish the plan at once"},
+    {.name = "dry-run",
+     .type = FLAG_SWITCH,
+     .help = "check the plan, show which hosts each stage would cover, and change nothing"},
+    REASON_ROW(false),
+    {0}};
+
+static const struct command rollout_plan_create_row = {
+    .path = "rollout plan create",
+    .summary = "Create a plan, as a draft or published at once",
+    .run = run_plan_create,
+    .sets = {with_plan_create, with_wait, with_server_write, with_output_text},
+    .detail = "Flags extend and override the plan in the file. Without a file and without --stage, the plan "
+              "has one stage: all:100%:manual.",
+    .example = "autonomy rollout plan create -f checkout-2.4.1.yaml --publish",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
+const struct command *const plan_create_rows[] = {&rollout_plan_create_row, NULL};

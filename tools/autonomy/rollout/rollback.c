@@ -4,10 +4,12 @@
 #include <string.h>
 
 #include "fsm/rollout/rollback/targets.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 static void print_list(struct cli *cli, const char *title, const json_t *list)
 {
@@ -84,7 +86,7 @@ static enum cli_exit check_strategy(struct cli *cli, const struct rollback_targe
     return cli_fail(cli, CLI_USAGE, "%s has no strategy \"%s\"; it has %s", target->target, strategy, valid);
 }
 
-enum cli_exit run_rollback_preview(struct cli *cli)
+static enum cli_exit run_rollback_preview(struct cli *cli)
 {
     const char *name = cli_value(cli, "target"), *resource = cli_value(cli, "resource");
     const char *strategy = cli_value(cli, "strategy");
@@ -113,6 +115,40 @@ enum cli_exit run_rollback_preview(struct cli *cli)
     return exit;
 }
 
+#define STRATEGY_ROW                                                                                         \
+    {                                                                                                        \
+        .name = "strategy", .type = FLAG_WORD, .names = NAMES_STRATEGIES, .value = "STRATEGY",               \
+        .help = "how to do it; the preview lists the valid strategies"                                       \
+    }
+
+#define TARGET_ROW                                                                                           \
+    {                                                                                                        \
+        .name = "target", .type = FLAG_CHOICE, .required = true, .value = "TARGET",                          \
+        .choices = "rollout_plan|rollout_stage|ha_leader_resign|relay_deadletter",                           \
+        .help = "what to roll back"                                                                          \
+    }
+
+static const struct flag with_rollback_preview[] = {
+    TARGET_ROW,
+    {.name = "resource",
+     .type = FLAG_WORD,
+     .as_word = true,
+     .names = NAMES_RESOURCES,
+     .value = "R",
+     .help = "PLAN or PLAN/STAGE: ask the server what would happen to it now"},
+    STRATEGY_ROW,
+    {0}};
+
+static const struct command rollback_preview_row = {
+    .path = "rollback preview",
+    .summary = "Show what a rollback would do, before you act",
+    .run = run_rollback_preview,
+    .sets = {with_rollback_preview, with_server_look, with_output_text},
+    .detail = "Works offline. With --resource, it asks the server what would happen to that plan now.",
+    .example = "autonomy rollback preview --target rollout_plan --resource checkout-2.4.1",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it is the first half of the pair that `rollback execute` makes"},
+};
+
 /* What the answers are about: the plan's id, or the word itself where there is no plan. */
 static const char *plan_of(struct cli *cli, const char *resource)
 {
@@ -136,7 +172,7 @@ static enum cli_exit execute(struct cli *cli, const char *target, const char *re
     return exit == CLI_DONE && failed ? CLI_FAILED : exit;
 }
 
-enum cli_exit run_rollback_execute(struct cli *cli)
+static enum cli_exit run_rollback_execute(struct cli *cli)
 {
     const struct rollback_target *target = rollback_target_find(cli_value(cli, "target"));
     const char *resource = cli_value(cli, "resource");
@@ -166,3 +202,35 @@ enum cli_exit run_rollback_execute(struct cli *cli)
     }
     return execute(cli, target->target, resource, strategy->name);
 }
+
+static const struct flag with_rollback_execute[] = {
+    TARGET_ROW,
+    {.name = "resource",
+     .type = FLAG_WORD,
+     .as_word = true,
+     .names = NAMES_RESOURCES,
+     .value = "R",
+     .help = "PLAN, PLAN/STAGE, current for ha_leader_resign, or HOST/SEGMENT/PEER"},
+    STRATEGY_ROW,
+    REASON_OF_CHANGE_ROW,
+    {.name = "preview-token",
+     .type = FLAG_WORD,
+     .value = "TOKEN",
+     .help = "refuse if anything has changed since that preview"},
+    {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would happen, and change nothing"},
+    {0}};
+
+static const struct command rollback_execute_row = {
+    .path = "rollback execute",
+    .summary = "Roll back a plan, a stage, the leader or a dead letter",
+    .run = run_rollback_execute,
+    .sets = {with_rollback_execute, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail =
+        "The record is rollback.executed. A leader may take 30s to resign, unless --timeout says otherwise.",
+    .example = "autonomy rollback execute --target rollout_plan --resource checkout-2.4.1 --strategy "
+               "rollback --reason \"INCIDENT: errors\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollback_preview_row},
+};
+
+const struct command *const rollback_rows[] = {&rollback_preview_row, &rollback_execute_row, NULL};

@@ -3,10 +3,14 @@
 #include <string.h>
 
 #include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/watch.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/plan_text.h"
+
+static const struct command rollout_plan_describe_row;
 
 /* A body of the flags that were given; members are named like the flags, with '_' for '-'. */
 static json_t *body_of(struct cli *cli, const char *const *flags)
@@ -42,7 +46,7 @@ static const char *plan_path(struct cli *cli, const char *rest)
     return arena_printf(&cli->arena, "/v1/rollouts/%s%s", cli_escape(cli, cli_value(cli, "plan-id")), rest);
 }
 
-enum cli_exit run_plan_verb(struct cli *cli)
+static enum cli_exit run_plan_verb(struct cli *cli)
 {
     static const char *const flags[] = {"reason", NULL};
     const char *verb = strrchr(cli->command->path, ' ') + 1;
@@ -57,11 +61,59 @@ enum cli_exit run_plan_verb(struct cli *cli)
     return post(cli, plan_path(cli, arena_printf(&cli->arena, "/%s", verb)), flags);
 }
 
-enum cli_exit run_plan_delete(struct cli *cli)
+static const struct flag with_plan_reason[] = {PLAN_ROW, REASON_ROW(false), {0}};
+
+static const struct command rollout_plan_publish_row = {
+    .path = "rollout plan publish",
+    .summary = "Start a draft: open its first stage",
+    .run = run_plan_verb,
+    .sets = {with_plan_reason, with_wait, with_server_write, with_output_text},
+    .example = "autonomy rollout plan publish --plan-id checkout-2.4.1",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
+
+static const struct command rollout_plan_pause_row = {
+    .path = "rollout plan pause",
+    .summary = "Pause an active plan",
+    .run = run_plan_verb,
+    .sets = {with_plan_reason, with_server_write, with_output_text},
+    .example = "autonomy rollout plan pause --plan-id checkout-2.4.1 --reason \"looking at latency\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
+
+static const struct command rollout_plan_resume_row = {
+    .path = "rollout plan resume",
+    .summary = "Resume a paused plan",
+    .run = run_plan_verb,
+    .sets = {with_plan_reason, with_server_write, with_output_text},
+    .example = "autonomy rollout plan resume --plan-id checkout-2.4.1",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
+
+static const struct command rollout_plan_cancel_row = {
+    .path = "rollout plan cancel",
+    .summary = "End a plan that no host has activated yet, for good",
+    .run = run_plan_verb,
+    .sets = {with_plan_reason, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .example = "autonomy rollout plan cancel --plan-id checkout-2.4.1 --reason \"wrong artifact\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
+
+static enum cli_exit run_plan_delete(struct cli *cli)
 {
     static const char *const flags[] = {"reason", NULL};
     return send_body(cli, "DELETE", plan_path(cli, ""), body_of(cli, flags));
 }
+
+static const struct command rollout_plan_delete_row = {
+    .path = "rollout plan delete",
+    .summary = "Delete a draft; published plans stay on record",
+    .run = run_plan_delete,
+    .sets = {with_plan_reason, with_server_write, with_output_text},
+    .example = "autonomy rollout plan delete --plan-id checkout-2.4.1",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
 
 static void print_plans(struct cli *cli, const json_t *plans)
 {
@@ -82,7 +134,7 @@ static void print_plans(struct cli *cli, const json_t *plans)
     table_print(&table, "no plans");
 }
 
-enum cli_exit run_plan_list(struct cli *cli)
+static enum cli_exit run_plan_list(struct cli *cli)
 {
     json_t *plans = NULL;
     const char *path = cli_query(cli, cli_read_path(cli, "/v1/rollouts"), "phase", cli_value(cli, "phase"));
@@ -94,6 +146,24 @@ enum cli_exit run_plan_list(struct cli *cli)
     json_decref(plans);
     return exit;
 }
+
+static const struct flag with_plan_list[] = {
+    {.name = "phase",
+     .type = FLAG_CHOICE,
+     .value = "PHASE",
+     .choices = "draft|published|active|paused|completed|cancelled|rolled_back",
+     .help = "only plans in this phase"},
+    {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
+    {0}};
+
+static const struct command rollout_plan_list_row = {
+    .path = "rollout plan list",
+    .summary = "All plans and their phases",
+    .run = run_plan_list,
+    .sets = {with_plan_list, with_server_read, with_watched, with_output_text},
+    .example = "autonomy rollout plan list --phase active",
+    .mcp = {.kind = MCP_READS},
+};
 
 static void print_stages(struct cli *cli, const json_t *plan)
 {
@@ -194,7 +264,7 @@ static bool is_over(struct cli *cli, const json_t *plan)
            !json_is_true(json_object_get(plan, "pending"));
 }
 
-enum cli_exit run_plan_describe(struct cli *cli)
+static enum cli_exit run_plan_describe(struct cli *cli)
 {
     json_t *plan = NULL;
     enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, plan_path(cli, "")), NULL, &plan);
@@ -208,7 +278,16 @@ enum cli_exit run_plan_describe(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_plan_nodes(struct cli *cli)
+static const struct command rollout_plan_describe_row = {
+    .path = "rollout plan describe",
+    .summary = "One plan with its stages and gates",
+    .run = run_plan_describe,
+    .sets = {with_plan_only, with_server_read, with_watched, with_output_text},
+    .example = "autonomy rollout plan describe --plan-id checkout-2.4.1 --output json",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_plan_nodes(struct cli *cli)
 {
     static const char *const names[] = {"HOST", "STATE", "STAGE", "VERSION", "UPDATED", "DETAIL", NULL};
     static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
@@ -226,7 +305,26 @@ enum cli_exit run_plan_nodes(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_stuck(struct cli *cli)
+static const struct flag with_plan_nodes[] = {
+    PLAN_ROW,
+    {.name = "state",
+     .type = FLAG_CHOICE,
+     .value = "STATE",
+     .choices = "pending|offered|activated|failed|revert_offered|reverted|revert_failed|superseded",
+     .help = "only hosts in this state"},
+    {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
+    {0}};
+
+static const struct command rollout_plan_nodes_row = {
+    .path = "rollout plan nodes",
+    .summary = "The hosts of a plan: which failed, which haven't answered",
+    .run = run_plan_nodes,
+    .sets = {with_plan_nodes, with_server_read, with_watched, with_output_text},
+    .example = "autonomy rollout plan nodes --plan-id checkout-2.4.1 --state failed",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_stuck(struct cli *cli)
 {
     static const char *const names[] = {"PLAN", "PHASE", "CURRENT STAGE", "STUCK SINCE", "REASON", NULL};
     static const char *const members[] = {"plan_id",     "phase",        "current_stage_id",
@@ -247,7 +345,23 @@ enum cli_exit run_stuck(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_gate_approve(struct cli *cli)
+static const struct flag with_stuck[] = {{.name = "threshold",
+                                          .type = FLAG_DURATION,
+                                          .value = "DURATION",
+                                          .fallback = "1h",
+                                          .help = "how long a plan must have made no progress"},
+                                         {0}};
+
+static const struct command rollout_stuck_row = {
+    .path = "rollout stuck",
+    .summary = "Plans that have made no progress for too long",
+    .run = run_stuck,
+    .sets = {with_stuck, with_server_read, with_watched, with_output_text},
+    .example = "autonomy rollout stuck --threshold 30m",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_gate_approve(struct cli *cli)
 {
     static const char *const flags[] = {"reason", NULL};
     const char *rest =
@@ -255,7 +369,29 @@ enum cli_exit run_gate_approve(struct cli *cli)
     return post(cli, plan_path(cli, rest), flags);
 }
 
-enum cli_exit run_halt(struct cli *cli)
+static const struct flag with_gate_approve[] = {PLAN_ROW,
+                                                {.name = "stage-id",
+                                                 .type = FLAG_WORD,
+                                                 .required = true,
+                                                 .names = NAMES_STAGES,
+                                                 .value = "STAGE",
+                                                 .help = "which stage"},
+                                                REASON_ROW(true),
+                                                {0}};
+
+static const struct flag with_output_json[] = {OUTPUT_ROW("json"), {0}};
+
+static const struct command rollout_gate_approve_row = {
+    .path = "rollout gate approve",
+    .summary = "Approve a stage's manual gate",
+    .run = run_gate_approve,
+    .sets = {with_gate_approve, with_server_write, with_output_json},
+    .example = "autonomy rollout gate approve --plan-id checkout-2.4.1 --stage-id canary --reason \"metrics "
+               "are fine\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
+
+static enum cli_exit run_halt(struct cli *cli)
 {
     static const char *const flags[] = {"stage-id", "reason", NULL};
     const char *plan_id = cli_value(cli, "plan-id"), *stage_id = cli_value(cli, "stage-id");
@@ -265,6 +401,25 @@ enum cli_exit run_halt(struct cli *cli)
     enum cli_exit exit = confirm(cli, effect, plan_id);
     return exit == CLI_DONE ? post(cli, plan_path(cli, "/halt"), flags) : exit;
 }
+
+static const struct flag with_halt[] = {PLAN_ROW,
+                                        {.name = "stage-id",
+                                         .type = FLAG_WORD,
+                                         .names = NAMES_STAGES,
+                                         .value = "STAGE",
+                                         .help = "which stage; the current one when absent"},
+                                        REASON_ROW(true),
+                                        {0}};
+
+static const struct command rollout_halt_row = {
+    .path = "rollout halt",
+    .summary = "Stop a stage for good; the plan stays",
+    .run = run_halt,
+    .sets = {with_halt, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .example = "autonomy rollout halt --plan-id checkout-2.4.1 --reason \"INCIDENT: errors on the canary\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &rollout_plan_describe_row},
+};
 
 void put_wave_seconds(struct cli *cli, json_t *body)
 {
@@ -286,7 +441,7 @@ static enum cli_exit preview_skip(struct cli *cli, const char *plan_id)
     return rollback_show_preview(cli, "rollout_stage", resource, "skip_failed");
 }
 
-enum cli_exit run_recover(struct cli *cli)
+static enum cli_exit run_recover(struct cli *cli)
 {
     static const char *const flags[] = {"strategy", "reason", "pace", "policy", NULL};
     const char *plan_id = cli_value(cli, "plan-id"), *strategy = cli_value(cli, "strategy");
@@ -308,3 +463,46 @@ enum cli_exit run_recover(struct cli *cli)
     wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
     return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }
+
+static const struct flag with_recover[] = {
+    PLAN_ROW,
+    {.name = "strategy",
+     .type = FLAG_CHOICE,
+     .required = true,
+     .value = "STRATEGY",
+     .choices = "retry|rollback|skip_failed",
+     .help = "retry: offer the version again and check the gates; rollback: "
+             "end the plan and revert its hosts; skip_failed: continue with the "
+             "next stage"},
+    REASON_OF_CHANGE_ROW,
+    PACE_ROW,
+    {.name = "policy",
+     .type = FLAG_CHOICE,
+     .value = "POLICY",
+     .choices = "revert|keep",
+     .help = "for a rollback: whether hosts revert or keep the new version"},
+    WAVE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+static const struct command rollout_recover_row = {
+    .path = "rollout recover",
+    .summary = "Retry, roll back or skip a failed stage",
+    .run = run_recover,
+    .sets = {with_recover, with_wait, with_server_write, with_confirmed, with_output_json},
+    .needs_operator = true,
+    .detail = "retry reaches hosts that left the version or gave up on it, even in a completed plan. "
+              "rollback ends the plan as rolled_back; if repeated, it also removes what was put back by "
+              "hand. skip_failed ends the stage. The last two ask for confirmation.",
+    .example = "autonomy rollout recover --plan-id checkout-2.4.1 --strategy rollback --reason \"INCIDENT: "
+               "errors\"",
+    .mcp = {.kind = MCP_CHANGES},
+};
+
+const struct command *const rollout_rows[] = {&rollout_plan_publish_row,  &rollout_plan_list_row,
+                                              &rollout_plan_describe_row, &rollout_plan_nodes_row,
+                                              &rollout_plan_pause_row,    &rollout_plan_resume_row,
+                                              &rollout_plan_cancel_row,   &rollout_plan_delete_row,
+                                              &rollout_undo_row,          &rollout_stuck_row,
+                                              &rollout_gate_approve_row,  &rollout_halt_row,
+                                              &rollout_recover_row,       NULL};

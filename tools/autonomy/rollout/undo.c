@@ -5,9 +5,11 @@
 
 #include "base/hash.h"
 #include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 
 /* Rolled back before: how far that is. Nothing is left to do but to wait, or to look at who doesn't answer. */
 static void print_progress(struct cli *cli, const json_t *plan)
@@ -241,7 +243,7 @@ static enum cli_exit undo_hosts(struct cli *cli, const char *artifact, const jso
     return CLI_FAILED;
 }
 
-enum cli_exit run_undo(struct cli *cli)
+static enum cli_exit run_undo(struct cli *cli)
 {
     const char *artifact = cli->positional[0], *version = cli_value(cli, "version");
     json_t *plan = NULL, *undo = NULL;
@@ -262,3 +264,33 @@ enum cli_exit run_undo(struct cli *cli)
     json_decref(plan);
     return exit;
 }
+
+static const struct flag with_undo[] = {
+    REASON_OF_CHANGE_ROW,
+    {.name = "version",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "the version to roll back; when absent, the one that most hosts run"},
+    PACE_ROW,
+    WAVE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+const struct command rollout_undo_row = {
+    .path = "rollout undo",
+    .summary = "Take a bad version of an artifact back",
+    .run = run_undo,
+    .sets = {with_undo, with_wait, with_server_write, with_confirmed, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Rolls back all plans of the version that most hosts run, after showing which version each "
+              "will return to. While hosts are still reverting, it shows the progress and changes nothing. "
+              "If you might mean another version, it asks; with --yes it prints the commands to choose from "
+              "instead. If no host has an agent, it rolls back the newest plan.",
+    .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\"",
+    .mcp = {.kind = MCP_LEFT_OUT,
+            .why = "what it takes back follows from what hosts run, and after a preview that may be another "
+                   "version"},
+};

@@ -5,11 +5,15 @@
 #include <time.h>
 
 #include "base/clock.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 
 #define SECRET_LINE_BYTES 300u
+
+static const struct command alerts_rules_list_row;
 
 static const char *path_of(struct cli *cli, const char *what, const char *verb)
 {
@@ -40,7 +44,7 @@ static enum cli_exit put_secret(struct cli *cli, json_t *body)
                            path);
 }
 
-enum cli_exit run_alert_target_add(struct cli *cli)
+static enum cli_exit run_alert_target_add(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_pack("{s:s, s:s, s:s}", "url", cli_value(cli, "url"), "form",
                                              cli_value(cli, "form"), "reason", cli_value(cli, "reason"));
@@ -56,7 +60,43 @@ enum cli_exit run_alert_target_add(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_alert_target_list(struct cli *cli)
+static const struct flag with_alert_target[] = {
+    {.name = "url", .type = FLAG_WORD, .required = true, .value = "URL", .help = "where to post alerts"},
+    {.name = "form",
+     .type = FLAG_CHOICE,
+     .value = "FORM",
+     .choices = "cloudevents|text",
+     .fallback = "cloudevents",
+     .help = "text: {\"text\": ...}, as chat systems expect"},
+    {.name = "topics",
+     .type = FLAG_WORD,
+     .value = "TOPIC,TOPIC",
+     .help = "only these: rollback, escalation, kill-switch, quorum, split-brain, break-glass, token, host, "
+             "delivery"},
+    {.name = "secret-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "sign each alert with the first line of this file, 16 to 256 bytes"},
+    REASON_ROW(true),
+    {0}};
+
+static const struct command alerts_targets_add_row = {
+    .path = "alerts targets add",
+    .summary = "Send future alerts to an outside service",
+    .run = run_alert_target_add,
+    .sets = {with_alert_target, with_server_write, with_output_text},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail =
+        "Adding it again under the same name changes it. Only the host of its URL is ever shown, since chat "
+        "systems put a secret into the path. docs/alerts.md says what is sent.",
+    .example =
+        "autonomy alerts targets add on-call --url https://alerts.example.com/hook --reason \"on call\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take a secret, and decides who learns what happens"},
+};
+
+static enum cli_exit run_alert_target_list(struct cli *cli)
 {
     static const char *const names[] = {"NAME",          "URL",         "FORM", "TOPICS",     "WAITING",
                                         "WAITING SINCE", "UNDELIVERED", "OFF",  "OFF REASON", NULL};
@@ -72,7 +112,16 @@ enum cli_exit run_alert_target_list(struct cli *cli)
     return exit;
 }
 
-enum cli_exit run_alert_target_test(struct cli *cli)
+static const struct command alerts_targets_list_row = {
+    .path = "alerts targets list",
+    .summary = "Alert targets, and what each has yet to receive",
+    .run = run_alert_target_list,
+    .sets = {with_server_read, with_watched, with_output_text},
+    .example = "autonomy alerts targets list",
+    .mcp = {.kind = MCP_READS},
+};
+
+static enum cli_exit run_alert_target_test(struct cli *cli)
 {
     json_t *answer = NULL;
     enum cli_exit exit = cli_call(cli, "POST", path_of(cli, "targets", "/test"), NULL, &answer);
@@ -97,7 +146,19 @@ enum cli_exit run_alert_target_test(struct cli *cli)
     return delivered ? exit : CLI_FAILED;
 }
 
-enum cli_exit run_alert_remove(struct cli *cli)
+static const struct command alerts_targets_test_row = {
+    .path = "alerts targets test",
+    .summary = "Send a test alert, and show what the target answers",
+    .run = run_alert_target_test,
+    .sets = {with_server_write_long, with_output_text},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy alerts targets test on-call",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person looks whether the event has arrived"},
+};
+
+static enum cli_exit run_alert_remove(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
     const char *what = strncmp(cli->command->path, "alerts rules", 12) == 0 ? "rules" : "targets";
@@ -105,6 +166,30 @@ enum cli_exit run_alert_remove(struct cli *cli)
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
+
+static const struct command alerts_targets_remove_row = {
+    .path = "alerts targets remove",
+    .summary = "Stop alerting a target",
+    .run = run_alert_remove,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy alerts targets remove on-call --reason \"its channel is closed\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &alerts_targets_list_row},
+};
+
+static const struct command alerts_rules_remove_row = {
+    .path = "alerts rules remove",
+    .summary = "Remove a rule that halts rollouts",
+    .run = run_alert_remove,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy alerts rules remove errors --reason \"false alarms\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &alerts_rules_list_row},
+};
 
 /* --- rules --- */
 
@@ -118,7 +203,7 @@ static enum cli_exit put_label(struct cli *cli, json_t *labels, const char *text
     return CLI_DONE;
 }
 
-enum cli_exit run_alert_rule_add(struct cli *cli)
+static enum cli_exit run_alert_rule_add(struct cli *cli)
 {
     json_t *answer = NULL, *match = json_object();
     enum cli_exit exit = CLI_DONE;
@@ -133,7 +218,36 @@ enum cli_exit run_alert_rule_add(struct cli *cli)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_alert_rule_list(struct cli *cli)
+static const struct flag with_alert_rule[] = {
+    {.name = "match",
+     .type = FLAG_WORD,
+     .required = true,
+     .repeat = true,
+     .value = "LABEL=VALUE",
+     .help = "a label that the alert must have"},
+    {.name = "artifact",
+     .type = FLAG_WORD,
+     .required = true,
+     .value = "ARTIFACT",
+     .help = "the artifact whose rollout is halted; {labels.NAME} stands for a label"},
+    REASON_ROW(true),
+    {0}};
+
+static const struct command alerts_rules_add_row = {
+    .path = "alerts rules add",
+    .summary = "Halt rollouts while an Alertmanager alert fires",
+    .run = run_alert_rule_add,
+    .sets = {with_alert_rule, with_server_write, with_output_text},
+    .positional = "NAME",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example =
+        "autonomy alerts rules add errors --match alertname=HighErrorRate --artifact '{labels.service}' "
+        "--reason \"stop bad releases\"",
+    .mcp = {.kind = MCP_CHANGES, .look = &alerts_rules_list_row},
+};
+
+static enum cli_exit run_alert_rule_list(struct cli *cli)
 {
     static const char *const names[] = {"NAME", "MATCH", "ARTIFACT", "CHANGED BY", "REASON", NULL};
     static const char *const members[] = {"name", "match", "artifact", "changed_by", "reason", NULL};
@@ -147,8 +261,17 @@ enum cli_exit run_alert_rule_list(struct cli *cli)
     return exit;
 }
 
+static const struct command alerts_rules_list_row = {
+    .path = "alerts rules list",
+    .summary = "Which alerts halt which rollouts",
+    .run = run_alert_rule_list,
+    .sets = {with_server_read, with_output_text},
+    .example = "autonomy alerts rules list",
+    .mcp = {.kind = MCP_READS},
+};
+
 /** Asks the webhook itself, as Alertmanager would, to halt nothing. */
-enum cli_exit run_alert_rule_test(struct cli *cli)
+static enum cli_exit run_alert_rule_test(struct cli *cli)
 {
     static const char *const names[] = {"PLAN", "ARTIFACT", "RULE", NULL};
     static const char *const members[] = {"plan_id", "artifact", "rule", NULL};
@@ -176,3 +299,20 @@ enum cli_exit run_alert_rule_test(struct cli *cli)
     json_decref(answer);
     return exit;
 }
+
+static const struct command alerts_rules_test_row = {
+    .path = "alerts rules test",
+    .summary = "Show what an alert with these labels would halt now",
+    .run = run_alert_rule_test,
+    .sets = {with_server_write, with_output_text},
+    .positional = "LABEL=VALUE...",
+    .positional_min = 1,
+    .positional_max = CLI_POSITIONALS_MAX,
+    .example = "autonomy alerts rules test alertname=HighErrorRate service=checkout",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const alerts_rows[] = {
+    &alerts_targets_add_row,    &alerts_targets_list_row, &alerts_targets_test_row,
+    &alerts_targets_remove_row, &alerts_rules_add_row,    &alerts_rules_list_row,
+    &alerts_rules_test_row,     &alerts_rules_remove_row, NULL};

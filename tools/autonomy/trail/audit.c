@@ -5,9 +5,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "fsm/trail/record_text.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/trail/audit_internal.h"
 
 static const char *const filter_flags[][2] = {{"category", "category"},     {"event-type", "event_type"},
@@ -178,7 +180,7 @@ static void end_listing(struct listing *self)
                 (unsigned long long)self->limit);
 }
 
-enum cli_exit run_audit_query(struct cli *cli)
+static enum cli_exit run_audit_query(struct cli *cli)
 {
     static const char *const names[] = {"TIMESTAMP", "EVENT",  "ACTOR",  "RESOURCE",
                                         "OUTCOME",   "SOURCE", "REASON", NULL};
@@ -192,6 +194,23 @@ enum cli_exit run_audit_query(struct cli *cli)
     json_decref(listing.held);
     return exit;
 }
+
+static const struct flag with_audit_query[] = {AUDIT_ROWS,
+                                               {.name = "limit",
+                                                .type = FLAG_NUMBER,
+                                                .value = "N",
+                                                .fallback = "100",
+                                                .help = "show the newest N (0 = all)"},
+                                               {0}};
+
+static const struct command audit_query_row = {
+    .path = "audit query",
+    .summary = "Show records, newest first",
+    .run = run_audit_query,
+    .sets = {with_audit_query, with_server_read, with_watched, with_output_text},
+    .example = "autonomy audit query --category rollout --limit 10",
+    .mcp = {.kind = MCP_READS},
+};
 
 /* --- verify --- */
 
@@ -281,7 +300,7 @@ static void print_verdict(struct cli *cli, const json_t *report)
             torn);
 }
 
-enum cli_exit run_audit_verify(struct cli *cli)
+static enum cli_exit run_audit_verify(struct cli *cli)
 {
     const char *path = cli_typed(cli, "audit-dir");
     json_t *report = NULL;
@@ -303,3 +322,21 @@ enum cli_exit run_audit_verify(struct cli *cli)
                   "autonomy audit verify --orchestrator-url URL");
     return CLI_FAILED;
 }
+
+static const struct flag with_audit_verify[] = {AUDIT_DIR_ROW, {0}};
+
+static const struct command audit_verify_row = {
+    .path = "audit verify",
+    .summary = "Verify that no record was changed or removed",
+    .run = run_audit_verify,
+    .sets = {with_audit_verify, with_server_read_long, with_output_text},
+    .detail =
+        "Checks the chain of hashes. If it is broken, the command names the first wrong record and exits "
+        "with 1. It can't tell that the newest records are missing from a folder: compare the last hash "
+        "with the cluster's. A million records take a few seconds, hence the timeout of 30s.",
+    .example = "autonomy audit verify --audit-dir /var/lib/autonomy/audit",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const audit_rows[] = {&audit_query_row, &audit_export_row, &audit_prune_row,
+                                            &audit_verify_row, NULL};

@@ -13,9 +13,11 @@
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/trail/audit_internal.h"
 
 #define RECORD_ARENA_BYTES                                                                                   \
@@ -231,7 +233,7 @@ static enum cli_exit tell_interrupted(struct export *self, const char *path)
     return CLI_INTERRUPTED;
 }
 
-enum cli_exit run_audit_export(struct cli *cli)
+static enum cli_exit run_audit_export(struct cli *cli)
 {
     const char *path = cli_value(cli, "output");
     if (path && strcmp(path, "-") == 0)
@@ -259,3 +261,31 @@ enum cli_exit run_audit_export(struct cli *cli)
     bytes_done(&export.line);
     return exit;
 }
+
+static const struct flag with_audit_export[] = {
+    AUDIT_ROWS,
+    {.name = "format",
+     .type = FLAG_CHOICE,
+     .value = "FORMAT",
+     .choices = "json|jsonl|csv|csv-raw|rollback-jsonl|kill-switch-log",
+     .fallback = "json",
+     .help = "json: an array; jsonl: one record per line; csv: for spreadsheets; csv-raw: the same, values "
+             "as recorded; the others: the runbook's files"},
+    {.name = "output",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "write to this file instead of standard output"},
+    {0}};
+
+const struct command audit_export_row = {
+    .path = "audit export",
+    .summary = "Export all records, oldest first",
+    .run = run_audit_export,
+    .sets = {with_audit_export, with_server_read_long},
+    .detail = "rollback-jsonl has a line for each decision to roll back, and kill-switch-log a line for "
+              "each activation and reset of a kill switch. In csv, an apostrophe precedes any value that "
+              "begins with =, +, - or @, so that no spreadsheet runs it as a formula; csv-raw has every "
+              "value as it was recorded. The file appears under its name once it is complete.",
+    .example = "autonomy audit export --format json > audit.json",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it makes a file; audit_query has the same records"},
+};

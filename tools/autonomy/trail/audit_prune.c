@@ -2,7 +2,9 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/commands.h"
 #include "tools/autonomy/trail/audit_internal.h"
 
 static const char *const selectors[][2] = {
@@ -47,7 +49,7 @@ static enum cli_exit prune(struct cli *cli, const json_t *plan)
     return answer_print(cli, exit, answer);
 }
 
-enum cli_exit run_audit_prune(struct cli *cli)
+static enum cli_exit run_audit_prune(struct cli *cli)
 {
     json_t *plan = NULL;
     enum cli_exit exit = ask(cli, &plan);
@@ -73,3 +75,30 @@ enum cli_exit run_audit_prune(struct cli *cli)
     json_decref(plan);
     return exit;
 }
+
+static const struct flag with_audit_prune[] = {
+    {.name = "before", .type = FLAG_TIME, .value = "TIME", .help = "delete records older than this time"},
+    {.name = "keep-days",
+     .type = FLAG_NUMBER,
+     .unit = "d",
+     .value = "N",
+     .help = "delete records older than N days"},
+    {.name = "before-seq", .type = FLAG_NUMBER, .value = "SEQ", .help = "delete records before this one"},
+    REASON_ROW(true),
+    {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would be deleted, and change nothing"},
+    {0}};
+
+const struct command audit_prune_row = {
+    .path = "audit prune",
+    .summary = "Delete the oldest records on every node, for good",
+    .run = run_audit_prune,
+    .sets = {with_audit_prune, with_server_write, with_confirmed, with_output_text},
+    .needs_operator = true,
+    .detail =
+        "Export the records first (autonomy audit export --output FILE): they can't be recovered. The "
+        "number and hash of the last deleted record are kept, so that the rest can still be verified, and "
+        "the deletion itself is recorded. The newest 100 records always stay, and so does everything since "
+        "the first record about an open plan, an active kill switch or an open failover.",
+    .example = "autonomy audit prune --keep-days 400 --reason \"retention policy\" --dry-run",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "the records are exported first, to a file"},
+};

@@ -12,12 +12,14 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/net/event_frames.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/transfer.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/commands.h"
 
 #define PROBLEM_BYTES_MAX (64u * 1024u)
 #define SILENCE_S         40u /* heartbeats come every 15 s: a node that is silent for longer is gone */
@@ -251,13 +253,56 @@ static void print_flag(struct follow *self, const json_t *record)
             text_of(self, record, "reason"));
 }
 
-enum cli_exit run_events(struct cli *cli)
+static enum cli_exit run_events(struct cli *cli)
 {
     const char *path = cli_query(cli, "/v1/events", "category", cli_value(cli, "category"));
     return follow(cli, cli_query(cli, path, "event_type", cli_value(cli, "event-type")), print_event);
 }
 
-enum cli_exit run_flags_watch(struct cli *cli)
+#define FOLLOW_ROWS                                                                                          \
+    {.name = "since",                                                                                        \
+     .type = FLAG_NUMBER,                                                                                    \
+     .value = "SEQ",                                                                                         \
+     .help = "start after this record (0 = with the first); when absent, with the next one"},                \
+    {                                                                                                        \
+        .name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0",                                 \
+        .help = "stop after N records (0 = never)"                                                           \
+    }
+
+static const struct flag with_events[] = {
+    {.name = "category", .type = FLAG_WORD, .value = "LIST", .help = "only these categories: flags,rollout"},
+    {.name = "event-type", .type = FLAG_WORD, .value = "LIST", .help = "only these events: flags.set"},
+    FOLLOW_ROWS,
+    {0}};
+
+static const struct command events_row = {
+    .path = "events",
+    .summary = "Print audit records as they commit",
+    .run = run_events,
+    .sets = {with_events, with_server_look_long, with_output_text},
+    .detail =
+        "If a node stops, the stream continues from the next configured node, without gaps or duplicates. "
+        "The command ends if no node answers for --timeout. With --output json, each record is one line.",
+    .example = "autonomy events --category rollout,rollback",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it doesn't end"},
+};
+
+static enum cli_exit run_flags_watch(struct cli *cli)
 {
     return follow(cli, "/v1/events?category=flags", print_flag);
 }
+
+static const struct flag with_flags_watch[] = {FOLLOW_ROWS, {0}};
+
+const struct command flags_watch_row = {
+    .path = "flags watch",
+    .summary = "Print flag and kill switch changes as they commit",
+    .run = run_flags_watch,
+    .sets = {with_flags_watch, with_server_look_long, with_output_text},
+    .detail = "If a node stops, the stream continues from the next configured node, without gaps or "
+              "duplicates. The command ends if no node answers for --timeout.",
+    .example = "autonomy flags watch",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it doesn't end"},
+};
+
+const struct command *const events_rows[] = {&events_row, NULL};

@@ -66,7 +66,8 @@ static void names_are_words_and_yes_is_accepted(void **state)
 {
     uint32_t names = 0;
     (void)state;
-    for (const struct command *command = command_table; command < command_table + command_count; command++) {
+    for (uint32_t row = 0; command_row(row) != NULL; row++) {
+        const struct command *command = command_row(row);
         struct cli *cli = line_new(command, NULL);
         const struct flag *flag;
         add(cli, "--yes");
@@ -103,7 +104,8 @@ static void times_and_units_are_taken_everywhere(void **state)
 {
     uint32_t times = 0, durations = 0, units = 0;
     (void)state;
-    for (const struct command *command = command_table; command < command_table + command_count; command++) {
+    for (uint32_t row = 0; command_row(row) != NULL; row++) {
+        const struct command *command = command_row(row);
         const struct flag *flag;
         for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
             char number[32];
@@ -150,7 +152,8 @@ static void plans_reach_hosts(void **state)
     uint32_t looked_at = 0;
     (void)state;
     assert_int_equal(regcomp(&node, "\\bnodes?([^=s]|$)", REG_EXTENDED | REG_ICASE | REG_NOSUB), 0);
-    for (const struct command *command = command_table; command < command_table + command_count; command++) {
+    for (uint32_t row = 0; command_row(row) != NULL; row++) {
+        const struct command *command = command_row(row);
         if (!help_in_group(command->path, "rollout") && !help_in_group(command->path, "fleet"))
             continue;
         assert_int_equal(regexec(&node, command->summary, 0, NULL, 0), REG_NOMATCH);

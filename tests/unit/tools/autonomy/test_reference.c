@@ -55,8 +55,8 @@ static void manual_pages_are_roff(void **state)
     struct ran ran = run("--help-man", home->path, NULL);
     assert_int_equal(ran.exit, CLI_DONE);
     ran_done(&ran);
-    for (uint32_t i = 0; i < command_count; i++) {
-        const char *path = command_table[i].path;
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const char *path = command_row(i)->path;
         snprintf(name, sizeof name, "autonomy-%.*s", (int)strcspn(path, " "), path);
         snprintf(wanted, sizeof wanted, "\n.SS %s\n", path);
         page_holds(home->path, name, wanted);

@@ -265,7 +265,7 @@ static void help_on_every_level_has_an_example(void **state)
     assert_in_range(assert_narrow(root.out), 12, 22); /* with the prompts above and below it */
     ran_done(&root);
     struct ran all = run("help", "all", NULL);
-    assert_true(assert_narrow(all.out) > command_count);
+    assert_null(command_row(assert_narrow(all.out))); /* at least one line for each command */
     assert_non_null(strstr(all.out, "Exit codes"));
     ran_done(&all);
     struct ran word = run("help", "rollout", "plan", NULL), flag = run("rollout", "plan", "--help", NULL);
@@ -280,9 +280,9 @@ static void help_on_every_level_has_an_example(void **state)
         (void)assert_narrow(ran.out);
         ran_done(&ran);
     }
-    assert_true(command_count > 0);
-    for (uint32_t i = 0; i < command_count; i++) {
-        char *words = strdup(command_table[i].path), *rest = words, *arguments[8] = {(char *)"autonomy"};
+    assert_non_null(command_row(0));
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        char *words = strdup(command_row(i)->path), *rest = words, *arguments[8] = {(char *)"autonomy"};
         int count = 1;
         while ((arguments[count] = strsep(&rest, " ")))
             count++;
@@ -290,10 +290,10 @@ static void help_on_every_level_has_an_example(void **state)
         struct ran ran = run_arguments(count, arguments);
         assert_int_equal(ran.exit, CLI_DONE);
         (void)assert_narrow(ran.out);
-        assert_non_null(strstr(ran.out, command_table[i].summary));
+        assert_non_null(strstr(ran.out, command_row(i)->summary));
         for (char *joint; (joint = strstr(ran.out, " \\\n     "));) /* a long example goes on there */
             memmove(joint, joint + strlen(" \\\n     "), strlen(joint + strlen(" \\\n     ")) + 1);
-        assert_non_null(strstr(ran.out, command_table[i].example));
+        assert_non_null(strstr(ran.out, command_row(i)->example));
         ran_done(&ran);
         free(words);
     }
@@ -305,10 +305,10 @@ static void every_example_parses(void **state)
 {
     (void)state;
     setenv("AUTONOMY_OPERATOR", "ann@example.com", 1);
-    for (uint32_t i = 0; i < command_count; i++) {
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
         wordexp_t words;
         char text[512];
-        const char *example = command_table[i].example;
+        const char *example = command_row(i)->example;
         if (strncmp(example, "source <(", 9) == 0) /* completion's: the command stands in brackets */
             example += 9;
         snprintf(text, sizeof text, "%.*s", (int)strcspn(example, ">)"), example);
@@ -320,7 +320,7 @@ static void every_example_parses(void **state)
         memcpy((void *)cli.arguments, (void *)(words.we_wordv + 1), cli.argument_count * sizeof(char *));
         assert_int_equal(args_parse(&cli, &help), CLI_DONE);
         assert_false(help);
-        assert_string_equal(cli.command->path, command_table[i].path);
+        assert_string_equal(cli.command->path, command_row(i)->path);
         arena_done(&cli.arena);
         wordfree(&words);
     }

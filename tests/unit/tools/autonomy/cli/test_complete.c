@@ -75,11 +75,11 @@ static void lines_are_completed_from_the_table(void **state)
 static void every_command_is_offered(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < command_count; i++) {
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
         char line[512], wanted[128];
         const struct flag *flag;
         int length = snprintf(line, sizeof line, "autonomy ");
-        for (const char *at = command_table[i].path; *at;) {
+        for (const char *at = command_row(i)->path; *at;) {
             size_t word = strcspn(at, " ");
             snprintf(wanted, sizeof wanted, "\n%.*s \n", (int)word, at);
             check(line, wanted, wanted, NULL);
@@ -87,7 +87,7 @@ static void every_command_is_offered(void **state)
             at += word + (at[word] == ' ');
         }
         snprintf(line + length, sizeof line - (size_t)length, "--");
-        for (uint32_t f = 0; (flag = command_flag_at(&command_table[i], f)); f++) {
+        for (uint32_t f = 0; (flag = command_flag_at(command_row(i), f)); f++) {
             snprintf(wanted, sizeof wanted, "\n--%s \n", flag->name);
             check(line, wanted, wanted, NULL);
         }

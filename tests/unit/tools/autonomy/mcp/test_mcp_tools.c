@@ -11,50 +11,34 @@
 
 #include "tools/autonomy/mcp/mcp.h"
 
-/* Goal: no command becomes a tool of the wrong kind by being new.
- * Method: the rules and the commands name each other, one to one. */
-static void every_command_is_classified(void **state)
-{
-    (void)state;
-    assert_true(command_count > 0);
-    for (uint32_t i = 0; i < command_count; i++) {
-        uint32_t found = 0;
-        for (uint32_t r = 0; r < mcp_rule_count; r++)
-            found += strcmp(mcp_rules[r].path, command_table[i].path) == 0 ? 1 : 0;
-        if (found != 1)
-            fail_msg(
-                "\"%s\" has %u rows in mcp_rules.c; give it one: does it read, does it change something, or "
-                "is it no tool, and why?",
-                command_table[i].path, found);
-    }
-    assert_int_equal(mcp_rule_count, command_count);
-}
-
 /* Goal: what a rule says fits what the command is.
  * Method: a change has a reason and can be repeated, and something shows it before; whoever only reads asks for
  * no confirmation and takes no --dry-run. */
 static void rules_fit_their_commands(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < mcp_rule_count; i++) {
-        const struct mcp_rule *rule = &mcp_rules[i];
-        const struct command *command = mcp_command(rule->path);
+    assert_non_null(command_row(0));
+    for (uint32_t i = 0; command_row(i) != NULL; i++) {
+        const struct command *command = command_row(i);
+        const struct mcp_rule *rule = &command->mcp;
         const bool confirmed = command_flag(command, "yes", 0) || command_flag(command, "dry-run", 0);
-        const struct command *look = rule->look ? mcp_command(rule->look) : NULL;
+        const struct command *look = rule->look;
         switch (rule->kind) {
         case MCP_READS:
             if (confirmed || command->needs_operator)
-                fail_msg("%s isn't for reading only", rule->path);
+                fail_msg("%s isn't for reading only", command->path);
             break;
         case MCP_CHANGES:
             if (!command_flag(command, "reason", 0) || !command_flag(command, "request-id", 0))
-                fail_msg("%s has no --reason or no --request-id", rule->path);
-            if (rule->look ? !look || command_flag(look, "dry-run", 0) : !command_flag(command, "dry-run", 0))
-                fail_msg("nothing shows what %s would do", rule->path);
+                fail_msg("%s has no --reason or no --request-id", command->path);
+            if (look ? command_flag(look, "dry-run", 0) != NULL : !command_flag(command, "dry-run", 0))
+                fail_msg("nothing shows what %s would do", command->path);
             break;
         case MCP_LEFT_OUT:
             if (!rule->why)
-                fail_msg("%s is left out without a reason", rule->path);
+                fail_msg("%s needs `mcp` in its row: does it read, does it change something, or why is it no "
+                         "tool?",
+                         command->path);
             break;
         }
     }
@@ -134,7 +118,6 @@ static void a_schema_says_what_the_flags_say(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_command_is_classified),
         cmocka_unit_test(rules_fit_their_commands),
         cmocka_unit_test(tools_are_what_clients_accept),
         cmocka_unit_test(a_schema_says_what_the_flags_say),

@@ -70,4 +70,5 @@ struct command_type {
     bool governs_access; /* a restore replays it to learn who may use the cluster today */
 };
 
+#include "base/levels.h"
 #include "generated/command_list.h" /* declares every row */

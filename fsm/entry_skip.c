@@ -14,7 +14,6 @@
 #include "base/hash.h"
 #include "fsm/commands.h"
 
-#define EVENT              "system.entry.skipped"
 #define COMMAND_NAME_BYTES 64u
 
 struct entry_skip {
@@ -87,7 +86,7 @@ static void skip_apply(struct apply *apply, const void *data)
     store_put(apply->store, &key, span_of(NULL, 0));
     apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
                                                .outcome = AUDIT_DENIED,
-                                               .event_name = EVENT,
+                                               .event_name = EVENT_SYSTEM_ENTRY_SKIPPED,
                                                .action = "skip",
                                                .resource_type = "log_entry",
                                                .resource = apply_number(apply, apply->index),
@@ -119,7 +118,7 @@ static void skipped_apply(struct apply *apply, const void *data)
     }
     struct field_pair fields[] = {{"node", body->node}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
-                                               .event_name = EVENT,
+                                               .event_name = EVENT_SYSTEM_ENTRY_SKIPPED,
                                                .action = "skip",
                                                .reason = body->reason,
                                                .resource_type = "log_entry",

@@ -232,7 +232,8 @@ static bool permitted(struct apply *apply, const struct command *command)
         strcmp(command->principal, "system") == 0 ||
         rooms.access.permits(apply_reader(apply), apply->arena, command, &why))
         return true;
-    apply_attempt(apply, AUDIT_AUTH, "auth.access.denied", type->name, "permission", type->permission, NULL);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_ACCESS_DENIED, type->name, "permission", type->permission,
+                  NULL);
     apply_refuse(apply, RESULT_FORBIDDEN, "%s", why);
     return false;
 }

@@ -62,7 +62,7 @@ static void clock_set_apply(struct apply *apply, const void *data)
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_SYSTEM,
                             .outcome = AUDIT_SUCCESS,
-                            .event_name = AUDIT_CLOCK_EVENT,
+                            .event_name = EVENT_SYSTEM_CLOCK_SET,
                             .action = "set",
                             .resource_type = "clock",
                             .resource = "wall clock",

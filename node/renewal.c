@@ -22,7 +22,6 @@
 #define TELL_MS      60000u /* between two lines about an authority that nobody has */
 #define RECORD_ARENA (1u << 20)
 #define PATH         "/v1/internal/authority"
-#define RENEWED      "auth.authority.renewed" /* its record in the audit trail */
 
 /* --- authorities as JSON --- */
 
@@ -200,7 +199,8 @@ static bool is_new(struct operation *operation)
     struct view *view = state_view(service->state);
     const bool done = view_audit_of_request(view, operation->principal, operation->request_id, &arena,
                                             &record, &error) == ERROR_OK &&
-                      record.outcome == AUDIT_SUCCESS && strcmp(record.event_name, RENEWED) == 0;
+                      record.outcome == AUDIT_SUCCESS &&
+                      strcmp(record.event_name, EVENT_AUTH_AUTHORITY_RENEWED) == 0;
     state_view_close(service->state, view);
     if (done)
         operation_answer(operation, 200,

@@ -20,7 +20,7 @@ static void renew_authority(struct apply *apply, const void *data)
     const struct renew *body = data;
     char pin[2 * DIGEST_BYTES + 1];
     hex_encode(body->pin.data, DIGEST_BYTES, pin);
-    apply_attempt(apply, AUDIT_AUTH, "auth.authority.renewed", "renew", "authority", pin, body->reason);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_AUTHORITY_RENEWED, "renew", "authority", pin, body->reason);
     if (!apply_named(apply, "renewing the authority"))
         return;
     memcpy(store_meta(apply->store)->authority, body->pin.data, DIGEST_BYTES);

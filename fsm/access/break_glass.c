@@ -168,7 +168,7 @@ static void begin_break_glass(struct apply *apply, const void *data)
     const struct store_key key = key_of(apply->principal);
     struct break_glass before;
     char until[TIME_TEXT_BYTES];
-    apply_attempt(apply, AUDIT_AUTH, "auth.break_glass.begun", "begin", "principal", apply->principal,
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_BREAK_GLASS_BEGUN, "begin", "principal", apply->principal,
                   body->reason);
     if (!apply_named(apply, "break-glass"))
         return;
@@ -226,7 +226,7 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
 {
     const struct acknowledge *body = data;
     struct break_glass self;
-    apply_attempt(apply, AUDIT_AUTH, "auth.break_glass.acknowledged", "acknowledge", "principal",
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_BREAK_GLASS_ACKNOWLEDGED, "acknowledge", "principal",
                   body->principal, body->reason);
     if (!apply_named(apply, "acknowledging a break-glass"))
         return;

@@ -162,7 +162,7 @@ static void add_credential(struct apply *apply, const void *data)
 {
     const struct credential_add *body = data;
     const char *owner = owner_to_store(apply, body->principal);
-    apply_attempt(apply, AUDIT_AUTH, "auth.credential.added", "add", "principal", owner, body->reason);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_CREDENTIAL_ADDED, "add", "principal", owner, body->reason);
     credentials_prepare(apply);
     if (!apply_named(apply, "issuing a token or certificate") || !may_have_one(apply, owner) ||
         is_on_record(apply, body->digest, owner))
@@ -219,7 +219,8 @@ static struct credential_found *token_of_host(struct apply *apply)
 static void renew_credential(struct apply *apply, const void *data)
 {
     const struct credential_renew *body = data;
-    apply_attempt(apply, AUDIT_AUTH, "auth.credential.renewed", "renew", "principal", apply->principal, NULL);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_CREDENTIAL_RENEWED, "renew", "principal", apply->principal,
+                  NULL);
     credentials_prepare(apply);
     const struct credential_found *own = token_of_host(apply);
     if (own == NULL || is_on_record(apply, body->digest, apply->principal))
@@ -290,7 +291,7 @@ static void use_credential(struct apply *apply, const void *data)
     used.credential.unused = false; /* no index depends on it */
     store_put_record(apply->store, &key, &credential_schema, &used.credential);
     credential_id(used.digest, id);
-    apply_attempt(apply, AUDIT_AUTH, "auth.credential.replaced", "replace", "principal",
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_CREDENTIAL_REPLACED, "replace", "principal",
                   used.credential.principal, "the host uses its new token");
     struct field_pair fields[] = {{"count", apply_number(apply, ended)}, {"credential_id", id}};
     apply_record_attempt(apply, fields, 2);
@@ -377,7 +378,7 @@ static void revoke_credential(struct apply *apply, const void *data)
         credential_by_id(apply_reader(apply), apply->arena, body->credential);
     if (all == NULL)
         all = credentials_of_person(apply, body->credential);
-    apply_attempt(apply, AUDIT_AUTH, "auth.credential.revoked", "revoke", "principal",
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_CREDENTIAL_REVOKED, "revoke", "principal",
                   all ? all->credential.principal : body->credential, body->reason);
     if (!apply_named(apply, "revoking a token or certificate") || !may_revoke(apply, all))
         return;

@@ -395,7 +395,7 @@ static void tell_ending(struct apply *apply, const struct credential_found *all)
     struct field_pair fields[] = {{"count", apply_number(apply, count)}, {"tokens", names}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_AUTH,
                                                .outcome = AUDIT_SUCCESS,
-                                               .event_name = "auth.credential.ending",
+                                               .event_name = EVENT_AUTH_CREDENTIAL_ENDING,
                                                .action = "tell",
                                                .resource_type = "principal",
                                                .resource = all->credential.principal,

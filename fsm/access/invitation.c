@@ -204,7 +204,7 @@ static void use_invitation(struct apply *apply, const void *data)
             .node = use->node, .used_ms = apply_wall_ms(apply), .until_s = use->terms.until_s};
         struct field_pair fields[] = {{"invited_by", use->terms.inviter}};
         store_put_record(apply->store, &key, &used_schema, &used);
-        apply_attempt(apply, AUDIT_AUTH, "auth.invitation.used", "use", "node", use->node, NULL);
+        apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_INVITATION_USED, "use", "node", use->node, NULL);
         apply_record_attempt(apply, fields, 1);
     }
     value_map(apply_answer(apply), 0);
@@ -236,7 +236,7 @@ static void end_invitations(struct apply *apply, const void *data)
 {
     const struct invitation_end *body = data;
     const struct store_key key = series_key();
-    apply_attempt(apply, AUDIT_AUTH, "auth.invitations.ended", "end", "invitation", "all", body->reason);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_INVITATIONS_ENDED, "end", "invitation", "all", body->reason);
     if (!apply_named(apply, "ending invitations"))
         return;
     /* Not a count: after a restore, that would come to a number again that invitations carry already. */

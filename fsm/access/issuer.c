@@ -205,7 +205,7 @@ static void set_issuer(struct apply *apply, const void *body)
     const struct issuer self = with_defaults(apply, body);
     const struct store_key key = key_of(self.name);
     struct issuer before;
-    apply_attempt(apply, AUDIT_AUTH, "auth.issuer.set", "set", "issuer", self.name, self.reason);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_ISSUER_SET, "set", "issuer", self.name, self.reason);
     credentials_prepare(apply);
     if (!apply_named(apply, "adding an issuer"))
         return;
@@ -239,7 +239,7 @@ static void remove_issuer(struct apply *apply, const void *data)
     const struct issuer *body = data;
     const struct store_key key = key_of(body->name);
     struct issuer self;
-    apply_attempt(apply, AUDIT_AUTH, "auth.issuer.removed", "remove", "issuer", body->name, body->reason);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_ISSUER_REMOVED, "remove", "issuer", body->name, body->reason);
     if (!apply_named(apply, "removing an issuer"))
         return;
     if (!issuer_read(apply_reader(apply), body->name, apply->arena, &self)) {

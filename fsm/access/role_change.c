@@ -279,7 +279,7 @@ static struct spelling *spellings_to_change(struct apply *apply, const char *pri
 
 static void change_role(struct apply *apply, const struct role_change *body, bool adds)
 {
-    apply_attempt(apply, AUDIT_AUTH, adds ? "auth.role.assigned" : "auth.role.unassigned",
+    apply_attempt(apply, AUDIT_AUTH, adds ? EVENT_AUTH_ROLE_ASSIGNED : EVENT_AUTH_ROLE_UNASSIGNED,
                   adds ? "assign" : "unassign", "principal", body->principal, body->reason);
     if (!apply_named(apply, "changing roles") || !check_request(apply, body, adds))
         return;
@@ -382,7 +382,7 @@ static void record_denied(struct apply *apply, const void *data)
     struct field_pair fields[] = {{"unrecorded", apply_number(apply, body->unrecorded)}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_AUTH,
                                                .outcome = AUDIT_DENIED,
-                                               .event_name = "auth.access.denied",
+                                               .event_name = EVENT_AUTH_ACCESS_DENIED,
                                                .action = body->action,
                                                .actor = body->principal,
                                                .resource_type = "permission",

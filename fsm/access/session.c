@@ -175,7 +175,7 @@ static void record_and_answer(struct apply *apply, const struct session_begin *b
     time_format(self->expires_ms, end);
     for (size_t i = 0; i < self->group_count; i++)
         groups = arena_printf(apply->arena, "%s%s%s", groups, i > 0 ? ", " : "", self->groups[i]);
-    apply_attempt(apply, AUDIT_AUTH, "auth.session.begun", "login", "principal", self->principal, NULL);
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_SESSION_BEGUN, "login", "principal", self->principal, NULL);
     apply->attempt.actor = self->principal;
     struct field_pair fields[] = {{"credential_id", id},
                                   {"expires_at", end},

@@ -24,7 +24,7 @@ static bool extend_spell(void *context, const struct audit_record *record)
 {
     struct spell *self = context;
     const char *decision =
-        strcmp(record->event_name, "monitor.decision") == 0 ? audit_field(record, "decision") : NULL;
+        strcmp(record->event_name, EVENT_MONITOR_DECISION) == 0 ? audit_field(record, "decision") : NULL;
     if (decision != NULL && strcmp(decision, monitor_decision_names[MONITOR_HEALTHY]) == 0) {
         self->healed_ms = record->timestamp;
         return self->healed_ms + PROBLEM_STAYS_MS > self->edge_ms;

@@ -144,8 +144,8 @@ static void record_created(struct apply *apply, const void *data)
         {"path", body->path},
         {"scheduled", body->scheduled ? "true" : "false"},
     };
-    backup_record(apply, "ha.backup.created", body->found ? "find" : "create", body->backup_id, NULL, fields,
-                  sizeof(fields) / sizeof(fields[0]));
+    backup_record(apply, EVENT_HA_BACKUP_CREATED, body->found ? "find" : "create", body->backup_id, NULL,
+                  fields, sizeof(fields) / sizeof(fields[0]));
     backup_answer(apply, body->backup_id);
 }
 
@@ -165,7 +165,7 @@ static void record_removed(struct apply *apply, const void *data)
     if (reader_get_record(apply_reader(apply), &key, &backup_schema, apply->arena, &known)) {
         store_delete(apply->store, &key);
         struct field_pair fields[] = {{"node", known.node}, {"path", known.path}};
-        backup_record(apply, "ha.backup.removed", "remove", body->backup_id, body->reason, fields,
+        backup_record(apply, EVENT_HA_BACKUP_REMOVED, "remove", body->backup_id, body->reason, fields,
                       sizeof(fields) / sizeof(fields[0]));
     }
     backup_answer(apply, body->backup_id);
@@ -191,7 +191,7 @@ static void record_checked(struct apply *apply, const void *data)
         store_put_record(apply->store, &key, &backup_schema, &known);
         struct field_pair fields[] = {
             {"node", known.node}, {"path", known.path}, {"status", body->damaged ? "damaged" : "verified"}};
-        backup_record(apply, "ha.backup.checked", "verify", body->backup_id, body->detail, fields,
+        backup_record(apply, EVENT_HA_BACKUP_CHECKED, "verify", body->backup_id, body->detail, fields,
                       sizeof(fields) / sizeof(fields[0]));
     }
     backup_answer(apply, body->backup_id);
@@ -214,7 +214,7 @@ static void record_restored(struct apply *apply, const void *data)
         {"checksum", body->checksum ? body->checksum : ""},
         {"from_cluster", body->from_cluster},
     };
-    backup_record(apply, "ha.backup.restored", "restore", body->backup_id, body->reason, fields,
+    backup_record(apply, EVENT_HA_BACKUP_RESTORED, "restore", body->backup_id, body->reason, fields,
                   sizeof(fields) / sizeof(fields[0]));
     backup_answer(apply, body->backup_id);
 }

@@ -126,7 +126,7 @@ bool failover_open(struct apply *apply, const char *reason, const char *target_n
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
                             .outcome = AUDIT_PENDING,
-                            .event_name = "ha.failover.triggered",
+                            .event_name = EVENT_HA_FAILOVER_TRIGGERED,
                             .action = "failover",
                             .reason = reason,
                             .resource_type = "leader",
@@ -140,7 +140,7 @@ bool failover_open(struct apply *apply, const char *reason, const char *target_n
 static void failover_request_apply(struct apply *apply, const void *data)
 {
     const struct failover_request *body = data;
-    apply_attempt(apply, AUDIT_HA, "ha.failover.triggered", "failover", "leader",
+    apply_attempt(apply, AUDIT_HA, EVENT_HA_FAILOVER_TRIGGERED, "failover", "leader",
                   leader_label(apply, "current"), body->reason);
     if (!failover_open(apply, body->reason, body->target_node, false))
         return;
@@ -201,9 +201,10 @@ static void failover_outcome_apply(struct apply *apply, const void *data)
         return;
     }
     const bool led = epoch_last(apply_reader(apply), apply->arena, &epoch);
-    record_outcome(apply, &action, body, led ? &epoch : NULL, AUDIT_HA, "ha.failover.triggered", "failover");
+    record_outcome(apply, &action, body, led ? &epoch : NULL, AUDIT_HA, EVENT_HA_FAILOVER_TRIGGERED,
+                   "failover");
     if (action.by_rollback)
-        record_outcome(apply, &action, body, led ? &epoch : NULL, AUDIT_ROLLBACK, "rollback.executed",
+        record_outcome(apply, &action, body, led ? &epoch : NULL, AUDIT_ROLLBACK, EVENT_ROLLBACK_EXECUTED,
                        "execute");
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 2);
@@ -328,7 +329,7 @@ static void record_loss(struct apply *apply, const struct quorum_report *body, u
     };
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
-                            .event_name = lost ? "ha.quorum.lost" : "ha.quorum.restored",
+                            .event_name = lost ? EVENT_HA_QUORUM_LOST : EVENT_HA_QUORUM_RESTORED,
                             .action = lost ? "lose" : "restore",
                             .reason = body->reason,
                             .resource_type = "quorum",

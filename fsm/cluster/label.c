@@ -122,7 +122,7 @@ static void set_label(struct apply *apply, const void *data)
     const struct label_set *body = data;
     const struct store_key key = label_key();
     struct label_row row = read_row(apply_reader(apply), apply->arena);
-    apply_attempt(apply, AUDIT_SYSTEM, "system.label.set", "label", "cluster", "cluster", body->reason);
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_SYSTEM_LABEL_SET, "label", "cluster", "cluster", body->reason);
     if ((body->colour && !take_colour(apply, body->colour, &row)) ||
         (body->url && !take_url(apply, body->url, &row)))
         return;

@@ -104,7 +104,7 @@ static void record_resigned(struct apply *apply, const struct epoch *before, con
     };
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
-                            .event_name = "ha.leader.resigned",
+                            .event_name = EVENT_HA_LEADER_RESIGNED,
                             .action = "resign",
                             .actor = action->principal,
                             .reason = action->reason,
@@ -133,7 +133,7 @@ static void record_elected(struct apply *apply, const struct leader_elected *bod
     }
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
-                            .event_name = "ha.leader.elected",
+                            .event_name = EVENT_HA_LEADER_ELECTED,
                             .action = "elect",
                             .resource_type = "leader",
                             .resource = holder,

@@ -46,7 +46,7 @@ static void level_raise_apply(struct apply *apply, const void *data)
 {
     const struct level_raise *body = data;
     const uint32_t before = apply->level;
-    apply_attempt(apply, AUDIT_SYSTEM, "system.level.raised", "raise", "cluster", "level", body->reason);
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_SYSTEM_LEVEL_RAISED, "raise", "cluster", "level", body->reason);
     if (!raise_check(apply, body))
         return;
     if (body->level > FSM_LEVEL) { /* this node reported a newer build than it runs now */

@@ -198,7 +198,7 @@ static void change_record(struct apply *apply, const struct member_change *chang
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
                             .outcome = outcome,
-                            .event_name = "ha.member.change",
+                            .event_name = EVENT_HA_MEMBER_CHANGE,
                             .action = member_change_kinds[change->kind],
                             .actor = change->principal,
                             .reason = change->reason,
@@ -226,7 +226,7 @@ static void member_change_apply(struct apply *apply, const void *data)
     const struct reader reader = apply_reader(apply);
     struct member_change change;
     const char *why = "";
-    apply_attempt(apply, AUDIT_HA, "ha.member.change", member_change_kinds[body->kind], "member",
+    apply_attempt(apply, AUDIT_HA, EVENT_HA_MEMBER_CHANGE, member_change_kinds[body->kind], "member",
                   body->member, body->reason);
     const enum result_code code = member_change_check(reader, apply->arena, body, &change, &why);
     if (code != RESULT_OK) {

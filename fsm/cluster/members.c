@@ -221,7 +221,7 @@ static void member_add_apply(struct apply *apply, const void *data)
 {
     const struct member_add *body = data;
     struct member member;
-    apply_attempt(apply, AUDIT_HA, "ha.member.added", "add", "member", body->name, NULL);
+    apply_attempt(apply, AUDIT_HA, EVENT_HA_MEMBER_ADDED, "add", "member", body->name, NULL);
     const bool known = member_get(apply_reader(apply), body->node_id, apply->arena, &member);
     if (!member_add_check(apply, body, known, &member))
         return;
@@ -246,7 +246,7 @@ static void member_add_apply(struct apply *apply, const void *data)
     member.key = body->key;
     member.browser_url = body->browser_url;
     member_put(apply, &member);
-    member_record(apply, &member, "ha.member.added", known ? "update" : "add", NULL);
+    member_record(apply, &member, EVENT_HA_MEMBER_ADDED, known ? "update" : "add", NULL);
     member_answer(apply, &member);
     if (!known)
         apply->code = RESULT_CREATED;
@@ -286,14 +286,14 @@ static void member_role_record(struct apply *apply, const struct member *member,
                                const struct member_change *asked)
 {
     if (member->role != MEMBER_ROLE_REMOVED) {
-        member_record(apply, member, up ? "ha.member.promoted" : "ha.member.demoted",
+        member_record(apply, member, up ? EVENT_HA_MEMBER_PROMOTED : EVENT_HA_MEMBER_DEMOTED,
                       up ? "promote" : "demote", asked);
         return;
     }
     if (store_meta(apply->store)->member_count == 0)
         apply_damaged(apply, "%s is removed from no members", member->name);
     store_meta(apply->store)->member_count--;
-    member_record(apply, member, "ha.member.removed", "remove", asked);
+    member_record(apply, member, EVENT_HA_MEMBER_REMOVED, "remove", asked);
 }
 
 static void member_sync_apply(struct apply *apply, const void *data)

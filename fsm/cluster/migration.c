@@ -124,7 +124,7 @@ static void begin_migration(struct apply *apply, const void *data)
     const struct store_meta *meta = store_meta(apply->store);
     struct migration_run run;
     const char *why = "";
-    apply_attempt(apply, AUDIT_SYSTEM, "system.migration.started", "migrate", "cluster", "schema",
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_SYSTEM_MIGRATION_STARTED, "migrate", "cluster", "schema",
                   body->reason);
     const bool running = migration_run_get(apply_reader(apply), apply->arena, &run);
     if (body->schema != meta->schema && !(running && run.schema == body->schema)) {
@@ -236,7 +236,7 @@ static void finish_migration(struct apply *apply, const struct migration_run *ru
     struct field_pair fields[] = {{"records", apply_number(apply, run->records)},
                                   {"schema", apply_number(apply, run->schema)}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
-                                               .event_name = "system.schema.migrated",
+                                               .event_name = EVENT_SYSTEM_SCHEMA_MIGRATED,
                                                .action = "migrate",
                                                .actor = run->actor,
                                                .reason = run->reason,
@@ -300,7 +300,7 @@ static void record_rehearsal(struct apply *apply, const void *data)
         {"to_schema", apply_number(apply, rehearsal.to)},
     };
     apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
-                                               .event_name = "system.migration.rehearsed",
+                                               .event_name = EVENT_SYSTEM_MIGRATION_REHEARSED,
                                                .action = "rehearse",
                                                .reason = rehearsal.reason,
                                                .resource_type = "cluster",

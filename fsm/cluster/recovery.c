@@ -14,7 +14,6 @@
 #include "fsm/view.h"
 
 #define DETAIL_BYTES_MAX 1024u
-#define EVENT            "ha.split_brain.recovered"
 
 /* --- a strategy that acts --- */
 
@@ -70,7 +69,7 @@ static void recovery_request_apply(struct apply *apply, const void *data)
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
                             .outcome = AUDIT_PENDING,
-                            .event_name = EVENT,
+                            .event_name = EVENT_HA_SPLIT_BRAIN_RECOVERED,
                             .action = strategy,
                             .reason = body->reason,
                             .resource_type = "cluster",
@@ -112,7 +111,7 @@ static void recovery_outcome_apply(struct apply *apply, const void *data)
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
                             .outcome = body->success ? AUDIT_SUCCESS : AUDIT_FAILURE,
-                            .event_name = EVENT,
+                            .event_name = EVENT_HA_SPLIT_BRAIN_RECOVERED,
                             .action = action.resource,
                             .actor = action.principal,
                             .reason = action.reason,
@@ -167,7 +166,7 @@ static void quorum_force_apply(struct apply *apply, const void *data)
     };
     apply_record(apply, &(struct audit_record){
                             .category = AUDIT_HA,
-                            .event_name = EVENT,
+                            .event_name = EVENT_HA_SPLIT_BRAIN_RECOVERED,
                             .action = "force-quorum",
                             .reason = body->reason,
                             .resource_type = "cluster",

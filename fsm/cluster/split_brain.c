@@ -58,16 +58,17 @@ static void record_report(struct apply *apply, const struct split_brain_report *
             (struct field_pair){names[i], body->findings[i].detail ? body->findings[i].detail : ""};
     fields[count++] = (struct field_pair){"risk", body->risk};
     const bool cleared = body->finding_count == 0;
-    apply_record(apply, &(struct audit_record){
-                            .category = AUDIT_HA,
-                            .event_name = cleared ? "ha.split_brain.cleared" : "ha.split_brain.detected",
-                            .action = cleared ? "clear" : "detect",
-                            .reason = body->reason,
-                            .resource_type = "cluster",
-                            .resource = "cluster",
-                            .fields = fields,
-                            .field_count = count,
-                        });
+    apply_record(apply,
+                 &(struct audit_record){
+                     .category = AUDIT_HA,
+                     .event_name = cleared ? EVENT_HA_SPLIT_BRAIN_CLEARED : EVENT_HA_SPLIT_BRAIN_DETECTED,
+                     .action = cleared ? "clear" : "detect",
+                     .reason = body->reason,
+                     .resource_type = "cluster",
+                     .resource = "cluster",
+                     .fields = fields,
+                     .field_count = count,
+                 });
 }
 
 static void split_brain_apply(struct apply *apply, const void *data)

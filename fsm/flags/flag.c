@@ -432,7 +432,7 @@ static void record_definition(struct apply *apply, const struct flag *before, co
     if (before != NULL && before->definition.bytes > 0)
         fields[count++] =
             (struct field_pair){"previous_definition", flag_value_describe(apply, before->definition)};
-    flag_record(apply, "flags.defined", "define", flag, fields, count);
+    flag_record(apply, EVENT_FLAGS_DEFINED, "define", flag, fields, count);
 }
 
 /* What has a definition of the flagd format may leave the default to the programs' code. */
@@ -594,7 +594,7 @@ static bool set_one(struct apply *apply, const struct flag_change *change, const
         {"value", flag_value_describe(apply, value)},
         {"version", apply_number(apply, flag->version)},
     };
-    flag_record(apply, "flags.set", "set", flag, fields, sizeof fields / sizeof fields[0]);
+    flag_record(apply, EVENT_FLAGS_SET, "set", flag, fields, sizeof fields / sizeof fields[0]);
     return true;
 }
 

@@ -74,7 +74,7 @@ static void unset_flag(struct apply *apply, const void *body)
             {"previous", previous},
             {"version", apply_number(apply, flag.version)},
         };
-        flag_record(apply, "flags.unset", "unset", &flag, fields, sizeof fields / sizeof fields[0]);
+        flag_record(apply, EVENT_FLAGS_UNSET, "unset", &flag, fields, sizeof fields / sizeof fields[0]);
     }
     flag_answer(apply, &flag);
 }
@@ -120,7 +120,7 @@ static void delete_flag(struct apply *apply, const void *body)
 {
     const struct flag_remove *request = body;
     struct flag flag;
-    apply_attempt(apply, AUDIT_FLAGS, "flags.deleted", "delete", "flag", request->key, request->reason);
+    apply_attempt(apply, AUDIT_FLAGS, EVENT_FLAGS_DELETED, "delete", "flag", request->key, request->reason);
     if (!flag_find(apply, request->key, &flag) ||
         !flag_check_version(apply, &flag, request->expected_version) || !may_delete(apply, &flag) ||
         !flag_check_person(apply, "deleting flag", request->key, request->reason))

@@ -349,7 +349,7 @@ static void record_definition(struct apply *apply, const struct kill_switch *bef
         fields[count++] = (struct field_pair){"previous_scope", scope_text(apply, before)};
     }
     apply_record(apply, &(struct audit_record){.category = AUDIT_FLAGS,
-                                               .event_name = "flags.defined",
+                                               .event_name = EVENT_FLAGS_DEFINED,
                                                .action = "define",
                                                .reason = reason,
                                                .resource_type = "kill_switch",
@@ -421,7 +421,7 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
 bool kill_switch_activate(struct apply *apply, const char *name, const char *reason)
 {
     struct kill_switch self;
-    apply_attempt(apply, AUDIT_FLAGS, "killswitch.activated", "activate", "kill_switch", name, reason);
+    apply_attempt(apply, AUDIT_FLAGS, EVENT_KILLSWITCH_ACTIVATED, "activate", "kill_switch", name, reason);
     if (!kill_switch_find(apply, name, &self))
         return false;
     if (!text_given(reason)) {
@@ -472,7 +472,7 @@ static void kill_switch_delete(struct apply *apply, const void *body)
 {
     const struct switch_delete *request = body;
     struct kill_switch self;
-    apply_attempt(apply, AUDIT_FLAGS, "killswitch.deleted", "delete", "kill_switch", request->name,
+    apply_attempt(apply, AUDIT_FLAGS, EVENT_KILLSWITCH_DELETED, "delete", "kill_switch", request->name,
                   request->reason);
     if (!kill_switch_find(apply, request->name, &self))
         return;

@@ -81,8 +81,8 @@ static void activate_local(struct apply *apply, const void *body)
         time_format(request->at_ms, at);
         remember_act(apply, &self, request->act_id);
         apply_attempt(apply, AUDIT_FLAGS,
-                      is_over || self.active ? "killswitch.local" : "killswitch.activated", "activate",
-                      "kill_switch", request->name, request->reason);
+                      is_over || self.active ? EVENT_KILLSWITCH_LOCAL : EVENT_KILLSWITCH_ACTIVATED,
+                      "activate", "kill_switch", request->name, request->reason);
         apply->attempt.actor = request->actor;
         if (!is_over && self.active) { /* whoever wants to end it has to know of this */
             self.pressed_ms = request->at_ms > self.pressed_ms ? request->at_ms : self.pressed_ms;

@@ -118,7 +118,7 @@ static void reset_switch(struct apply *apply, const void *body)
 {
     const struct switch_reset *request = body;
     struct kill_switch self;
-    if (!begin_reset(apply, request, "killswitch.reset", &self))
+    if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET, &self))
         return;
     const struct switch_asked asked = asked_of(apply, request);
     turn_off(apply, &self, &asked, request->approver);
@@ -142,7 +142,7 @@ static void ask_for_reset(struct apply *apply, const void *body)
 {
     const struct switch_reset *request = body;
     struct kill_switch self;
-    if (!begin_reset(apply, request, "killswitch.reset_asked", &self))
+    if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET_ASKED, &self))
         return;
     self.asked = asked_of(apply, request);
     kill_switch_save(apply, &self);
@@ -181,7 +181,7 @@ static void approve_reset(struct apply *apply, const void *body)
 {
     const struct switch_approve *request = body;
     struct kill_switch self;
-    apply_attempt(apply, AUDIT_FLAGS, "killswitch.reset", "approve", "kill_switch", request->name, NULL);
+    apply_attempt(apply, AUDIT_FLAGS, EVENT_KILLSWITCH_RESET, "approve", "kill_switch", request->name, NULL);
     if (!kill_switch_find(apply, request->name, &self))
         return;
     const struct switch_asked asked = self.asked;

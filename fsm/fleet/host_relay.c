@@ -134,7 +134,7 @@ static void record_end(struct apply *apply, const struct host_relay_order *order
     const size_t count = sizeof fields / sizeof fields[0];
     const struct audit_record record = {.category = AUDIT_ROLLBACK,
                                         .outcome = end->failed ? AUDIT_FAILURE : AUDIT_SUCCESS,
-                                        .event_name = "rollback.executed",
+                                        .event_name = EVENT_ROLLBACK_EXECUTED,
                                         .action = "execute",
                                         .reason = order->reason,
                                         .resource_type = "relay_deadletter",
@@ -197,7 +197,7 @@ void host_relay_record_troubles(struct apply *apply, const struct host_relay_tro
     struct field_pair fields[] = {{"troubles", text}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_RELAY,
                                                .outcome = AUDIT_SUCCESS,
-                                               .event_name = "relay.trouble.detected",
+                                               .event_name = EVENT_RELAY_TROUBLE_DETECTED,
                                                .action = "detect",
                                                .resource_type = "host",
                                                .resource = troubles->host_id,
@@ -308,7 +308,7 @@ bool host_relay_order(struct apply *apply, const char *resource, const char *str
     struct field_pair fields[] = {{"order_id", order.order_id}, {"strategy", strategy}};
     const struct audit_record record = {.category = AUDIT_RELAY,
                                         .outcome = AUDIT_PENDING,
-                                        .event_name = "relay.deadletter.ordered",
+                                        .event_name = EVENT_RELAY_DEADLETTER_ORDERED,
                                         .action = strategy,
                                         .reason = reason,
                                         .resource_type = "relay_deadletter",

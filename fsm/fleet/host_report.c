@@ -111,7 +111,7 @@ static void record_enrolled(struct apply *apply, const struct host *host)
 {
     const struct audit_record record = {.category = AUDIT_ROLLOUT,
                                         .outcome = AUDIT_SUCCESS,
-                                        .event_name = "host.enrolled",
+                                        .event_name = EVENT_HOST_ENROLLED,
                                         .action = "enrol",
                                         .resource_type = "host",
                                         .resource = host->host_id};
@@ -126,7 +126,7 @@ static void record_changed(struct apply *apply, const struct host *host, const s
         {"version", told->version ? told->version : "none"}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
                                                .outcome = AUDIT_SUCCESS,
-                                               .event_name = "host.file.changed",
+                                               .event_name = EVENT_HOST_FILE_CHANGED,
                                                .action = "change",
                                                .resource_type = "host",
                                                .resource = host->host_id,
@@ -150,7 +150,7 @@ static void record_by_hand(struct apply *apply, const char *host_id, struct fiel
 {
     apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
                                                .outcome = AUDIT_SUCCESS,
-                                               .event_name = "host.version.changed",
+                                               .event_name = EVENT_HOST_VERSION_CHANGED,
                                                .action = "change",
                                                .resource_type = "host",
                                                .resource = host_id,
@@ -309,8 +309,8 @@ static void take_reports(struct apply *apply, const void *body)
         apply_part_end(apply, &part);
     }
     record_other_changes(apply, &noted.changes);
-    record_endings(apply, "host.worker.ending", &noted.endings);
-    record_endings(apply, "host.worker.steady", &noted.steadied);
+    record_endings(apply, EVENT_HOST_WORKER_ENDING, &noted.endings);
+    record_endings(apply, EVENT_HOST_WORKER_STEADY, &noted.steadied);
     host_relay_record_troubles(apply, &noted.troubles);
     plan_errands_close(apply, errands);
     /* who isn't guided now differs from its record, and comes again with its next request */
@@ -346,7 +346,8 @@ static void remove_host(struct apply *apply, const void *body)
     const struct host_remove *request = body;
     const struct store_key key = host_key(request->host_id);
     struct host host;
-    apply_attempt(apply, AUDIT_ROLLOUT, "host.removed", "remove", "host", request->host_id, request->reason);
+    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_HOST_REMOVED, "remove", "host", request->host_id,
+                  request->reason);
     if (!host_read(apply_reader(apply), request->host_id, apply->arena, &host)) {
         apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", request->host_id);
         return;
@@ -422,7 +423,7 @@ static void note_silent(struct apply *apply, const void *body)
     struct field_pair fields[] = {{"hosts", apply_number(apply, count)}, {"host_ids", names}};
     const struct audit_record record = {.category = AUDIT_ROLLOUT,
                                         .outcome = AUDIT_SUCCESS,
-                                        .event_name = "host.silent",
+                                        .event_name = EVENT_HOST_SILENT,
                                         .action = "detect",
                                         .resource_type = "host",
                                         .resource = request->hosts[0],
@@ -473,7 +474,7 @@ static void adopt_fleet(struct apply *apply, const void *body)
 {
     const struct fleet_adopt *request = body;
     const struct store_key key = adopted_key(request->cluster_id);
-    apply_attempt(apply, AUDIT_ROLLOUT, "fleet.adopted", "adopt", "cluster", request->cluster_id,
+    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_FLEET_ADOPTED, "adopt", "cluster", request->cluster_id,
                   request->reason);
     if (!apply_named(apply, "adopting the hosts of another cluster"))
         return;

@@ -105,7 +105,7 @@ static void save(struct apply *apply, struct restart *self)
     const struct store_key key = restart_key(self->request.artifact), due = due_key(self->request.artifact);
     if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0) {
         self->phase = RESTART_COMPLETED;
-        record_event(apply, self, "fleet.restart.completed", "complete", AUDIT_SUCCESS, NULL);
+        record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
     }
     self->updated_ms = apply->time_ms;
     store_put_record(apply->store, &key, &restart_schema, self);
@@ -182,7 +182,7 @@ static void note_failure(struct apply *apply, struct restart *self, const char *
         return;
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
-    record_event(apply, self, "fleet.restart.failed", "stop", AUDIT_FAILURE, why);
+    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
 }
 
 static void count_turn(struct apply *apply, struct restart *self, const char *host_id,
@@ -385,7 +385,7 @@ static void start_restart(struct apply *apply, const void *body)
 {
     const struct restart_request request = restart_with_defaults(body);
     struct restart before = {.phase = RESTART_COMPLETED};
-    apply_attempt(apply, AUDIT_ROLLOUT, "fleet.restart.started", "restart", "artifact", request.artifact,
+    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_FLEET_RESTART_STARTED, "restart", "artifact", request.artifact,
                   request.reason);
     if (!apply_named(apply, "restarting workers"))
         return;
@@ -436,7 +436,7 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
                          enum restart_phase to)
 {
     const bool stops = to == RESTART_STOPPED;
-    const char *event_name = stops ? "fleet.restart.stopped" : "fleet.restart.resumed",
+    const char *event_name = stops ? EVENT_FLEET_RESTART_STOPPED : EVENT_FLEET_RESTART_RESUMED,
                *action = stops ? "stop" : "resume";
     struct restart restart;
     apply_attempt(apply, AUDIT_ROLLOUT, event_name, action, "artifact", verb->artifact, verb->reason);

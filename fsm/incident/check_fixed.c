@@ -67,10 +67,10 @@ static struct finding judge_fix(struct inquiry *self, const struct past *past, c
                                     "Hosts run %s, but no plan says whether that is what they ran before %s.",
                                     what, bad->artifact.version),
                                 .command = by_hand};
-    return (struct finding){ANSWER_MET, SAY(self, "Hosts run %s, and its monitor has passed.", what),
-                            .since_ms = inquiry_plan_time(self, fix->ended_ms),
-                            .seq =
-                                inquiry_last_seq(self, inquiry_stage_resource(self, fix), "monitor.passed")};
+    return (struct finding){
+        ANSWER_MET, SAY(self, "Hosts run %s, and its monitor has passed.", what),
+        .since_ms = inquiry_plan_time(self, fix->ended_ms),
+        .seq = inquiry_last_seq(self, inquiry_stage_resource(self, fix), EVENT_MONITOR_PASSED)};
 }
 
 static void find_fix(struct inquiry *self, const char *plan_id, void *context)

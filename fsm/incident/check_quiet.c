@@ -6,6 +6,7 @@
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/trail/audit_store.h"
+#include "fsm/trail/record_text.h"
 
 struct calm {
     struct scope scope;
@@ -15,24 +16,6 @@ struct calm {
     struct name_list crashing; /* hosts, now */
     struct name_list silent;
     uint64_t unseen; /* hosts of attached plans, beyond the bound */
-};
-
-/* The records that tell of trouble. Monitors and workers also leave one when health is back: until then there was none. */
-static const struct {
-    const char *event_name;
-    const char *key, *value; /* what a field must say; NULL: anything */
-    const char *text;        /* the resource follows */
-} troubles[] = {
-    {"monitor.decision", NULL, NULL, "A health check failed in"},
-    {"monitor.expired", NULL, NULL, "A monitor ended degraded in"},
-    {"rollout.node.failed", NULL, NULL, "Hosts failed in"},
-    {"rollout.recovered", "strategy", "rollback", "There was a rollback of"},
-    {"rollout.stage.halted", "already_halted", "false", "There was a halt of"},
-    {"killswitch.activated", NULL, NULL, "There was an activation of"},
-    {"host.worker.ending", NULL, NULL, "Workers kept ending, first on"},
-    {"host.worker.steady", NULL, NULL, "Workers kept ending on"},
-    {"fleet.restart.failed", NULL, NULL, "A restart failed for"},
-    {"ha.quorum.restored", NULL, NULL, "There was no quorum in the"},
 };
 
 static void note_trouble(struct inquiry *self, struct calm *calm, uint64_t at_ms, uint64_t seq,
@@ -105,21 +88,19 @@ static void look_at_workers(struct inquiry *self, struct calm *calm, const struc
         note_blind(calm, record->timestamp);
 }
 
-static void read_troubles(struct inquiry *self, struct calm *calm, size_t kind)
+static void read_troubles(struct inquiry *self, struct calm *calm, const struct event_type *event)
 {
     struct audit_record record = {0};
     uint64_t seq = UINT64_MAX;
     for (uint32_t i = 0; i < CHECK_RECORDS_MAX; i++) {
-        seq = audit_last_named(self->reader, troubles[kind].event_name, seq);
+        seq = audit_last_named(self->reader, event->name, seq);
         if (!inquiry_record(self, seq, &record) || record.timestamp < self->incident->since_ms)
             return;
-        const char *said = troubles[kind].key != NULL ? audit_field(&record, troubles[kind].key) : NULL;
-        if (record.outcome == AUDIT_DENIED ||
-            (troubles[kind].key != NULL && (said == NULL || strcmp(said, troubles[kind].value) != 0)))
+        if (record.outcome == AUDIT_DENIED || !record_meets(&record, event->trouble.conditions))
             continue;
         look_at_workers(self, calm, &record);
         if (scope_has_record(&calm->scope, &record))
-            note_trouble(self, calm, record.timestamp, seq, troubles[kind].text, record.resource);
+            note_trouble(self, calm, record.timestamp, seq, event->trouble.text, record.resource);
     }
     note_blind(calm, record.timestamp);
 }
@@ -197,8 +178,9 @@ void check_quiet(struct inquiry *self)
                         .trouble = "The incident began",
                         .blind_ms = self->anchor.timestamp};
     scope_init(&calm.scope, self->reader, self->incident, self->arena);
-    for (size_t i = 0; i < sizeof troubles / sizeof troubles[0]; i++)
-        read_troubles(self, &calm, i);
+    const struct event_type *event;
+    for (uint32_t rank = 1; (event = event_type_of_trouble(rank)) != NULL; rank++)
+        read_troubles(self, &calm, event);
     inquiry_each(self, THING_PLAN, look_at_plan, &calm);
     inquiry_each(self, THING_SWITCH, look_at_switch, &calm);
     inquiry_each(self, THING_HOST, look_at_host, &calm);

@@ -102,13 +102,14 @@ static struct finding find_end(struct inquiry *self, const struct plan *plan)
     bool on_record = false;
     if (plan->phase == PLAN_ROLLED_BACK) {
         word = "rolled back";
-        on_record = inquiry_last(self, plan->plan_id, "rollout.recovered", &record);
+        on_record = inquiry_last(self, plan->plan_id, EVENT_ROLLOUT_RECOVERED, &record);
     } else if (plan->phase == PLAN_CANCELLED) {
         word = "cancelled";
-        on_record = inquiry_last(self, plan->plan_id, "rollout.plan.cancelled", &record);
+        on_record = inquiry_last(self, plan->plan_id, EVENT_ROLLOUT_PLAN_CANCELLED, &record);
     } else if (plan_halted(plan)) {
         word = "halted";
-        on_record = inquiry_last(self, inquiry_stage_resource(self, plan), "rollout.stage.halted", &record);
+        on_record =
+            inquiry_last(self, inquiry_stage_resource(self, plan), EVENT_ROLLOUT_STAGE_HALTED, &record);
     } else if (plan->phase == PLAN_COMPLETED && plan_exposed(plan) == 0 &&
                plan_sum(plan, NODE_SUPERSEDED) > 0) {
         word = "replaced by a newer one";
@@ -154,7 +155,7 @@ static struct finding find_reach(struct inquiry *self, const struct kill_switch 
                                     " host%s and at %" PRIu64 " connected program%s.",
                                     name, PLAN_NODES(reach.hosts), PLAN_NODES(reach.programs)),
                                 .since_ms = reach.found_ms,
-                                .seq = inquiry_last_seq(self, name, "killswitch.activated")};
+                                .seq = inquiry_last_seq(self, name, EVENT_KILLSWITCH_ACTIVATED)};
     /* The leader stops asking once the closing record is written. */
     const bool is_stale =
         self->incident->closed_seq != 0 && self->incident->closed_seq <= reader_meta(self->reader)->audit_seq;
@@ -189,7 +190,7 @@ static void find_switch_stopped(struct inquiry *self, const char *name, void *co
         inquiry_add(self,
                     (struct finding){ANSWER_MET, SAY(self, "Kill switch %s was on, and is reset.", name),
                                      .since_ms = found.activated_ms,
-                                     .seq = inquiry_last_seq(self, name, "killswitch.activated")});
+                                     .seq = inquiry_last_seq(self, name, EVENT_KILLSWITCH_ACTIVATED)});
     else
         inquiry_add(
             self,

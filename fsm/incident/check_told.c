@@ -38,7 +38,7 @@ static void read_losses(struct inquiry *self, const struct alert_target *target,
         seq = audit_last_of(self->reader, target->name, seq);
         if (!inquiry_record(self, seq, &record))
             return;
-        if (strcmp(record.event_name, ALERT_UNDELIVERED) != 0)
+        if (strcmp(record.event_name, EVENT_ALERT_UNDELIVERABLE) != 0)
             continue;
         out->ranges[out->count].first = number_field(&record, "seq");
         out->ranges[out->count++].last = number_field(&record, "last_seq");
@@ -88,14 +88,14 @@ static void find_plan_told(struct inquiry *self, const char *plan_id, void *cont
     struct plan plan;
     struct audit_record record;
     if (plan_read_alone(self->reader, plan_id, self->arena, &plan) &&
-        inquiry_last(self, inquiry_stage_resource(self, &plan), "monitor.decision", &record))
+        inquiry_last(self, inquiry_stage_resource(self, &plan), EVENT_MONITOR_DECISION, &record))
         find_taker(self, context, &record);
 }
 
 static void find_switch_told(struct inquiry *self, const char *name, void *context)
 {
     struct audit_record record;
-    if (inquiry_last(self, name, "killswitch.activated", &record))
+    if (inquiry_last(self, name, EVENT_KILLSWITCH_ACTIVATED, &record))
         find_taker(self, context, &record);
 }
 

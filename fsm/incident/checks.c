@@ -37,7 +37,7 @@ static void find_cause_of_reset(struct inquiry *self, const char *name, void *co
         inquiry_add(self, (struct finding){ANSWER_MET,
                                            SAY(self, "The reset of %s says: %s", name, found.root_cause),
                                            .since_ms = found.reset_ms,
-                                           .seq = inquiry_last_seq(self, name, "killswitch.reset")});
+                                           .seq = inquiry_last_seq(self, name, EVENT_KILLSWITCH_RESET)});
 }
 
 static void check_cause(struct inquiry *self)
@@ -90,7 +90,7 @@ static void find_switch_off(struct inquiry *self, const char *name, void *contex
     else
         inquiry_add(self, (struct finding){ANSWER_MET, SAY(self, "Kill switch %s is off.", name),
                                            .since_ms = found.reset_ms,
-                                           .seq = inquiry_last_seq(self, name, "killswitch.reset")});
+                                           .seq = inquiry_last_seq(self, name, EVENT_KILLSWITCH_RESET)});
 }
 
 static void check_back(struct inquiry *self)

@@ -194,8 +194,8 @@ static void attach_to_incident(struct apply *apply, const void *body)
             apply_refuse_with(apply, RESULT_INVALID, "path", "attach", "attach: names nothing");
         return;
     }
-    record_event(apply, &self, (struct audit_record){.event_name = "incident.attached", .action = "attach"},
-                 fields, 2);
+    record_event(apply, &self,
+                 (struct audit_record){.event_name = EVENT_INCIDENT_ATTACHED, .action = "attach"}, fields, 2);
     incident_save(apply, &self);
     incident_answer(apply, &self, NULL);
 }
@@ -234,7 +234,7 @@ static void open_incident(struct apply *apply, const void *body)
         {0}, {"attached", attach_all(apply, &self, request)}, {"since", time_text(apply, self.since_ms)}};
     if (apply_refused(apply))
         return;
-    record_event(apply, &self, (struct audit_record){.event_name = "incident.opened", .action = "open"},
+    record_event(apply, &self, (struct audit_record){.event_name = EVENT_INCIDENT_OPENED, .action = "open"},
                  fields, 3);
     incident_save(apply, &self);
     incident_answer(apply, &self, NULL);
@@ -274,7 +274,7 @@ static void add_note(struct apply *apply, const void *body)
         return;
     const struct store_key key = incident_note_key(self.id, note.at_ms, note.number);
     struct field_pair fields[] = {{0}, {"at", time_text(apply, note.at_ms)}, {"text", note.text}};
-    record_event(apply, &self, (struct audit_record){.event_name = "incident.noted", .action = "note"},
+    record_event(apply, &self, (struct audit_record){.event_name = EVENT_INCIDENT_NOTED, .action = "note"},
                  fields, 3);
     store_put_record(apply->store, &key, &incident_note_schema, &note);
     incident_save(apply, &self);
@@ -318,7 +318,7 @@ static void record_closing(struct apply *apply, const struct incident *self, con
             arena_printf(apply->arena, "%s: %s", answer_names[findings[i].answer], findings[i].text)};
     record_event(apply, self,
                  (struct audit_record){
-                     .event_name = "incident.closed", .action = "close", .reason = self->close_reason},
+                     .event_name = EVENT_INCIDENT_CLOSED, .action = "close", .reason = self->close_reason},
                  fields, 3 + CHECK_COUNT);
 }
 

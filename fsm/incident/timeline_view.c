@@ -162,7 +162,7 @@ static bool add_next(struct timeline *self, uint32_t limit, struct arena *arena,
         return false;
     const bool concerns = is_note || scope_has_record(&self->scope, &record);
     const bool is_left_out =
-        !is_note && (concerns ? strcmp(record.event_name, "incident.noted") == 0 &&
+        !is_note && (concerns ? strcmp(record.event_name, EVENT_INCIDENT_NOTED) == 0 &&
                                     strcmp(record.resource, self->resource) == 0
                               : self->incident->closed_seq != 0 && record.seq > self->incident->closed_seq);
     if (concerns && !is_left_out)

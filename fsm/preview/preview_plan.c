@@ -7,7 +7,7 @@
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/wanted/destinations.h"
 
-#define NO_EVENT EVENT_COUNT
+#define NO_EVENT PLAN_EVENT_COUNT
 
 /* --- what the command is about --- */
 
@@ -33,12 +33,13 @@ static struct verb verb_of(const struct command *command, struct arena *arena)
     static const struct {
         const struct command_type *type;
         enum plan_event event;
-    } events[] = {{&rollout_publish_command, EVENT_PUBLISH}, {&rollout_pause_command, EVENT_PAUSE},
-                  {&rollout_resume_command, EVENT_RESUME},   {&rollout_cancel_command, EVENT_CANCEL},
-                  {&rollout_halt_command, EVENT_HALT},       {&rollout_gate_approve_command, EVENT_APPROVE}};
-    static const enum plan_event recoveries[] = {[RECOVER_RETRY] = EVENT_RETRY,
-                                                 [RECOVER_ROLLBACK] = EVENT_ROLLBACK,
-                                                 [RECOVER_SKIP_FAILED] = EVENT_SKIP_FAILED};
+    } events[] = {
+        {&rollout_publish_command, PLAN_EVENT_PUBLISH}, {&rollout_pause_command, PLAN_EVENT_PAUSE},
+        {&rollout_resume_command, PLAN_EVENT_RESUME},   {&rollout_cancel_command, PLAN_EVENT_CANCEL},
+        {&rollout_halt_command, PLAN_EVENT_HALT},       {&rollout_gate_approve_command, PLAN_EVENT_APPROVE}};
+    static const enum plan_event recoveries[] = {[RECOVER_RETRY] = PLAN_EVENT_RETRY,
+                                                 [RECOVER_ROLLBACK] = PLAN_EVENT_ROLLBACK,
+                                                 [RECOVER_SKIP_FAILED] = PLAN_EVENT_SKIP_FAILED};
     const struct command_type *type = command->type;
     struct verb verb = {preview_field(command, "plan_id"), NO_EVENT};
     if (type == &rollback_execute_command)
@@ -53,8 +54,8 @@ static struct verb verb_of(const struct command *command, struct arena *arena)
 
 static bool offers_version(enum plan_event event)
 {
-    return event == EVENT_PUBLISH || event == EVENT_RESUME || event == EVENT_APPROVE ||
-           event == EVENT_RETRY || event == EVENT_SKIP_FAILED;
+    return event == PLAN_EVENT_PUBLISH || event == PLAN_EVENT_RESUME || event == PLAN_EVENT_APPROVE ||
+           event == PLAN_EVENT_RETRY || event == PLAN_EVENT_SKIP_FAILED;
 }
 
 static uint64_t hosts_of(const struct plan_counts *counts)
@@ -121,7 +122,7 @@ void preview_plan_facts(struct facts *self)
         return;
     bytes_printf(&self->text, "\nplan %" PRIu64 " %" PRIu64 " %" PRIu64, plan.created_ms, plan.revision,
                  roughly(hosts_reached(&plan)));
-    if (verb.event == EVENT_ROLLBACK)
+    if (verb.event == PLAN_EVENT_ROLLBACK)
         add_siblings(self, plan.artifact.name);
     if (offers_version(verb.event)) {
         const char *way_back = plan_way_back(self->reader, &plan, self->arena);
@@ -355,16 +356,16 @@ static const struct {
     const char *deed;
     bool names_stage; /* after the deed, else it is the release */
     say_fn *say;
-} verbs[EVENT_COUNT] = {
-    [EVENT_PUBLISH] = {"Publish", false, say_publish},
-    [EVENT_PAUSE] = {"Pause", false, say_pause},
-    [EVENT_RESUME] = {"Resume", false, say_resume},
-    [EVENT_HALT] = {"Halt", false, say_halt},
-    [EVENT_CANCEL] = {"Cancel", false, say_cancel},
-    [EVENT_APPROVE] = {"Approve", true, say_approve},
-    [EVENT_RETRY] = {"Retry", false, say_retry},
-    [EVENT_SKIP_FAILED] = {"Skip", true, say_skip},
-    [EVENT_ROLLBACK] = {"Roll back", false, preview_tell_rollback},
+} verbs[PLAN_EVENT_COUNT] = {
+    [PLAN_EVENT_PUBLISH] = {"Publish", false, say_publish},
+    [PLAN_EVENT_PAUSE] = {"Pause", false, say_pause},
+    [PLAN_EVENT_RESUME] = {"Resume", false, say_resume},
+    [PLAN_EVENT_HALT] = {"Halt", false, say_halt},
+    [PLAN_EVENT_CANCEL] = {"Cancel", false, say_cancel},
+    [PLAN_EVENT_APPROVE] = {"Approve", true, say_approve},
+    [PLAN_EVENT_RETRY] = {"Retry", false, say_retry},
+    [PLAN_EVENT_SKIP_FAILED] = {"Skip", true, say_skip},
+    [PLAN_EVENT_ROLLBACK] = {"Roll back", false, preview_tell_rollback},
 };
 
 /* A change that offers a version can be undone if its hosts have a version to go back to. */
@@ -401,7 +402,7 @@ void preview_tell_plan(struct telling *self)
         out->title = arena_printf(self->arena, "%s?", out->deed);
     }
     out->hosts.counted = true;
-    out->way_back = verb.event == EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
+    out->way_back = verb.event == PLAN_EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
     verbs[verb.event].say(self, &before, &after);
     if (offers_version(verb.event))
         say_way_back(self, &after);

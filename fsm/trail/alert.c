@@ -169,23 +169,27 @@ static bool wants_topic(const struct alert_target *target, const char *topic)
 bool alert_wants(const struct alert_target *target, const struct alert_kind *kind,
                  const struct audit_record *record)
 {
-    const bool about_target = strncmp(kind->event_name, "alert.", 6) == 0;
+    const bool about_target = strcmp(kind->topic, ALERT_TOPIC_DELIVERY) == 0;
     return wants_topic(target, kind->topic) &&
            !(about_target && record->resource && strcmp(record->resource, target->name) == 0);
+}
+
+static bool wants_event(const struct alert_target *target, const struct event_type *event, uint32_t level)
+{
+    for (size_t i = 0; i < EVENT_ALERTS_MAX && event->alerts[i].topic != NULL; i++)
+        if (wants_topic(target, event->alerts[i].topic) && event->alerts[i].level <= level)
+            return true;
+    return false;
 }
 
 /** The first record from `first` on that may be what it wants; 0: there is none. */
 static uint64_t next_candidate(struct reader reader, const struct alert_target *target, uint64_t first)
 {
-    const struct alert_kind *kind;
-    const char *last = "";
     uint64_t found = 0;
-    for (uint32_t i = 0; (kind = alert_kind_at(i)) != NULL; i++) {
-        if (!wants_topic(target, kind->topic) || strcmp(kind->event_name, last) == 0 ||
-            kind->level > reader_meta(reader)->level)
+    for (const struct event_type *event = event_types; event->name != NULL; event++) {
+        if (!wants_event(target, event, reader_meta(reader)->level))
             continue;
-        last = kind->event_name;
-        const uint64_t seq = audit_first_named(reader, kind->event_name, first);
+        const uint64_t seq = audit_first_named(reader, event->name, first);
         if (seq != 0 && (found == 0 || seq < found))
             found = seq;
     }
@@ -278,7 +282,7 @@ static void set_target(struct apply *apply, const void *data)
 {
     const struct target_set *body = data;
     struct alert_target before = {0};
-    apply_attempt(apply, AUDIT_SYSTEM, "alert.target.defined", "define", "alert_target", body->name,
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_ALERT_TARGET_DEFINED, "define", "alert_target", body->name,
                   body->reason);
     const bool known = find_target(apply, body->name, &before);
     if (!check_set(apply, body, !known))
@@ -328,7 +332,7 @@ static void remove_target(struct apply *apply, const void *data)
     const struct target_remove *body = data;
     const struct store_key key = key_of(body->name);
     struct alert_target self;
-    apply_attempt(apply, AUDIT_SYSTEM, "alert.target.removed", "remove", "alert_target", body->name,
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_ALERT_TARGET_REMOVED, "remove", "alert_target", body->name,
                   body->reason);
     if (!find_target(apply, body->name, &self)) {
         apply_refuse(apply, RESULT_ALERT_TARGET_NOT_FOUND, "there is no alert target \"%s\"", body->name);
@@ -359,7 +363,7 @@ static void record_undelivered(struct apply *apply, const struct alert_target *s
     struct field_pair fields[] = {{"last_seq", apply_number(apply, last)}, {"seq", apply_number(apply, seq)}};
     apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
                                                .outcome = AUDIT_FAILURE,
-                                               .event_name = ALERT_UNDELIVERED,
+                                               .event_name = EVENT_ALERT_UNDELIVERABLE,
                                                .action = "deliver",
                                                .reason = why,
                                                .resource_type = "alert_target",
@@ -374,7 +378,7 @@ static bool about_refusal(struct apply *apply, uint64_t seq)
     const struct store_key key = store_key_u64('a', seq);
     struct audit_record record;
     return !store_get_record(apply->store, &key, &audit_schema, apply->arena, &record) ||
-           strcmp(record.event_name, ALERT_UNDELIVERED) == 0;
+           strcmp(record.event_name, EVENT_ALERT_UNDELIVERABLE) == 0;
 }
 
 static bool take_progress(struct apply *apply, const struct alert_progress *news)
@@ -396,7 +400,7 @@ static bool take_progress(struct apply *apply, const struct alert_progress *news
         self.off_reason = news->detail;
         apply_record(apply, &(struct audit_record){.category = AUDIT_SYSTEM,
                                                    .outcome = AUDIT_FAILURE,
-                                                   .event_name = "alert.target.off",
+                                                   .event_name = EVENT_ALERT_TARGET_OFF,
                                                    .action = "switch_off",
                                                    .reason = news->detail,
                                                    .resource_type = "alert_target",

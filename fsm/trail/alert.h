@@ -30,21 +30,9 @@
 
 /* --- which records are alerts: alert_kind.c --- */
 
-struct alert_kind {
-    uint32_t level;    /* of the cluster: below it such records are no alerts, and a prune waits for none */
-    const char *topic; /* what a target asks for: "kill-switch" */
-    const char *event_name; /* of the record */
-    const char *conditions; /* that it must meet, too: see record_meets() */
-    const char *type;       /* of the CloudEvent: "autonomy.killswitch.activated" */
-    const char *severity;   /* "critical", "warning", "info" */
-};
-const struct alert_kind *alert_kind_at(uint32_t position); /* NULL past the last */
 /** @return NULL: the record is no alert */
 const struct alert_kind *alert_kind_of(const struct audit_record *record);
 bool alert_topic_known(const char *topic, uint32_t level);
-
-#define ALERT_QUORUM_LOST "ha.quorum.lost"
-#define ALERT_UNDELIVERED "alert.undeliverable"
 
 /* --- targets: alert.c --- */
 

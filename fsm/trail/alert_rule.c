@@ -232,7 +232,7 @@ static void set_rule(struct apply *apply, const void *data)
     const struct alert_rule *body = data;
     const struct store_key key = key_of(body->name);
     struct alert_rule before, self = *body;
-    apply_attempt(apply, AUDIT_SYSTEM, "alert.rule.defined", "define", "alert_rule", body->name,
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_ALERT_RULE_DEFINED, "define", "alert_rule", body->name,
                   body->reason);
     const bool known = store_get_record(apply->store, &key, &alert_rule_schema, apply->arena, &before);
     const char *fault = artifact_fault(apply, body->artifact);
@@ -276,7 +276,7 @@ static void remove_rule(struct apply *apply, const void *data)
     const struct alert_rule *body = data;
     const struct store_key key = key_of(body->name);
     struct alert_rule before;
-    apply_attempt(apply, AUDIT_SYSTEM, "alert.rule.removed", "remove", "alert_rule", body->name,
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_ALERT_RULE_REMOVED, "remove", "alert_rule", body->name,
                   body->reason);
     if (!store_get_record(apply->store, &key, &alert_rule_schema, apply->arena, &before)) {
         apply_refuse(apply, RESULT_ALERT_RULE_NOT_FOUND, "there is no alert rule \"%s\"", body->name);

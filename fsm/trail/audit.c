@@ -127,7 +127,7 @@ static bool hash_equal(struct span span, const uint8_t hash[DIGEST_BYTES])
 bool audit_anchor_of(const struct audit_record *record, struct audit_anchor *out)
 {
     const char *seq = NULL, *hash = NULL, *count = NULL, *time = NULL;
-    if (strcmp(record->event_name, AUDIT_PRUNED_EVENT) != 0 || record->outcome != AUDIT_SUCCESS)
+    if (strcmp(record->event_name, EVENT_SYSTEM_AUDIT_PRUNED) != 0 || record->outcome != AUDIT_SUCCESS)
         return false;
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field_pair *pair = &record->fields[i];

@@ -7,6 +7,7 @@
 #include "base/arena.h"
 #include "base/limits.h"
 #include "base/schema/schema.h"
+#include "fsm/trail/events.h"
 
 enum audit_category {
     AUDIT_ROLLOUT,
@@ -52,9 +53,6 @@ void audit_hash(const struct audit_record *record, uint8_t out[DIGEST_BYTES]);
 /** The same, and the record's msgpack form with it: packed once, since every command leaves a record.
  * @param record  its own `hash` isn't looked at */
 void audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out);
-
-#define AUDIT_PRUNED_EVENT "system.audit.pruned" /* its fields: the anchor */
-#define AUDIT_CLOCK_EVENT  "system.clock.set"    /* from this record on times may be earlier ones again */
 
 /** What stood before the first record of a trail that was pruned; all zero: it begins with record 1. */
 struct audit_anchor {

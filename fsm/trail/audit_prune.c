@@ -316,7 +316,8 @@ static void prune_trail(struct apply *apply, const void *data)
     const struct audit_prune *body = data;
     struct cut cut;
     const char *why = "";
-    apply_attempt(apply, AUDIT_SYSTEM, AUDIT_PRUNED_EVENT, "prune", "audit_trail", "audit", body->reason);
+    apply_attempt(apply, AUDIT_SYSTEM, EVENT_SYSTEM_AUDIT_PRUNED, "prune", "audit_trail", "audit",
+                  body->reason);
     const enum result_code code = find_cut(apply_reader(apply), apply->arena, body, &cut, &why);
     if (code != RESULT_OK) {
         apply_refuse(apply, code, "%s", why);

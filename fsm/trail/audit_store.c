@@ -230,7 +230,7 @@ static uint64_t seq_at(struct reader reader, uint64_t low, uint64_t high, uint64
 static uint64_t stretch_end(struct reader reader, uint64_t low, uint64_t high)
 {
     const uint64_t seq =
-        find_in_index(reader, INDEX_EVENT, AUDIT_CLOCK_EVENT, (struct seq_range){low + 1, high}, false);
+        find_in_index(reader, INDEX_EVENT, EVENT_SYSTEM_CLOCK_SET, (struct seq_range){low + 1, high}, false);
     return seq != 0 ? seq : high;
 }
 

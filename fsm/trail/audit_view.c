@@ -176,9 +176,9 @@ static void csv_record(const struct audit_record *record, bool raw, struct bytes
  * `rollback execute` leaves a record of its own beside this one, as the monitor does: either would count twice. */
 static const char *decision_of(const struct audit_record *record)
 {
-    if (strcmp(record->event_name, "monitor.decision") == 0)
+    if (strcmp(record->event_name, EVENT_MONITOR_DECISION) == 0)
         return audit_field(record, "decision");
-    if (strcmp(record->event_name, "rollout.recovered") == 0 && record->outcome == AUDIT_SUCCESS &&
+    if (strcmp(record->event_name, EVENT_ROLLOUT_RECOVERED) == 0 && record->outcome == AUDIT_SUCCESS &&
         field_is(record, "strategy", "rollback") && strcmp(text_or_empty(record->actor), BY_ITSELF) != 0)
         return "rollback";
     return NULL;
@@ -259,9 +259,9 @@ static void log_value(struct bytes *out, const char *key, const char *value)
 static bool switch_record(const struct audit_record *record, struct bytes *out)
 {
     char time[TIME_TEXT_BYTES];
-    const bool reset = strcmp(record->event_name, "killswitch.reset") == 0;
+    const bool reset = strcmp(record->event_name, EVENT_KILLSWITCH_RESET) == 0;
     if (record->outcome != AUDIT_SUCCESS ||
-        (!reset && strcmp(record->event_name, "killswitch.activated") != 0))
+        (!reset && strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) != 0))
         return false;
     time_whole(record->timestamp, time);
     bytes_printf(out, "%s %s", time, reset ? "RESET" : "ACTIVATED");

@@ -140,7 +140,7 @@ static enum error_code hold_as_prunes_do(struct search *self, struct error *erro
 static enum error_code find_step(struct search *self, const struct expiry_rule *rule, bool sweeping,
                                  struct expiry *out, struct error *error)
 {
-    const struct audit_filter steps = {.event_type = AUDIT_CLOCK_EVENT};
+    const struct audit_filter steps = {.event_type = EVENT_SYSTEM_CLOCK_SET};
     if (view_audit(self->view, &steps, true, self->first + 1, take_step, self, error) != ERROR_OK)
         return error->code;
     if (first_younger(self, rule->keep_ms + EXPIRY_DAY_MS) == self->first)

@@ -1,4 +1,4 @@
-/* The events of the audit trail by name, and a sentence for people about each record. Pure.
+/* A sentence for people about each audit record, and lists of event names. Pure.
  *
  * The sentence is no part of the record: it isn't stored or hashed, and a later build may word it differently. */
 #pragma once
@@ -23,8 +23,6 @@ bool record_meets(const struct audit_record *record, const char *conditions);
 /** The list without its first name; NULL: that was the last. */
 const char *record_names_next(const char *names);
 bool record_names_have(const char *names, const char *event_name);
-/** Whether this build or an earlier one writes records of this name. */
-bool record_name_known(const char *event_name);
 /** @param names  a comma list; NULL is fine
  * @return ERROR_INVALID for too many, or for an unknown one, with the nearest that is known */
 enum error_code record_names_check(const char *names, struct error *error) MUST_USE;

@@ -216,7 +216,7 @@ static const struct alert_kind *find_next(struct courier *courier, struct view *
                                           struct audit_record *out)
 {
     const struct alert_kind *kind = alert_next(view_reader(view), target, &courier->looked, arena, out);
-    while (kind && strcmp(kind->event_name, ALERT_QUORUM_LOST) == 0) {
+    while (kind && strcmp(out->event_name, EVENT_HA_QUORUM_LOST) == 0) {
         courier->handed = courier->looked = out->seq;
         kind = alert_next(view_reader(view), target, &courier->looked, arena, out);
     }

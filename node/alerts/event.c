@@ -23,7 +23,7 @@ void event_id(const struct audit_record *record, char out[EVENT_ID_BYTES])
 {
     char hash[17] = "";
     const char *term = audit_field(record, "term");
-    if (strcmp(record->event_name, ALERT_QUORUM_LOST) == 0 && term) {
+    if (strcmp(record->event_name, EVENT_HA_QUORUM_LOST) == 0 && term) {
         event_lost_id(term, out);
         return;
     }

@@ -52,13 +52,13 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
 {
     char id[EVENT_ID_BYTES];
     struct field_pair fields[] = {{"reported_by", self->service->config->name}, {"term", self->term}};
-    const struct audit_record seen = {.event_name = ALERT_QUORUM_LOST,
+    const struct audit_record seen = {.event_name = EVENT_HA_QUORUM_LOST,
                                       .reason = self->text,
                                       .resource = "cluster",
                                       .fields = fields,
                                       .field_count = 2};
     const struct alert_kind *kind = alert_kind_of(&seen);
-    CHECK(kind != NULL, "%s is an alert", ALERT_QUORUM_LOST);
+    CHECK(kind != NULL, "%s is an alert", EVENT_HA_QUORUM_LOST);
     event_id(&seen, id);
     const struct event event = {.id = id,
                                 .type = kind->type,
@@ -85,7 +85,7 @@ static void tell_all(struct lost *self, uint64_t now_ms)
     arena_init(&arena, ARENA_BYTES);
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets);
     struct view *view = state_view(service->state);
-    const struct audit_record seen = {.event_name = ALERT_QUORUM_LOST};
+    const struct audit_record seen = {.event_name = EVENT_HA_QUORUM_LOST};
     const struct alert_kind *kind = alert_kind_of(&seen);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
     for (uint32_t i = 0; i < count; i++) {

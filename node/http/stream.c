@@ -169,7 +169,7 @@ static bool step_back(void *context, const struct audit_record *record)
 /* @return false: the state can't be read */
 static bool find_restore(struct service *service, struct restore *out)
 {
-    const struct audit_filter restores = {.event_type = "ha.backup.restored"};
+    const struct audit_filter restores = {.event_type = EVENT_HA_BACKUP_RESTORED};
     struct error error = {0};
     struct view *view = NULL;
     if (service_view(service, &view, &error) != ERROR_OK)

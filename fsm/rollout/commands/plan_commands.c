@@ -27,7 +27,7 @@ static void create_plan(struct apply *apply, const void *body)
     if (!plan_make(apply, request, &plan))
         return;
     plan_save(apply, &plan);
-    plan_record(apply, &plan, NULL, "rollout.plan.created", "create", request->reason, "new_phase",
+    plan_record(apply, &plan, NULL, EVENT_ROLLOUT_PLAN_CREATED, "create", request->reason, "new_phase",
                 plan_phase_names[PLAN_DRAFT], "artifact", plan.artifact.name, "version",
                 plan.artifact.version, "previous_version", plan.artifact.previous_version, "stages",
                 apply_number(apply, plan.stage_count), NULL);
@@ -64,7 +64,7 @@ static void simple_verb(struct apply *apply, const struct plan_request *request,
 
 static void publish_plan(struct apply *apply, const void *body)
 {
-    simple_verb(apply, body, EVENT_PUBLISH, "publish", plan_publish);
+    simple_verb(apply, body, PLAN_EVENT_PUBLISH, "publish", plan_publish);
 }
 
 const struct command_type rollout_publish_command = {
@@ -80,7 +80,7 @@ const struct command_type rollout_publish_command = {
 
 static void pause_plan(struct apply *apply, const void *body)
 {
-    simple_verb(apply, body, EVENT_PAUSE, "pause", plan_pause);
+    simple_verb(apply, body, PLAN_EVENT_PAUSE, "pause", plan_pause);
 }
 
 const struct command_type rollout_pause_command = {
@@ -98,7 +98,7 @@ const struct command_type rollout_pause_command = {
 
 static void resume_plan(struct apply *apply, const void *body)
 {
-    simple_verb(apply, body, EVENT_RESUME, "resume", plan_resume);
+    simple_verb(apply, body, PLAN_EVENT_RESUME, "resume", plan_resume);
 }
 
 const struct command_type rollout_resume_command = {
@@ -115,7 +115,7 @@ const struct command_type rollout_resume_command = {
 
 static void cancel_plan(struct apply *apply, const void *body)
 {
-    simple_verb(apply, body, EVENT_CANCEL, "cancel", plan_cancel);
+    simple_verb(apply, body, PLAN_EVENT_CANCEL, "cancel", plan_cancel);
 }
 
 const struct command_type rollout_cancel_command = {
@@ -136,7 +136,7 @@ static void halt_stage(struct apply *apply, const void *body)
     const struct plan_halt *request = body;
     struct plan plan;
     struct plan_verdict verdict;
-    name_attempt(apply, EVENT_HALT, "halt", request->plan_id, request->stage_id, request->reason);
+    name_attempt(apply, PLAN_EVENT_HALT, "halt", request->plan_id, request->stage_id, request->reason);
     if (!plan_load(apply, request->plan_id, &plan) ||
         !plan_halt_stage(apply, &plan, request->stage_id, request->reason, &verdict))
         return;
@@ -262,7 +262,7 @@ static void recover_plan(struct apply *apply, const void *body)
     const struct plan_recover *request = body;
     struct plan plan;
     struct plan_verdict verdict;
-    name_attempt(apply, EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
+    name_attempt(apply, PLAN_EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
     if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
         return;
     if (apply->level >= LEVEL_WANTED && plan.phase == PLAN_ROLLED_BACK)
@@ -292,7 +292,7 @@ static void approve_gate(struct apply *apply, const void *body)
     const struct plan_approve *request = body;
     struct plan plan;
     struct plan_verdict verdict;
-    name_attempt(apply, EVENT_APPROVE, "approve", request->plan_id, request->stage_id, request->reason);
+    name_attempt(apply, PLAN_EVENT_APPROVE, "approve", request->plan_id, request->stage_id, request->reason);
     if (!plan_load(apply, request->plan_id, &plan) ||
         !plan_approve_gate(apply, &plan, request->stage_id, request->reason, &verdict))
         return;
@@ -318,7 +318,7 @@ static void evaluate_plan(struct apply *apply, const void *body)
 {
     const struct plan_evaluate *request = body;
     struct plan plan;
-    if (!plan_load(apply, request->plan_id, &plan) || !plan_permit(apply, &plan, EVENT_EVALUATE))
+    if (!plan_load(apply, request->plan_id, &plan) || !plan_permit(apply, &plan, PLAN_EVENT_EVALUATE))
         return;
     const size_t index = plan_stage_find(&plan, request->stage_id);
     if (index == PLAN_STAGE_UNKNOWN) {

@@ -54,7 +54,7 @@ static void plan_delete_handle(struct apply *apply, const void *body)
     if (!plan_load(apply, request->plan_id, &plan) || !deletable(apply, &plan))
         return;
     delete_keys(apply, &plan);
-    plan_record(apply, &plan, NULL, "rollout.plan.deleted", "delete", request->reason, "previous_phase",
+    plan_record(apply, &plan, NULL, EVENT_ROLLOUT_PLAN_DELETED, "delete", request->reason, "previous_phase",
                 plan_phase_names[plan.phase], "artifact", plan.artifact.name, "version",
                 plan.artifact.version, NULL);
     struct bytes *answer = apply_answer(apply);

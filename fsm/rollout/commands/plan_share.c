@@ -215,7 +215,7 @@ static void plan_share_handle(struct apply *apply, const void *body)
     stage->share_end = request->end;
     plan_stage_begin(apply, &plan);
     plan.revision++;
-    plan_record(apply, &plan, request->stage_id, "rollout.stage.counted", "count", NULL, "plan_id",
+    plan_record(apply, &plan, request->stage_id, EVENT_ROLLOUT_STAGE_COUNTED, "count", NULL, "plan_id",
                 plan.plan_id, "stage_id", request->stage_id, "hosts", apply_number(apply, request->hosts),
                 "of", apply_number(apply, request->of), NULL);
     plan_save(apply, &plan);

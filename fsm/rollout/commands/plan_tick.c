@@ -67,7 +67,7 @@ static struct store_key unmoved_prefix(bool recorded)
 static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budget)
 {
     if (plan->phase == PLAN_PUBLISHED && plan->start_ms <= apply_wall_ms(apply)) {
-        plan_enter(apply, plan, EVENT_START);
+        plan_enter(apply, plan, PLAN_EVENT_START);
         plan_open_first(apply, plan);
     }
     if (plan->phase == PLAN_ACTIVE) {
@@ -98,7 +98,7 @@ static void plan_stuck(struct apply *apply, struct plan *plan, uint64_t stuck_af
     else
         reason = destinations_stuck_reason(apply_reader(apply), plan, apply->time_ms, apply->arena);
     time_format(store_wall_ms(store_meta(apply->store), since_ms), since);
-    plan_record(apply, plan, NULL, "rollout.stuck.detected", "detect", NULL, "phase",
+    plan_record(apply, plan, NULL, EVENT_ROLLOUT_STUCK_DETECTED, "detect", NULL, "phase",
                 plan_phase_names[plan->phase], "stage_id", plan_current_stage_id(plan), "stuck_since", since,
                 "stuck_reason", reason, "threshold_seconds", apply_number(apply, stuck_after_ms / 1000),
                 NULL);

@@ -35,7 +35,7 @@ static void record_phase(struct apply *apply, const struct plan *plan, enum plan
 bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
 {
     const bool later = plan->start_ms > apply_wall_ms(apply);
-    const enum plan_event event = later ? EVENT_PUBLISH_LATER : EVENT_PUBLISH;
+    const enum plan_event event = later ? PLAN_EVENT_PUBLISH_LATER : PLAN_EVENT_PUBLISH;
     if (!plan_permit(apply, plan, event))
         return false;
     note_actor(apply, plan, reason, verdict);
@@ -54,24 +54,24 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
 
 bool plan_pause(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
 {
-    if (!plan_permit(apply, plan, EVENT_PAUSE))
+    if (!plan_permit(apply, plan, PLAN_EVENT_PAUSE))
         return false;
     note_actor(apply, plan, reason, verdict);
-    plan_enter(apply, plan, EVENT_PAUSE);
+    plan_enter(apply, plan, PLAN_EVENT_PAUSE);
     plan_move(apply, plan);
-    record_phase(apply, plan, EVENT_PAUSE, "pause", reason, verdict->previous_phase);
+    record_phase(apply, plan, PLAN_EVENT_PAUSE, "pause", reason, verdict->previous_phase);
     plan_save(apply, plan);
     return true;
 }
 
 bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
 {
-    if (!plan_permit(apply, plan, EVENT_RESUME))
+    if (!plan_permit(apply, plan, PLAN_EVENT_RESUME))
         return false;
     note_actor(apply, plan, reason, verdict);
-    plan_enter(apply, plan, EVENT_RESUME);
+    plan_enter(apply, plan, PLAN_EVENT_RESUME);
     plan_move(apply, plan);
-    record_phase(apply, plan, EVENT_RESUME, "resume", reason, verdict->previous_phase);
+    record_phase(apply, plan, PLAN_EVENT_RESUME, "resume", reason, verdict->previous_phase);
     if (plan->level >= 2)
         plan_hosts_again(apply, plan, false);
     verdict->promoted = plan_advance(apply, plan) > 0; /* what came while it was paused counts now */
@@ -81,15 +81,15 @@ bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, str
 
 bool plan_cancel(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
 {
-    if (!plan_permit(apply, plan, EVENT_CANCEL))
+    if (!plan_permit(apply, plan, PLAN_EVENT_CANCEL))
         return false;
     note_actor(apply, plan, reason, verdict);
     if (plan->stages[plan->current].phase == STAGE_OPEN)
         plan_close_stage(apply, plan, STAGE_HALTED);
     plan->halted = false;
-    plan_enter(apply, plan, EVENT_CANCEL);
+    plan_enter(apply, plan, PLAN_EVENT_CANCEL);
     plan_tell_all_nodes(apply, plan);
-    record_phase(apply, plan, EVENT_CANCEL, "cancel", reason, verdict->previous_phase);
+    record_phase(apply, plan, PLAN_EVENT_CANCEL, "cancel", reason, verdict->previous_phase);
     plan_save(apply, plan);
     return true;
 }
@@ -108,7 +108,7 @@ bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_i
                      struct plan_verdict *verdict)
 {
     size_t index;
-    if (!plan_permit(apply, plan, EVENT_HALT) || !find_stage(apply, plan, stage_id, &index))
+    if (!plan_permit(apply, plan, PLAN_EVENT_HALT) || !find_stage(apply, plan, stage_id, &index))
         return false;
     const struct plan_stage *stage = &plan->stages[index];
     const bool over = plan->phase == PLAN_COMPLETED && index == plan->current; /* late nodes still come */
@@ -130,7 +130,7 @@ bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_i
             plan_close_stage(apply, plan, STAGE_HALTED);
         plan->halted = plan->level >= 2;
     }
-    plan_record(apply, plan, verdict->stage_id, plan_event_info(EVENT_HALT)->event_name, "halt", reason,
+    plan_record(apply, plan, verdict->stage_id, plan_event_info(PLAN_EVENT_HALT)->event_name, "halt", reason,
                 "plan_id", plan->plan_id, "stage_id", verdict->stage_id, "phase",
                 plan_phase_names[plan->phase], "already_halted", already ? "true" : "false", NULL);
     if (!already)
@@ -178,7 +178,7 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
                        struct plan_verdict *verdict)
 {
     size_t index;
-    if (!plan_permit(apply, plan, EVENT_APPROVE) || !find_stage(apply, plan, stage_id, &index) ||
+    if (!plan_permit(apply, plan, PLAN_EVENT_APPROVE) || !find_stage(apply, plan, stage_id, &index) ||
         !approvable(apply, plan, &plan->stages[index]))
         return false;
     struct plan_stage *stage = &plan->stages[index];
@@ -191,7 +191,7 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
         plan->revision++;
     }
     plan->updated_ms = apply->time_ms;
-    plan_record(apply, plan, stage->spec.stage_id, plan_event_info(EVENT_APPROVE)->event_name, "approve",
+    plan_record(apply, plan, stage->spec.stage_id, plan_event_info(PLAN_EVENT_APPROVE)->event_name, "approve",
                 reason, "plan_id", plan->plan_id, "stage_id", stage->spec.stage_id, "gate",
                 gate_kind_names[GATE_MANUAL], NULL);
     plan_advance(apply, plan);
@@ -205,9 +205,9 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
 
 static enum plan_event recover_event(uint32_t strategy)
 {
-    return strategy == RECOVER_RETRY      ? EVENT_RETRY
-           : strategy == RECOVER_ROLLBACK ? EVENT_ROLLBACK
-                                          : EVENT_SKIP_FAILED;
+    return strategy == RECOVER_RETRY      ? PLAN_EVENT_RETRY
+           : strategy == RECOVER_ROLLBACK ? PLAN_EVENT_ROLLBACK
+                                          : PLAN_EVENT_SKIP_FAILED;
 }
 
 /* A rollback that was asked for again: stage by stage becomes at once, or nodes keep what they run. */
@@ -284,7 +284,7 @@ static void roll_back(struct apply *apply, struct plan *plan, const struct plan_
         if (plan->stages[i].phase == STAGE_PROMOTED)
             plan->stages[i].phase = STAGE_ROLLED_BACK; /* a halted stage stays halted */
     plan->halted = false;                              /* what it says is about offers */
-    plan_enter(apply, plan, EVENT_ROLLBACK);
+    plan_enter(apply, plan, PLAN_EVENT_ROLLBACK);
     if (request->policy == REVERT_KEEP)
         plan->repeated_ms = 0;
     plan_tell_all_nodes(apply, plan);
@@ -313,8 +313,8 @@ static void record_recovery(struct apply *apply, struct plan *plan, const struct
         version = where->goes_forward ? NULL : where->version;
         detail = destinations_detail(where, plan, apply->arena);
     }
-    plan_record(apply, plan, NULL, plan_event_info(EVENT_ROLLBACK)->event_name, "recover", request->reason,
-                "strategy", recover_strategy_names[request->strategy], "previous_phase",
+    plan_record(apply, plan, NULL, plan_event_info(PLAN_EVENT_ROLLBACK)->event_name, "recover",
+                request->reason, "strategy", recover_strategy_names[request->strategy], "previous_phase",
                 plan_phase_names[verdict->previous_phase], "new_phase", plan_phase_names[plan->phase],
                 "stage_id", stage_id, "nodes", rollback ? apply_number(apply, plan->revert.nodes) : NULL,
                 "policy", rollback ? revert_policy_names[plan->revert.policy] : NULL, "pace",

@@ -222,9 +222,10 @@ static void start_monitor(struct apply *apply, const void *data)
     save_monitor(apply, &self);
     plan.monitor.gate = PLAN_WATCHED;
     plan.monitor.until_ms = apply->time_ms + settings.watch_ms;
-    plan_record(apply, &plan, request->stage_id, "monitor.started", "watch", NULL, "plan_id", plan.plan_id,
-                "stage_id", request->stage_id, "watch_seconds", apply_number(apply, settings.watch_ms / 1000),
-                "error_rate_bps", apply_number(apply, settings.error_rate_bps), "kill_switch",
+    plan_record(apply, &plan, request->stage_id, EVENT_MONITOR_STARTED, "watch", NULL, "plan_id",
+                plan.plan_id, "stage_id", request->stage_id, "watch_seconds",
+                apply_number(apply, settings.watch_ms / 1000), "error_rate_bps",
+                apply_number(apply, settings.error_rate_bps), "kill_switch",
                 monitor_switch(apply_reader(apply), &settings, plan.artifact.name, apply->arena), NULL);
     plan_save(apply, &plan);
     answer_start(apply, &self, true);
@@ -348,7 +349,7 @@ static void stop_monitor(struct apply *apply, const void *data)
     const struct monitor_request *request = data;
     struct plan plan;
     struct monitor self;
-    if (!find_running(apply, request, "monitor.stopped", "stop", &plan, &self))
+    if (!find_running(apply, request, EVENT_MONITOR_STOPPED, "stop", &plan, &self))
         return;
     if (self.watch.phase != MONITOR_WATCHING || !monitor_current(apply_reader(apply), &plan, &self)) {
         refuse_phase(apply, &self, "only one that watches an open stage can be stopped");
@@ -383,7 +384,7 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
     const struct monitor_request *request = data;
     struct plan plan;
     struct monitor self;
-    if (!find_running(apply, request, "monitor.acknowledged", "acknowledge", &plan, &self))
+    if (!find_running(apply, request, EVENT_MONITOR_ACKNOWLEDGED, "acknowledge", &plan, &self))
         return;
     const bool waits = self.watch.phase == MONITOR_EXPIRED_DEGRADED ||
                        monitor_watch_lacks_requests(&self.watch, apply->time_ms);

@@ -46,12 +46,13 @@ static void record_decision(struct apply *apply, const struct plan *plan, const 
 {
     const struct monitor_watch *watch = &self->watch;
     const char *stage_id = plan->stages[self->stage].spec.stage_id;
-    plan_record(apply, plan, stage_id, "monitor.decision", "decide", watch->reason, "plan_id", plan->plan_id,
-                "stage_id", stage_id, "decision", monitor_decision_names[watch->decision], "error_rate_bps",
-                watch->rated ? apply_number(apply, watch->error_rate_bps) : NULL, "failure_count",
-                apply_number(apply, watch->failures), "check", apply_number(apply, watch->checks), "status",
-                status, "kill_switch", kill_switch, "hosts", apply_number(apply, sums->hosts), "worst",
-                worst_hosts(apply, sums), "evidence", evidence(apply, watch), NULL);
+    plan_record(apply, plan, stage_id, EVENT_MONITOR_DECISION, "decide", watch->reason, "plan_id",
+                plan->plan_id, "stage_id", stage_id, "decision", monitor_decision_names[watch->decision],
+                "error_rate_bps", watch->rated ? apply_number(apply, watch->error_rate_bps) : NULL,
+                "failure_count", apply_number(apply, watch->failures), "check",
+                apply_number(apply, watch->checks), "status", status, "kill_switch", kill_switch, "hosts",
+                apply_number(apply, sums->hosts), "worst", worst_hosts(apply, sums), "evidence",
+                evidence(apply, watch), NULL);
 }
 
 static void record_end(struct apply *apply, const struct plan *plan, const struct monitor *self,
@@ -149,7 +150,7 @@ static bool pass(struct apply *apply, struct plan *plan, const struct monitor *s
     if (before->phase == MONITOR_PASSED)
         return false;
     plan->monitor.gate = PLAN_WATCH_PASSED;
-    record_end(apply, plan, self, "monitor.passed");
+    record_end(apply, plan, self, EVENT_MONITOR_PASSED);
     plan_advance(apply, plan);
     return true;
 }
@@ -170,7 +171,7 @@ bool monitor_follow(struct apply *apply, struct plan *plan, const struct monitor
             return true;
         break;
     case MONITOR_EXPIRED_DEGRADED:
-        record_end(apply, plan, self, "monitor.expired");
+        record_end(apply, plan, self, EVENT_MONITOR_EXPIRED);
         break;
     default:
         if (before->phase == MONITOR_PASSED) { /* its gate closes again */

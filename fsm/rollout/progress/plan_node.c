@@ -224,7 +224,7 @@ static bool check_move(struct apply *apply, const struct plan *plan, const struc
                           plan->plan_id, node_state_names[node->state], node_state_names[report->state]);
         return false;
     }
-    return rule->event != EVENT_NODE_OFFER || check_offer(apply, plan, node);
+    return rule->event != PLAN_EVENT_NODE_OFFER || check_offer(apply, plan, node);
 }
 
 bool plan_node_meet(struct apply *apply, struct plan *plan, const struct candidate *who,
@@ -302,7 +302,8 @@ static void plan_report_handle(struct apply *apply, const void *body)
     if (!plan_load(apply, report->plan_id, &plan))
         return;
     if (plan.phase == PLAN_DRAFT || plan.phase == PLAN_PUBLISHED) {
-        plan_permit(apply, &plan, report->state == NODE_OFFERED ? EVENT_NODE_OFFER : EVENT_NODE_ANSWER);
+        plan_permit(apply, &plan,
+                    report->state == NODE_OFFERED ? PLAN_EVENT_NODE_OFFER : PLAN_EVENT_NODE_ANSWER);
         return;
     }
     const struct candidate who = candidate_node(&plan, report->node_id, report->labels, report->label_count);

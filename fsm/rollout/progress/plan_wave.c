@@ -125,7 +125,7 @@ static void give_up(struct apply *apply, struct plan *plan)
     if (limit_ms == 0 || limit_ms > apply->time_ms)
         return;
     for (uint64_t i = plan->revert.given_up; i < until && stage_at(plan, i, &stage, &counts); i++) {
-        plan_record_nodes(apply, plan, stage, "rollout.node.silent", "revert", NODE_REVERT_OFFERED);
+        plan_record_nodes(apply, plan, stage, EVENT_ROLLOUT_NODE_SILENT, "revert", NODE_REVERT_OFFERED);
         plan->revert.silent += counts->state[NODE_REVERT_OFFERED];
     }
     plan->revert.given_up = until;

@@ -5,95 +5,96 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "fsm/trail/events.h"
 
 /* clang-format off */
 static const struct plan_rule rules[] = {
-    /* event              from              to                needs                  levels */
-    {EVENT_PUBLISH,       PLAN_DRAFT,       PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_PUBLISH_LATER, PLAN_DRAFT,       PLAN_PUBLISHED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_START,         PLAN_PUBLISHED,   PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    /* event                   from              to                needs                  levels */
+    {PLAN_EVENT_PUBLISH,       PLAN_DRAFT,       PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_PUBLISH_LATER, PLAN_DRAFT,       PLAN_PUBLISHED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_START,         PLAN_PUBLISHED,   PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
 
-    {EVENT_PAUSE,         PLAN_ACTIVE,      PLAN_PAUSED,      NEED_STAGE_NOT_HALTED, AT_LEVEL_1},
-    {EVENT_PAUSE,         PLAN_ACTIVE,      PLAN_PAUSED,      NEED_NOTHING,          SINCE_LEVEL_2},
-    {EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_LEVEL_1},
-    {EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_NOTHING,          SINCE_LEVEL_2},
-    {EVENT_HALT,          PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_HALT,          PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_HALT,          PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          SINCE_LEVEL_2},
-    {EVENT_APPROVE,       PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_APPROVE,       PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_EVALUATE,      PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_PAUSE,         PLAN_ACTIVE,      PLAN_PAUSED,      NEED_STAGE_NOT_HALTED, AT_LEVEL_1},
+    {PLAN_EVENT_PAUSE,         PLAN_ACTIVE,      PLAN_PAUSED,      NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_LEVEL_1},
+    {PLAN_EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_HALT,          PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_HALT,          PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_HALT,          PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_APPROVE,       PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_APPROVE,       PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_EVALUATE,      PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
 
-    {EVENT_RETRY,         PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_EVERY_LEVEL},
-    {EVENT_RETRY,         PLAN_PAUSED,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_EVERY_LEVEL},
-    {EVENT_RETRY,         PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOT_HALTED,       SINCE_LEVEL_3},
-    {EVENT_SKIP_FAILED,   PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_SKIP_FAILED,   PLAN_PAUSED,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_SKIP_FAILED,   PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_HALTED,           SINCE_LEVEL_2},
-    {EVENT_ROLLBACK,      PLAN_PUBLISHED,   PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_ROLLBACK,      PLAN_ACTIVE,      PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_ROLLBACK,      PLAN_PAUSED,      PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_ROLLBACK,      PLAN_COMPLETED,   PLAN_ROLLED_BACK, NEED_NOTHING,          SINCE_LEVEL_2},
-    {EVENT_ROLLBACK,      PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_REVERT_RUNNING,   AT_LEVEL_2},
-    {EVENT_ROLLBACK,      PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          SINCE_LEVEL_3},
-    {EVENT_ROLLBACK,      PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          SINCE_LEVEL_3},
-    {EVENT_CANCEL,        PLAN_DRAFT,       PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_CANCEL,        PLAN_PUBLISHED,   PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_CANCEL,        PLAN_ACTIVE,      PLAN_CANCELLED,   NEED_NO_ACTIVATION,    AT_EVERY_LEVEL},
-    {EVENT_CANCEL,        PLAN_PAUSED,      PLAN_CANCELLED,   NEED_NO_ACTIVATION,    AT_EVERY_LEVEL},
-    {EVENT_COMPLETE,      PLAN_ACTIVE,      PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_RETRY,         PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_EVERY_LEVEL},
+    {PLAN_EVENT_RETRY,         PLAN_PAUSED,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_EVERY_LEVEL},
+    {PLAN_EVENT_RETRY,         PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOT_HALTED,       SINCE_LEVEL_3},
+    {PLAN_EVENT_SKIP_FAILED,   PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_SKIP_FAILED,   PLAN_PAUSED,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_SKIP_FAILED,   PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_HALTED,           SINCE_LEVEL_2},
+    {PLAN_EVENT_ROLLBACK,      PLAN_PUBLISHED,   PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_ROLLBACK,      PLAN_ACTIVE,      PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_ROLLBACK,      PLAN_PAUSED,      PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_ROLLBACK,      PLAN_COMPLETED,   PLAN_ROLLED_BACK, NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_ROLLBACK,      PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_REVERT_RUNNING,   AT_LEVEL_2},
+    {PLAN_EVENT_ROLLBACK,      PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          SINCE_LEVEL_3},
+    {PLAN_EVENT_ROLLBACK,      PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          SINCE_LEVEL_3},
+    {PLAN_EVENT_CANCEL,        PLAN_DRAFT,       PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_CANCEL,        PLAN_PUBLISHED,   PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_CANCEL,        PLAN_ACTIVE,      PLAN_CANCELLED,   NEED_NO_ACTIVATION,    AT_EVERY_LEVEL},
+    {PLAN_EVENT_CANCEL,        PLAN_PAUSED,      PLAN_CANCELLED,   NEED_NO_ACTIVATION,    AT_EVERY_LEVEL},
+    {PLAN_EVENT_COMPLETE,      PLAN_ACTIVE,      PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
 
-    {EVENT_NODE_OFFER,    PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_OFFER,    PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_ANSWER,   PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_ANSWER,   PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_ANSWER,   PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_ANSWER,   PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_ANSWER,   PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_REVERT,   PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
-    {EVENT_NODE_REVERT,   PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_NODE_OFFER,    PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_OFFER,    PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_ANSWER,   PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_ANSWER,   PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_ANSWER,   PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_ANSWER,   PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_ANSWER,   PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_REVERT,   PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_NOTHING,          AT_EVERY_LEVEL},
+    {PLAN_EVENT_NODE_REVERT,   PLAN_CANCELLED,   PLAN_CANCELLED,   NEED_NOTHING,          SINCE_LEVEL_2},
 };
 
-static const struct plan_event_info events[EVENT_COUNT] = {
-    [EVENT_PUBLISH]       = {"publish", "be published",          "rollout.plan.published",    false},
-    [EVENT_PUBLISH_LATER] = {"publish, start_at ahead", "be published",          "rollout.plan.published",    false},
-    [EVENT_START]         = {"start_at comes", "start",                 NULL,                        false},
-    [EVENT_PAUSE]         = {"pause", "pause",                 "rollout.plan.paused",       false},
-    [EVENT_RESUME]        = {"resume", "resume",                "rollout.plan.resumed",      false},
-    [EVENT_HALT]          = {"halt", "halt a stage",          "rollout.stage.halted",      true},
-    [EVENT_APPROVE]       = {"approve gate", "have a gate approved",  "rollout.gate.approved",     true},
-    [EVENT_EVALUATE]      = {"evaluate", "have its gates looked at", NULL,                     false},
-    [EVENT_RETRY]         = {"recover retry", "be retried",            "rollout.recovered",         true},
-    [EVENT_SKIP_FAILED]   = {"recover skip_failed", "skip a stage",          "rollout.recovered",         true},
-    [EVENT_ROLLBACK]      = {"recover rollback", "be rolled back",        "rollout.recovered",         true},
-    [EVENT_CANCEL]        = {"cancel", "be cancelled",          "rollout.plan.cancelled",    true},
-    [EVENT_COMPLETE]      = {"last stage left", "complete",              "rollout.plan.completed",    false},
-    [EVENT_NODE_OFFER]    = {"node takes the offer", "be offered to a node",  NULL,                        false},
-    [EVENT_NODE_ANSWER]   = {"node answers", "take a node's answer",  NULL,                        false},
-    [EVENT_NODE_REVERT]   = {"node reports its revert", "take a node's revert",  NULL,                        false},
+static const struct plan_event_info events[PLAN_EVENT_COUNT] = {
+    [PLAN_EVENT_PUBLISH]       = {"publish",                 "be published",             EVENT_ROLLOUT_PLAN_PUBLISHED, false},
+    [PLAN_EVENT_PUBLISH_LATER] = {"publish, start_at ahead", "be published",             EVENT_ROLLOUT_PLAN_PUBLISHED, false},
+    [PLAN_EVENT_START]         = {"start_at comes",          "start",                    NULL,                         false},
+    [PLAN_EVENT_PAUSE]         = {"pause",                   "pause",                    EVENT_ROLLOUT_PLAN_PAUSED,    false},
+    [PLAN_EVENT_RESUME]        = {"resume",                  "resume",                   EVENT_ROLLOUT_PLAN_RESUMED,   false},
+    [PLAN_EVENT_HALT]          = {"halt",                    "halt a stage",             EVENT_ROLLOUT_STAGE_HALTED,   true},
+    [PLAN_EVENT_APPROVE]       = {"approve gate",            "have a gate approved",     EVENT_ROLLOUT_GATE_APPROVED,  true},
+    [PLAN_EVENT_EVALUATE]      = {"evaluate",                "have its gates looked at", NULL,                         false},
+    [PLAN_EVENT_RETRY]         = {"recover retry",           "be retried",               EVENT_ROLLOUT_RECOVERED,      true},
+    [PLAN_EVENT_SKIP_FAILED]   = {"recover skip_failed",     "skip a stage",             EVENT_ROLLOUT_RECOVERED,      true},
+    [PLAN_EVENT_ROLLBACK]      = {"recover rollback",        "be rolled back",           EVENT_ROLLOUT_RECOVERED,      true},
+    [PLAN_EVENT_CANCEL]        = {"cancel",                  "be cancelled",             EVENT_ROLLOUT_PLAN_CANCELLED, true},
+    [PLAN_EVENT_COMPLETE]      = {"last stage left",         "complete",                 EVENT_ROLLOUT_PLAN_COMPLETED, false},
+    [PLAN_EVENT_NODE_OFFER]    = {"node takes the offer",    "be offered to a node",     NULL,                         false},
+    [PLAN_EVENT_NODE_ANSWER]   = {"node answers",            "take a node's answer",     NULL,                         false},
+    [PLAN_EVENT_NODE_REVERT]   = {"node reports its revert", "take a node's revert",     NULL,                         false},
 };
 
 static const struct node_rule node_rules[] = {
-    /* from               to                   event              exposed only */
-    {NODE_PENDING,        NODE_OFFERED,        EVENT_NODE_OFFER,  false},
-    {NODE_FAILED,         NODE_OFFERED,        EVENT_NODE_OFFER,  false}, /* it tries again */
-    {NODE_OFFERED,        NODE_ACTIVATED,      EVENT_NODE_ANSWER, false},
-    {NODE_OFFERED,        NODE_FAILED,         EVENT_NODE_ANSWER, false},
-    {NODE_PENDING,        NODE_ACTIVATED,      EVENT_NODE_ANSWER, false}, /* the report of its offer was lost */
-    {NODE_PENDING,        NODE_FAILED,         EVENT_NODE_ANSWER, false},
-    {NODE_FAILED,         NODE_ACTIVATED,      EVENT_NODE_ANSWER, false},
-    {NODE_ACTIVATED,      NODE_FAILED,         EVENT_NODE_ANSWER, false}, /* it ran, and broke later */
-    {NODE_REVERT_OFFERED, NODE_REVERTED,       EVENT_NODE_REVERT, false},
-    {NODE_REVERT_OFFERED, NODE_REVERT_FAILED,  EVENT_NODE_REVERT, false},
-    {NODE_REVERT_FAILED,  NODE_REVERT_OFFERED, EVENT_NODE_REVERT, false}, /* it tries again */
-    {NODE_REVERT_FAILED,  NODE_REVERTED,       EVENT_NODE_REVERT, false},
-    {NODE_ACTIVATED,      NODE_REVERTED,       EVENT_NODE_REVERT, true},  /* brought back before its offer came */
-    {NODE_FAILED,         NODE_REVERTED,       EVENT_NODE_REVERT, true},
-    {NODE_SUPERSEDED,     NODE_OFFERED,        EVENT_NODE_OFFER,  false}, /* it left the newer plan */
-    {NODE_SUPERSEDED,     NODE_ACTIVATED,      EVENT_NODE_ANSWER, false}, /* answers that come late */
-    {NODE_SUPERSEDED,     NODE_FAILED,         EVENT_NODE_ANSWER, false},
-    {NODE_SUPERSEDED,     NODE_REVERTED,       EVENT_NODE_REVERT, false},
-    {NODE_SUPERSEDED,     NODE_REVERT_FAILED,  EVENT_NODE_REVERT, false},
+    /* from               to                   event                   exposed only */
+    {NODE_PENDING,        NODE_OFFERED,        PLAN_EVENT_NODE_OFFER,  false},
+    {NODE_FAILED,         NODE_OFFERED,        PLAN_EVENT_NODE_OFFER,  false}, /* it tries again */
+    {NODE_OFFERED,        NODE_ACTIVATED,      PLAN_EVENT_NODE_ANSWER, false},
+    {NODE_OFFERED,        NODE_FAILED,         PLAN_EVENT_NODE_ANSWER, false},
+    {NODE_PENDING,        NODE_ACTIVATED,      PLAN_EVENT_NODE_ANSWER, false}, /* the report of its offer was lost */
+    {NODE_PENDING,        NODE_FAILED,         PLAN_EVENT_NODE_ANSWER, false},
+    {NODE_FAILED,         NODE_ACTIVATED,      PLAN_EVENT_NODE_ANSWER, false},
+    {NODE_ACTIVATED,      NODE_FAILED,         PLAN_EVENT_NODE_ANSWER, false}, /* it ran, and broke later */
+    {NODE_REVERT_OFFERED, NODE_REVERTED,       PLAN_EVENT_NODE_REVERT, false},
+    {NODE_REVERT_OFFERED, NODE_REVERT_FAILED,  PLAN_EVENT_NODE_REVERT, false},
+    {NODE_REVERT_FAILED,  NODE_REVERT_OFFERED, PLAN_EVENT_NODE_REVERT, false}, /* it tries again */
+    {NODE_REVERT_FAILED,  NODE_REVERTED,       PLAN_EVENT_NODE_REVERT, false},
+    {NODE_ACTIVATED,      NODE_REVERTED,       PLAN_EVENT_NODE_REVERT, true},  /* brought back before its offer came */
+    {NODE_FAILED,         NODE_REVERTED,       PLAN_EVENT_NODE_REVERT, true},
+    {NODE_SUPERSEDED,     NODE_OFFERED,        PLAN_EVENT_NODE_OFFER,  false}, /* it left the newer plan */
+    {NODE_SUPERSEDED,     NODE_ACTIVATED,      PLAN_EVENT_NODE_ANSWER, false}, /* answers that come late */
+    {NODE_SUPERSEDED,     NODE_FAILED,         PLAN_EVENT_NODE_ANSWER, false},
+    {NODE_SUPERSEDED,     NODE_REVERTED,       PLAN_EVENT_NODE_REVERT, false},
+    {NODE_SUPERSEDED,     NODE_REVERT_FAILED,  PLAN_EVENT_NODE_REVERT, false},
 };
 /* clang-format on */
 
@@ -127,7 +128,7 @@ const struct plan_rule *plan_rule_find(enum plan_event event, enum plan_phase fr
 
 const struct plan_event_info *plan_event_info(enum plan_event event)
 {
-    CHECK(event < EVENT_COUNT, "event %d", (int)event);
+    CHECK(event < PLAN_EVENT_COUNT, "event %d", (int)event);
     return &events[event];
 }
 
@@ -171,7 +172,7 @@ static uint64_t exposed_nodes(const struct plan *plan)
 
 static const char *phase_hint(enum plan_event event, enum plan_phase phase)
 {
-    if (phase == PLAN_DRAFT && event == EVENT_ROLLBACK)
+    if (phase == PLAN_DRAFT && event == PLAN_EVENT_ROLLBACK)
         return "; nothing was rolled out: use cancel";
     if (phase == PLAN_DRAFT)
         return "; publish it first";

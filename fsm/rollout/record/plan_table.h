@@ -9,23 +9,23 @@
 #include "fsm/rollout/record/plan.h"
 
 enum plan_event {
-    EVENT_PUBLISH,       /* with its time come, or none set */
-    EVENT_PUBLISH_LATER, /* start_at lies ahead */
-    EVENT_START,         /* start_at has come */
-    EVENT_PAUSE,
-    EVENT_RESUME,
-    EVENT_HALT,
-    EVENT_APPROVE,
-    EVENT_EVALUATE,
-    EVENT_RETRY,
-    EVENT_SKIP_FAILED,
-    EVENT_ROLLBACK,
-    EVENT_CANCEL,
-    EVENT_COMPLETE,    /* the last stage was left */
-    EVENT_NODE_OFFER,  /* a node takes the artifact */
-    EVENT_NODE_ANSWER, /* a node tells how that went: a fact, heard in every phase that may have offered */
-    EVENT_NODE_REVERT, /* a node tells of its way back */
-    EVENT_COUNT
+    PLAN_EVENT_PUBLISH,       /* with its time come, or none set */
+    PLAN_EVENT_PUBLISH_LATER, /* start_at lies ahead */
+    PLAN_EVENT_START,         /* start_at has come */
+    PLAN_EVENT_PAUSE,
+    PLAN_EVENT_RESUME,
+    PLAN_EVENT_HALT,
+    PLAN_EVENT_APPROVE,
+    PLAN_EVENT_EVALUATE,
+    PLAN_EVENT_RETRY,
+    PLAN_EVENT_SKIP_FAILED,
+    PLAN_EVENT_ROLLBACK,
+    PLAN_EVENT_CANCEL,
+    PLAN_EVENT_COMPLETE,   /* the last stage was left */
+    PLAN_EVENT_NODE_OFFER, /* a node takes the artifact */
+    PLAN_EVENT_NODE_ANSWER, /* a node tells how that went: a fact, heard in every phase that may have offered */
+    PLAN_EVENT_NODE_REVERT, /* a node tells of its way back */
+    PLAN_EVENT_COUNT
 };
 
 enum plan_need {

@@ -48,11 +48,11 @@ enum plan_event rollback_event(const struct rollback_strategy *strategy)
     static const struct {
         const char *strategy;
         enum plan_event event;
-    } events[] = {{"rollback", EVENT_ROLLBACK},
-                  {"retry", EVENT_RETRY},
-                  {"cancel", EVENT_CANCEL},
-                  {"halt", EVENT_HALT},
-                  {"skip_failed", EVENT_SKIP_FAILED}};
+    } events[] = {{"rollback", PLAN_EVENT_ROLLBACK},
+                  {"retry", PLAN_EVENT_RETRY},
+                  {"cancel", PLAN_EVENT_CANCEL},
+                  {"halt", PLAN_EVENT_HALT},
+                  {"skip_failed", PLAN_EVENT_SKIP_FAILED}};
     for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
         if (strcmp(events[i].strategy, strategy->name) == 0)
             return events[i].event;
@@ -84,7 +84,7 @@ static enum result_code stage_allows(const struct plan *plan, const char *stage_
     const enum stage_phase phase = plan->stages[index].phase;
     const bool current = index == plan->current;
     const bool over = plan->phase == PLAN_COMPLETED && current; /* plan_allows() has let it pass */
-    if (phase == STAGE_OPEN || over || (phase == STAGE_HALTED && (current || event == EVENT_HALT)))
+    if (phase == STAGE_OPEN || over || (phase == STAGE_HALTED && (current || event == PLAN_EVENT_HALT)))
         return RESULT_OK;
     snprintf(why, PLAN_WHY_BYTES,
              "stage \"%s\" of plan \"%s\" is %s%s; only the current stage can be halted or skipped", stage_id,
@@ -195,18 +195,18 @@ static bool carry_out_on_plan(struct apply *apply, struct execution *execution)
     const char *reason = execution->request->reason;
     struct plan_recover recover = {.plan_id = plan->plan_id, .reason = reason};
     switch (rollback_event(execution->strategy)) {
-    case EVENT_ROLLBACK:
+    case PLAN_EVENT_ROLLBACK:
         recover.strategy = RECOVER_ROLLBACK;
         break;
-    case EVENT_RETRY:
+    case PLAN_EVENT_RETRY:
         recover.strategy = RECOVER_RETRY;
         break;
-    case EVENT_SKIP_FAILED:
+    case PLAN_EVENT_SKIP_FAILED:
         recover.strategy = RECOVER_SKIP_FAILED;
         break;
-    case EVENT_HALT:
+    case PLAN_EVENT_HALT:
         return plan_halt_stage(apply, plan, execution->resource.stage_id, reason, &execution->verdict);
-    case EVENT_CANCEL:
+    case PLAN_EVENT_CANCEL:
         return plan_cancel(apply, plan, reason, &execution->verdict);
     default:
         CHECK(false, "strategy %s", execution->strategy->name);
@@ -230,7 +230,7 @@ static void record_execution(struct apply *apply, const struct execution *execut
     const struct audit_record record = {
         .category = AUDIT_ROLLBACK,
         .outcome = AUDIT_SUCCESS,
-        .event_name = "rollback.executed",
+        .event_name = EVENT_ROLLBACK_EXECUTED,
         .action = "execute",
         .reason = request->reason,
         .resource_type = request->target,
@@ -327,7 +327,7 @@ rollback_preview_fn *rollback_preview_of(const struct rollback_target *target)
 static void name_attempt(struct apply *apply, const struct execution *execution)
 {
     const struct rollback_execute *request = execution->request;
-    apply_attempt(apply, AUDIT_ROLLBACK, "rollback.executed", "execute", request->target,
+    apply_attempt(apply, AUDIT_ROLLBACK, EVENT_ROLLBACK_EXECUTED, "execute", request->target,
                   text_given(request->resource) ? request->resource : NULL, request->reason);
     struct field_pair *fields = arena_new(apply->arena, 3 * sizeof *fields);
     size_t count = 0;

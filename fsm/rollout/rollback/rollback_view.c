@@ -33,7 +33,7 @@ static enum plan_phase phase_after(const struct plan *plan, enum plan_event even
     const struct plan_rule *rule = plan_rule_find(event, plan->phase, plan->level);
     if (rule == NULL)
         return plan->phase;
-    if (event == EVENT_SKIP_FAILED && !stops_later(plan, now_ms))
+    if (event == PLAN_EVENT_SKIP_FAILED && !stops_later(plan, now_ms))
         return PLAN_COMPLETED;
     return rule->to;
 }
@@ -48,9 +48,9 @@ static uint64_t nodes_to_revert(const struct plan *plan)
 static uint64_t nodes_affected(const struct plan *plan, enum plan_event event)
 {
     const struct plan_counts *counts = &plan->stages[plan->current].counts;
-    if (event == EVENT_ROLLBACK)
+    if (event == PLAN_EVENT_ROLLBACK)
         return nodes_to_revert(plan);
-    if (event == EVENT_HALT || event == EVENT_CANCEL)
+    if (event == PLAN_EVENT_HALT || event == PLAN_EVENT_CANCEL)
         return counts->state[NODE_PENDING] + counts->state[NODE_OFFERED];
     return 0;
 }
@@ -98,21 +98,21 @@ static json_t *plan_json(struct view *view, const struct plan *plan, const struc
     char why[PLAN_WHY_BYTES] = "", token[ROLLBACK_TOKEN_BYTES];
     const enum plan_event event = rollback_event(choice->strategy);
     enum result_code code = rollback_allows(plan, resource, choice->strategy, why);
-    const bool is_too_old = code == RESULT_OK && event == EVENT_ROLLBACK &&
+    const bool is_too_old = code == RESULT_OK && event == PLAN_EVENT_ROLLBACK &&
                             rollback_is_too_old(view_reader(view), plan, arena, why);
     if (is_too_old)
         code = RESULT_PLAN_TERMINAL;
     const bool allowed = code == RESULT_OK;
     rollback_token(plan, choice->target->target, choice->resource, choice->strategy->name, token);
-    return json_pack("{s:s, s:s, s:s, s:s?, s:s?, s:I, s:s?, s:b, s:s?, s:s?, s:s?}", "plan_id",
-                     plan->plan_id, "phase_before", plan_phase_names[plan->phase], "phase_after",
-                     plan_phase_names[allowed ? phase_after(plan, event, view_wall_ms(view)) : plan->phase],
-                     "current_stage_id", plan_current_stage_id(plan), "stage_id", resource->stage_id,
-                     "nodes_affected", (json_int_t)(allowed ? nodes_affected(plan, event) : 0), "message",
-                     is_too_old || event != EVENT_ROLLBACK ? NULL
-                                                           : say_rollback(view_reader(view), plan, arena),
-                     "allowed", allowed, "code", allowed ? NULL : result_name(code), "refusal",
-                     allowed ? NULL : why, "preview_token", allowed ? token : NULL);
+    return json_pack(
+        "{s:s, s:s, s:s, s:s?, s:s?, s:I, s:s?, s:b, s:s?, s:s?, s:s?}", "plan_id", plan->plan_id,
+        "phase_before", plan_phase_names[plan->phase], "phase_after",
+        plan_phase_names[allowed ? phase_after(plan, event, view_wall_ms(view)) : plan->phase],
+        "current_stage_id", plan_current_stage_id(plan), "stage_id", resource->stage_id, "nodes_affected",
+        (json_int_t)(allowed ? nodes_affected(plan, event) : 0), "message",
+        is_too_old || event != PLAN_EVENT_ROLLBACK ? NULL : say_rollback(view_reader(view), plan, arena),
+        "allowed", allowed, "code", allowed ? NULL : result_name(code), "refusal", allowed ? NULL : why,
+        "preview_token", allowed ? token : NULL);
 }
 
 static enum error_code wrong_form(const struct rollback_choice *choice, struct error *error)

@@ -159,13 +159,13 @@ void plan_tell_nodes(struct apply *apply, struct plan *plan, uint64_t stage, boo
 {
     struct plan_counts *counts = plan_counts_of(plan, stage);
     if (closing || counts->state[NODE_OFFERED] == 0) {
-        tell_count(apply, plan, stage, "rollout.node.activated", "activate", &counts->activated_untold, NULL,
-                   NULL);
-        tell_count(apply, plan, stage, "rollout.node.failed", "activate", &counts->failed_untold, NULL,
+        tell_count(apply, plan, stage, EVENT_ROLLOUT_NODE_ACTIVATED, "activate", &counts->activated_untold,
+                   NULL, NULL);
+        tell_count(apply, plan, stage, EVENT_ROLLOUT_NODE_FAILED, "activate", &counts->failed_untold, NULL,
                    failed_names(apply, plan, stage, NODE_FAILED, counts->failed_untold));
     }
     if (closing || counts->state[NODE_REVERT_OFFERED] == 0)
-        tell_count(apply, plan, stage, "rollout.node.reverted", "revert", &counts->reverted_untold,
+        tell_count(apply, plan, stage, EVENT_ROLLOUT_NODE_REVERTED, "revert", &counts->reverted_untold,
                    &counts->revert_failed_untold,
                    failed_names(apply, plan, stage, NODE_REVERT_FAILED, counts->revert_failed_untold));
 }
@@ -239,7 +239,7 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
         plan->hosts_seen = index + 1;
     plan->revision++;
     plan_move(apply, plan);
-    plan_record(apply, plan, stage->spec.stage_id, "rollout.stage.opened", "open", NULL, "plan_id",
+    plan_record(apply, plan, stage->spec.stage_id, EVENT_ROLLOUT_STAGE_OPENED, "open", NULL, "plan_id",
                 plan->plan_id, "stage_id", stage->spec.stage_id, "stage", apply_number(apply, index + 1),
                 "stages", apply_number(apply, plan->stage_count), NULL);
 }
@@ -280,7 +280,7 @@ static void promote_stage(struct apply *apply, struct plan *plan, bool forced)
     struct plan_stage *stage = &plan->stages[plan->current];
     stage->forced = forced;
     plan_close_stage(apply, plan, STAGE_PROMOTED);
-    plan_record(apply, plan, stage->spec.stage_id, "rollout.stage.promoted", "promote", NULL, "plan_id",
+    plan_record(apply, plan, stage->spec.stage_id, EVENT_ROLLOUT_STAGE_PROMOTED, "promote", NULL, "plan_id",
                 plan->plan_id, "stage_id", stage->spec.stage_id, "forced", forced ? "true" : "false", NULL);
 }
 
@@ -292,10 +292,10 @@ static void leave_stage(struct apply *apply, struct plan *plan)
         open_stage(apply, plan, plan->current + 1);
         return;
     }
-    plan_enter(apply, plan, EVENT_COMPLETE);
+    plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);
-    plan_record(apply, plan, NULL, plan_event_info(EVENT_COMPLETE)->event_name, "complete", NULL,
+    plan_record(apply, plan, NULL, plan_event_info(PLAN_EVENT_COMPLETE)->event_name, "complete", NULL,
                 "previous_phase", plan_phase_names[PLAN_ACTIVE], "new_phase", plan_phase_names[plan->phase],
                 NULL);
 }

@@ -84,7 +84,7 @@ static void records_follow_the_wall_clock(void **state)
     set_clock(fixture, (int64_t)DAY_MS);
     assert_int_equal(last_record_ms(fixture), before_ms - DAY_MS);
     const struct fixture_records *rows =
-        fixture_records(fixture, &(struct audit_filter){.event_type = AUDIT_CLOCK_EVENT});
+        fixture_records(fixture, &(struct audit_filter){.event_type = EVENT_SYSTEM_CLOCK_SET});
     assert_int_equal(rows->count, 1);
     assert_string_equal(fixture_field(&rows->rows[0], "seconds"), "-86400");
     assert_string_equal(fixture_field(&rows->rows[0], "before"), "2026-01-01T00:00:00.000Z");

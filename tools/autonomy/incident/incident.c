@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/disk/file.h"
 #include "base/schema/schema.h"
+#include "fsm/trail/events.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
@@ -111,35 +112,31 @@ static bool ask_quietly(struct cli *cli, const char *path, struct cluster_answer
 
 /* --- opening --- */
 
-/* The records that name what belongs to an incident. */
-static const struct {
-    const char *event_name;
-    const char *key, *value; /* what a field must say; NULL: anything */
-    const char *kind;
-    bool is_gone;
-} signs[] = {
-    {"rollout.recovered", "strategy", "rollback", "plan", false},
-    {"rollout.stage.halted", NULL, NULL, "plan", false},
-    {"monitor.decision", "decision", "escalate", "plan", false},
-    {"killswitch.activated", NULL, NULL, "switch", false},
-    {"killswitch.deleted", NULL, NULL, "switch", true},
-};
-#define SIGN_COUNT (sizeof signs / sizeof signs[0])
-
-/* @param found  what was named, newest first; false for what is gone since */
-static void note_sign(struct cli *cli, const json_t *record, json_t *found)
+/* @param found  the resources so far, newest first; false for one that no longer exists */
+static void note_resource(struct cli *cli, const json_t *record, json_t *found)
 {
+    const struct event_type *event = event_type_find(member_text(cli, record, "event_name"));
+    if (event == NULL || event->attaches.kind == NULL)
+        return;
+    const struct event_attachment *rule = &event->attaches;
+    if (rule->key != NULL &&
+        strcmp(member_text(cli, json_object_get(record, "fields"), rule->key), rule->value) != 0)
+        return;
     const char *resource = member_text(cli, record, "resource");
-    for (size_t i = 0; i < SIGN_COUNT; i++) {
-        if (strcmp(member_text(cli, record, "event_name"), signs[i].event_name) != 0 ||
-            (signs[i].key != NULL &&
-             strcmp(member_text(cli, json_object_get(record, "fields"), signs[i].key), signs[i].value) != 0))
-            continue;
-        const char *name =
-            arena_printf(&cli->arena, "%s/%.*s", signs[i].kind, (int)strcspn(resource, "/"), resource);
-        if (json_object_get(found, name) == NULL)
-            json_object_set_new(found, name, json_boolean(!signs[i].is_gone));
-    }
+    const char *name =
+        arena_printf(&cli->arena, "%s/%.*s", rule->kind, (int)strcspn(resource, "/"), resource);
+    if (json_object_get(found, name) == NULL)
+        json_object_set_new(found, name, json_boolean(!rule->is_gone));
+}
+
+/** The query for the records that name what belongs to an incident. */
+static const char *make_search_path(struct cli *cli)
+{
+    const char *names = "";
+    for (const struct event_type *event = event_types; event->name != NULL; event++)
+        if (event->attaches.kind != NULL)
+            names = arena_printf(&cli->arena, "%s%s%s", names, *names ? "," : "", event->name);
+    return arena_printf(&cli->arena, "/v1/audit?outcome=success&limit=1000&event_type=%s", names);
 }
 
 /* An incident is opened even if this fails: what belongs to it can be attached later. */
@@ -147,16 +144,14 @@ static void search_trail(struct cli *cli, json_t *attach)
 {
     char hour_ago[TIME_TEXT_BYTES];
     const char *since = cli_value(cli, "since"), *name;
-    const char *path = "/v1/audit?outcome=success&limit=1000&event_type=";
+    const char *path = make_search_path(cli);
     struct cluster_answer answer;
     json_t *found = json_object(), *one;
     size_t i, count = 0;
     time_format(clock_utc_ms() - LOOKS_BACK_MS, hour_ago);
-    for (i = 0; i < SIGN_COUNT; i++)
-        path = arena_printf(&cli->arena, "%s%s%s", path, i > 0 ? "," : "", signs[i].event_name);
     if (!ask_quietly(cli, cli_query(cli, path, "start_time", since ? since : hour_ago), &answer))
         fprintf(cli->err, "warning: the audit trail wasn't searched: %s\n", printable(cli, answer.message));
-    json_array_foreach(json_object_get(answer.json, "items"), i, one) note_sign(cli, one, found);
+    json_array_foreach(json_object_get(answer.json, "items"), i, one) note_resource(cli, one, found);
     json_object_foreach(found, name, one)
     {
         if (json_is_true(one) && ++count <= FOUND_MAX)

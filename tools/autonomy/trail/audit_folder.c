@@ -578,11 +578,13 @@ static enum error_code find_anchor(struct audit_folder *self, struct audit_ancho
         memcpy(digits, self->names[0], 10);
     if (!parse_u64(digits, UINT64_MAX, &named) || named <= 1)
         return ERROR_OK; /* it begins where every trail began */
+    char member[NAME_BYTES_MAX];
+    snprintf(member, sizeof member, "\"event_name\":\"%s\"", EVENT_SYSTEM_AUDIT_PRUNED);
     struct audit_walk walk = {.visit = anchor_visit,
                               .damaged = anchor_damaged,
                               .context = out,
                               .records_only = true,
-                              .must_contain = "\"event_name\":\"" AUDIT_PRUNED_EVENT "\""};
+                              .must_contain = member};
     const enum error_code code = audit_folder_walk_back(self, &walk, error);
     if (out->seq == 0)
         *out = (struct audit_anchor){0};

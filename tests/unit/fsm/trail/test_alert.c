@@ -156,7 +156,7 @@ static void refusal_of_a_refusal_leaves_no_record(void **state)
              (unsigned long long)seq);
     progress(self, "a", seq, refused);
     progress(self, "a", seq, refused); /* said twice */
-    assert_int_equal(fixture_count(self, ALERT_UNDELIVERED, AUDIT_FAILURE), 1);
+    assert_int_equal(fixture_count(self, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 1);
     assert_int_equal(target(self, "a").undelivered, 1);
     assert_string_equal(next(self, "b", &after), "autonomy.alerts.undeliverable");
     uint64_t own = seq;
@@ -165,7 +165,7 @@ static void refusal_of_a_refusal_leaves_no_record(void **state)
              (unsigned long long)after);
     progress(self, "b", after, refused);
     assert_int_equal(target(self, "b").undelivered, 1);
-    assert_int_equal(fixture_count(self, ALERT_UNDELIVERED, AUDIT_FAILURE), 1);
+    assert_int_equal(fixture_count(self, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 1);
 }
 
 static void gone_target_is_off_until_it_is_defined_again(void **state)
@@ -210,7 +210,7 @@ static void prune_keeps_what_is_not_delivered_for_a_week(void **state)
     assert_int_equal(target(self, "t").undelivered, 1);
     assert_int_equal(target(self, "t").delivered, first - 1);
     const struct fixture_records *lost =
-        fixture_records(self, &(struct audit_filter){.event_type = ALERT_UNDELIVERED});
+        fixture_records(self, &(struct audit_filter){.event_type = EVENT_ALERT_UNDELIVERABLE});
     assert_int_equal(lost->count, 1);
     assert_int_equal(strtoull(fixture_field(&lost->rows[0], "seq"), NULL, 10), seq);
 }

@@ -234,8 +234,8 @@ static void idle_and_vague_prunes_change_nothing(void **state)
 
     assert_int_equal(prune(fixture, "\"before_seq\": 60, \"keep_days\": 3").code, RESULT_INVALID);
     assert_int_equal(fixture_run(fixture, "audit.prune", "{\"reason\": \"r\"}").code, RESULT_INVALID);
-    assert_int_equal(fixture_count(fixture, AUDIT_PRUNED_EVENT, AUDIT_DENIED), 2);
-    assert_int_equal(fixture_count(fixture, AUDIT_PRUNED_EVENT, AUDIT_SUCCESS), 1);
+    assert_int_equal(fixture_count(fixture, EVENT_SYSTEM_AUDIT_PRUNED, AUDIT_DENIED), 2);
+    assert_int_equal(fixture_count(fixture, EVENT_SYSTEM_AUDIT_PRUNED, AUDIT_SUCCESS), 1);
     assert_int_equal(anchor_of(fixture).seq, 49);
 }
 
@@ -277,7 +277,7 @@ static void damaged_anchors_are_none(void **state)
                                 {"anchor_time", "2026-01-01T00:00:00.000Z"},
                                 {"count", "7"}};
     struct audit_record record = {.seq = 9,
-                                  .event_name = AUDIT_PRUNED_EVENT,
+                                  .event_name = EVENT_SYSTEM_AUDIT_PRUNED,
                                   .outcome = AUDIT_SUCCESS,
                                   .fields = good,
                                   .field_count = 4};

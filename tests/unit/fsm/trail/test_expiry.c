@@ -108,7 +108,7 @@ static void expired_records_go_after_a_day(void **state)
     assert_int_equal(expiry.overdue, 0);
     prune(fixture, young);
     prune(fixture, young); /* by the next leader */
-    assert_int_equal(fixture_count(fixture, AUDIT_PRUNED_EVENT, AUDIT_SUCCESS), 1);
+    assert_int_equal(fixture_count(fixture, EVENT_SYSTEM_AUDIT_PRUNED, AUDIT_SUCCESS), 1);
     sweep(fixture);
     assert_int_equal(look(fixture, 39, false).before_seq, 0);
 }

@@ -65,8 +65,21 @@ static void released_alerts_keep_their_words(void **state)
                 "2025-12-31T23:59:58.000Z", "restored_at", "2026-01-01T00:00:00.000Z");
     assert_text("The cluster goes on with one node: lost",
                 RECORD("ha.split_brain.recovered", .action = "force-quorum", .reason = "lost"));
-    for (uint32_t i = 0; alert_kind_at(i) != NULL; i++)
-        assert_true(record_name_known(alert_kind_at(i)->event_name));
+}
+
+/* Goal: no row of the table hides another, and a gap in the ranks hides no trouble from incidents. */
+static void event_names_and_ranks_are_unique(void **state)
+{
+    (void)state;
+    uint32_t troubles = 0;
+    for (const struct event_type *event = event_types; event->name != NULL; event++) {
+        assert_ptr_equal(event_type_find(event->name), event);
+        assert_true(event->text != NULL || event->cases[0].text != NULL);
+        if (event->trouble.text != NULL)
+            assert_non_null(event_type_of_trouble(++troubles));
+    }
+    assert_true(troubles > 0);
+    assert_null(event_type_of_trouble(troubles + 1));
 }
 
 static void run_random_log(struct fixture *self, uint32_t level)
@@ -87,7 +100,7 @@ static void every_record_has_a_whole_sentence(void **state)
         assert_true(records->count > 300);
         for (const struct audit_record *one = records->rows; one < records->rows + records->count; one++) {
             const char *text = record_text(one, &self->arena);
-            if (!record_name_known(one->event_name) ||
+            if (event_type_find(one->event_name) == NULL ||
                 (one->outcome != AUDIT_DENIED && strstr(text, "unknown")))
                 fail_msg("%s at level %u: %s", one->event_name, level, text);
         }
@@ -135,6 +148,7 @@ static void unknown_name_is_refused_with_the_nearest(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(event_names_and_ranks_are_unique),
         TEST(sentence_leaves_out_what_the_record_lacks),
         TEST(what_was_not_done_never_reads_as_done),
         TEST(released_alerts_keep_their_words),

@@ -261,7 +261,7 @@ static void refused_event_lets_the_next_one_pass(void **state)
     alert(world);
     pass(world, MINUTE_MS);
     assert_int_equal(far->asked, DELIVERY_TRIES);
-    assert_int_equal(fixture_count(world->fixture, ALERT_UNDELIVERED, AUDIT_FAILURE), 1);
+    assert_int_equal(fixture_count(world->fixture, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 1);
     far->status = 200;
     alert(world);
     pass(world, MINUTE_MS);
@@ -284,7 +284,7 @@ static void outage_leaves_all_tries_for_refusals(void **state)
         pass(world, MINUTE_MS);
     far->status = 200;
     pass(world, 30 * MINUTE_MS);
-    assert_int_equal(fixture_count(world->fixture, ALERT_UNDELIVERED, AUDIT_FAILURE), 0);
+    assert_int_equal(fixture_count(world->fixture, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 0);
 }
 
 /* Goal: a target that lets nobody in keeps its alerts for a day; one that is only busy is asked when it said. */
@@ -300,9 +300,9 @@ static void patience_depends_on_the_answer(void **state)
     assert_int_equal(near->asked, 4); /* at once, and after 10, 20 and 30 minutes */
     near->status = 200;
     pass(world, 23 * 60ull * MINUTE_MS);
-    assert_int_equal(fixture_count(world->fixture, ALERT_UNDELIVERED, AUDIT_FAILURE), 0);
+    assert_int_equal(fixture_count(world->fixture, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 0);
     pass(world, 60ull * MINUTE_MS);
-    assert_int_equal(fixture_count(world->fixture, ALERT_UNDELIVERED, AUDIT_FAILURE), 1);
+    assert_int_equal(fixture_count(world->fixture, EVENT_ALERT_UNDELIVERABLE, AUDIT_FAILURE), 1);
     assert_int_equal(near->asked, 5);
 }
 

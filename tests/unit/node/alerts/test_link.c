@@ -77,7 +77,7 @@ static void link_leads_to_the_thing_itself(void **state)
     assert_string_equal(link_of(self, "monitor.decision", "p-7/canary"), CONSOLE "release/p-7");
     assert_string_equal(link_of(self, "killswitch.activated", "k"), CONSOLE "switch/k");
     assert_string_equal(link_of(self, "incident.opened", "3"), CONSOLE "incident/3");
-    assert_string_equal(link_of(self, ALERT_QUORUM_LOST, "cluster"), CONSOLE "machines");
+    assert_string_equal(link_of(self, EVENT_HA_QUORUM_LOST, "cluster"), CONSOLE "machines");
     assert_string_equal(link_of(self, "host.file.changed", "a1"), CONSOLE "machines");
     assert_string_equal(link_of(self, "auth.break_glass.begun", "ann"), CONSOLE);
 }

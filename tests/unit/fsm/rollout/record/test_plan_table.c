@@ -38,29 +38,29 @@ static void make_phase(struct fixture *fixture, enum plan_phase wanted)
 static struct result command_of(struct fixture *fixture, enum plan_event event)
 {
     switch (event) {
-    case EVENT_PUBLISH:
+    case PLAN_EVENT_PUBLISH:
         return verb(fixture, "publish");
-    case EVENT_PAUSE:
+    case PLAN_EVENT_PAUSE:
         return verb(fixture, "pause");
-    case EVENT_RESUME:
+    case PLAN_EVENT_RESUME:
         return verb(fixture, "resume");
-    case EVENT_CANCEL:
+    case PLAN_EVENT_CANCEL:
         return verb(fixture, "cancel");
-    case EVENT_HALT:
+    case PLAN_EVENT_HALT:
         return run(fixture, "rollout.halt", "{\"plan_id\": \"p\", \"reason\": \"because\"}");
-    case EVENT_APPROVE:
+    case PLAN_EVENT_APPROVE:
         return approve(fixture, "one");
-    case EVENT_EVALUATE:
+    case PLAN_EVENT_EVALUATE:
         return run(fixture, "rollout.evaluate", "{\"plan_id\": \"p\", \"stage_id\": \"one\"}");
-    case EVENT_RETRY:
+    case PLAN_EVENT_RETRY:
         return recover(fixture, "retry");
-    case EVENT_SKIP_FAILED:
+    case PLAN_EVENT_SKIP_FAILED:
         return recover(fixture, "skip_failed");
-    case EVENT_ROLLBACK:
+    case PLAN_EVENT_ROLLBACK:
         return recover(fixture, "rollback");
-    case EVENT_NODE_OFFER:
+    case PLAN_EVENT_NODE_OFFER:
         return report(fixture, "edge-1", "offered");
-    case EVENT_NODE_ANSWER:
+    case PLAN_EVENT_NODE_ANSWER:
         return report(fixture, "edge-1", "activated");
     default:
         fail_msg("event %d has no command", (int)event);
@@ -72,8 +72,8 @@ static struct result command_of(struct fixture *fixture, enum plan_event event)
  * test_plan_wave.c. */
 static bool has_command(enum plan_event event)
 {
-    return event != EVENT_PUBLISH_LATER && event != EVENT_START && event != EVENT_COMPLETE &&
-           event != EVENT_NODE_REVERT;
+    return event != PLAN_EVENT_PUBLISH_LATER && event != PLAN_EVENT_START && event != PLAN_EVENT_COMPLETE &&
+           event != PLAN_EVENT_NODE_REVERT;
 }
 
 /* What holds for a plan that nobody halted and whose way back, if any, is over. */
@@ -109,7 +109,7 @@ static void check_pair(struct fixture *fixture, enum plan_event event, enum plan
  * level. */
 static void check_pairs(uint32_t level, uint32_t *allowed, uint32_t *refused)
 {
-    for (int event = 0; event < EVENT_COUNT; event++) {
+    for (int event = 0; event < PLAN_EVENT_COUNT; event++) {
         for (int from = 0; from < PLAN_PHASE_COUNT && has_command((enum plan_event)event); from++) {
             struct fixture *fixture = fixture_new();
             if (level > 1)
@@ -147,7 +147,7 @@ static void rules_are_sound(void **state)
             assert_int_equal(plan_rule_find(rule->event, rule->from, level) == rule,
                              plan_rule_holds(rule, level));
         assert_true(!plan_phase_terminal(rule->from) || rule->to == rule->from ||
-                    rule->event == EVENT_ROLLBACK);
+                    rule->event == PLAN_EVENT_ROLLBACK);
         assert_non_null(plan_event_info(rule->event)->verb);
     }
     assert_int_equal(count, 40);

@@ -96,7 +96,7 @@ static void append_prune(struct folder *self, unsigned segment, const char *seq,
                                   {"anchor_seq", seq},
                                   {"anchor_time", "2026-01-01T00:00:00.000Z"},
                                   {"count", seq}};
-    append_with(self, segment, AUDIT_PRUNED_EVENT, AUDIT_SYSTEM, "dba", fields, 4);
+    append_with(self, segment, EVENT_SYSTEM_AUDIT_PRUNED, AUDIT_SYSTEM, "dba", fields, 4);
 }
 
 /* Twelve records in three segments, every third one a rollback. */

@@ -6,7 +6,7 @@
 static const struct migration migrations[] = {PLAN_MIGRATION};
 
 const struct fsm_build fsm_build = {
-    .level = 4,
+    .level = LEVEL_4,
     .schema = 2,
     .migrations = migrations,
     .migration_count = sizeof migrations / sizeof migrations[0],

@@ -130,7 +130,6 @@ enum error_code command_encode(const struct command_type *type, const char *requ
                                uint64_t wall_ms, const void *body, struct bytes *out,
                                struct error *error) MUST_USE;
 #define PREVIEW_TOKEN_BYTES 33u /* 32 hex digits and a NUL */
-#define LEVEL_PREVIEW       3u  /* from this level on a command may carry one */
 /** Whose command it is, and how it came in. */
 struct command_origin {
     enum audit_source source;
@@ -193,7 +192,7 @@ enum error_code view_artifact_plan(struct view *self, const char *artifact, uint
                                    struct json_t **out, struct error *error) MUST_USE;
 /** What `undo` would take back of an artifact, and where its hosts would go (undo_shape).
  * @param version  NULL: the one that most hosts run
- * @return ERROR_NOT_FOUND where no host with an agent follows its plans as of LEVEL_WANTED: there the newest plan is meant */
+ * @return ERROR_NOT_FOUND where no host with an agent follows its plans as of level 3: there the newest plan is meant */
 enum error_code view_undo(struct view *self, const char *artifact, const char *version, struct json_t **out,
                           struct error *error) MUST_USE;
 /** {"items": [{plan_id, phase, current_stage_id, created_at, updated_at, ...}], "next_cursor"} @param phase

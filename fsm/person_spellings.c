@@ -75,7 +75,7 @@ static bool visit_key(void *context, struct span key, struct span value)
 
 bool spellings_count(struct reader reader)
 {
-    return reader.view != NULL || reader_meta(reader)->level >= LEVEL_SPELLINGS;
+    return reader.view != NULL || reader_meta(reader)->level >= LEVEL_4;
 }
 
 bool names_are_same(struct reader reader, const char *a, const char *b)

@@ -8,15 +8,12 @@
 
 #include "fsm/view.h"
 
-/** From this level on, new names of people are stored in lower case, and commands reach every spelling of a name. */
-#define LEVEL_SPELLINGS 4u
-
 struct spelling {
     struct spelling *next;
     const char *name;
 };
 
-/** Does a view judge, or a log of LEVEL_SPELLINGS? */
+/** Does a view judge, or a log of level 4? */
 bool spellings_count(struct reader reader);
 /** principal_is_same() where spellings_count(), else an exact comparison. */
 bool names_are_same(struct reader reader, const char *a, const char *b);

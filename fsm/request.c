@@ -83,7 +83,7 @@ static struct store_key dated_key(uint64_t date_ms, const uint8_t hash[DIGEST_BY
 
 void request_note_election(struct store_meta *meta, uint64_t time_ms)
 {
-    if (meta->level < LEVEL_REQUEST_AGE || time_ms <= meta->time_ms + REQUEST_DATE_LATE_MS)
+    if (meta->level < LEVEL_4 || time_ms <= meta->time_ms + REQUEST_DATE_LATE_MS)
         return;
     meta->outage_began_ms = meta->time_ms;
     meta->outage_ended_ms = time_ms;
@@ -104,7 +104,7 @@ static uint64_t forgetting_time_ms(const struct store_meta *meta, uint64_t time_
 
 static bool may_be_forgotten(const struct store_meta *meta, const struct request_name *name)
 {
-    return meta->level >= LEVEL_REQUEST_AGE && name->date_ms != 0 &&
+    return meta->level >= LEVEL_4 && name->date_ms != 0 &&
            name->date_ms + DATED_KEEP_MS <= forgetting_time_ms(meta, meta->time_ms);
 }
 
@@ -162,7 +162,7 @@ uint64_t request_expires_ms(const struct store_meta *meta, const char *request_i
     if (request_id[0] != REQUEST_ID_NODE)
         return latest_ms;
     const uint64_t by_date_ms = request_id_date_ms(request_id) + DATED_KEEP_MS;
-    if (meta->level < LEVEL_REQUEST_AGE || by_date_ms < earliest_ms)
+    if (meta->level < LEVEL_4 || by_date_ms < earliest_ms)
         return earliest_ms;
     return by_date_ms < latest_ms ? by_date_ms : latest_ms;
 }
@@ -170,7 +170,7 @@ uint64_t request_expires_ms(const struct store_meta *meta, const char *request_i
 /* A client may send any date. One long past would be forgotten early, one far ahead never. */
 static bool is_dated(const struct store_meta *meta, const struct request_name *name)
 {
-    return meta->level >= REQUEST_DATED_LEVEL && name->date_ms != 0 &&
+    return meta->level >= LEVEL_3 && name->date_ms != 0 &&
            name->date_ms <= meta->time_ms + REQUEST_DATE_EARLY_MS &&
            meta->time_ms <= name->date_ms + REQUEST_DATE_LATE_MS;
 }

@@ -32,12 +32,10 @@
 #define REQUEST_EXPIRE_TICK_MAX 1024u      /* that a tick removes beyond: it has little else to do */
 #define REQUEST_DEADLINE_MS     60000ull   /* expiry deadlines are rounded up to this: one tick serves many */
 
-#define REQUEST_DATED_LEVEL   3u
 #define REQUEST_DATE_EARLY_MS 1000ull  /* how long before its date a dated request may come */
 #define REQUEST_DATE_LATE_MS  10000ull /* and how long after it */
 #define REQUEST_DATE_STEP_MS  100ull   /* dated requests leave in steps: one scan serves many */
 
-#define LEVEL_REQUEST_AGE 4u
 #define REQUEST_TOO_OLD_DETAIL                                                                               \
     "this request id is too old to be remembered, so the outcome of earlier attempts is unknown, "           \
     "and this one was not applied. Check the current state, or look for the request_id in the audit "        \

@@ -103,7 +103,7 @@ static void add_artifact(void *context, const struct unit_report *report)
         put(artifact, "sample", sample_json(report));
         add_restarts(artifact, &report->worker);
     }
-    if (listing->node_level >= LEVEL_WAITS)
+    if (listing->node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);
     const int failed = json_array_append_new(listing->artifacts, artifact);
     CHECK(failed == 0, "out of memory");
@@ -153,7 +153,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     put(json, "artifacts", artifacts);
     add_flags(agent, json);
     if (agent_relay(agent))
-        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_WAITS));
+        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
     else if (last->relay_order_count > 0)
         put(json, "relay", refused_orders(last));
     const bool written = json_text(json, JSON_COMPACT, out);
@@ -184,8 +184,7 @@ static void count_waiting(void *context, const struct unit_report *report)
 bool sync_is_at_work(struct agent *agent, const struct sync_answer *last)
 {
     struct waiting waiting = {.answer = last};
-    if (last->node_level >=
-        LEVEL_WAITS) /* else its node wouldn't end a long wait when an offer is withdrawn */
+    if (last->node_level >= LEVEL_3) /* else its node wouldn't end a long wait when an offer is withdrawn */
         (void)agent_each(agent, count_waiting, &waiting);
     return last->offer_count + last->restart_count > waiting.count;
 }

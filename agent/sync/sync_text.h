@@ -11,9 +11,8 @@
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/levels.h"
 
-#define LEVEL_WAITS                                                                                          \
-    3u /* nodes that understand it take word of waits and restarts; others refuse the report */
 #define OFFERS_MAX       AGENT_ARTIFACTS_MAX
 #define RELAY_ORDERS_MAX 16u
 #define LABELS_MAX       32u /* that the control plane takes, of a host's */

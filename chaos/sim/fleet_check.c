@@ -382,7 +382,7 @@ void fleet_check(struct sim *self)
     struct fleet_look look = {.sim = self, .reader = view_reader(view), .arena = &arena};
     for (uint32_t i = 0; i < self->fleet.count && !sim_failed(self); i++)
         check_stray(self, &self->fleet.hosts[i]);
-    for (uint32_t i = 0; i < SIM_PROGRAMS && self->fleet.level >= LEVEL_WANTED && !sim_failed(self); i++)
+    for (uint32_t i = 0; i < SIM_PROGRAMS && self->fleet.level >= LEVEL_3 && !sim_failed(self); i++)
         look_at_artifact(&look, i);
     for (uint64_t i = 1; i <= self->fleet.shipped && !sim_failed(self); i++) {
         check_gates(self, i, &arena);

@@ -87,7 +87,7 @@ static void operate(struct sim *self, uint32_t node)
                                               .number = (uint32_t)number,
                                               .good = good_before(self, number),
                                               .monitor = monitors[random_below(random, 3)],
-                                              .plain = fleet->level < LEVEL_WANTED},
+                                              .plain = fleet->level < LEVEL_3},
                       json);
     } else {
         snprintf(plan_id, sizeof plan_id, "h%" PRIu64,
@@ -216,7 +216,7 @@ static void lead(struct sim *self, uint32_t node)
 static void raise_level(struct sim *self, uint32_t node)
 {
     char json[64];
-    snprintf(json, sizeof json, "{\"level\": %u, \"reason\": \"all are new\"}", LEVEL_WANTED);
+    snprintf(json, sizeof json, "{\"level\": %u, \"reason\": \"all are new\"}", LEVEL_3);
     fleet_propose(self, node, "level.raise", "olga", json, NULL);
 }
 
@@ -227,10 +227,10 @@ static void play(struct sim *self, uint32_t leader)
         fleet->ship_ms = sim_now(self) + (random_chance(&fleet->random, 25) ? SOON_MS : SHIP_MS / 2) +
                          random_below(&fleet->random, SHIP_MS);
         operate(self, leader);
-        if (fleet->level < LEVEL_WANTED && random_chance(&fleet->random, 10))
+        if (fleet->level < LEVEL_3 && random_chance(&fleet->random, 10))
             raise_level(self, leader);
     }
-    if (fleet->level >= LEVEL_WANTED && sim_now(self) >= fleet->accident_ms) {
+    if (fleet->level >= LEVEL_3 && sim_now(self) >= fleet->accident_ms) {
         fleet->accident_ms = sim_now(self) + random_below(&fleet->random, 2 * SHIP_MS);
         fleet_accident(self, leader);
     }

@@ -99,9 +99,9 @@ static void replace_access(struct keeping *self)
     }
     const struct store_key members = store_key1('b', span_of(NULL, 0));
     view_scan(self->today, &members, false, member_visit, self);
-    if (self->meta->level < LEVEL_IDENTITY && credentials_are_indexed(view_reader(self->today)))
+    if (self->meta->level < LEVEL_3 && credentials_are_indexed(view_reader(self->today)))
         self->meta->level =
-            LEVEL_IDENTITY; /* no earlier build reads these records, and no earlier level obeys them */
+            LEVEL_3; /* no earlier build reads these records, and no earlier level obeys them */
     self->meta->role_holder_count = today->role_holder_count;
     self->meta->break_glass_count = today->break_glass_count;
     memcpy(self->meta->authority, today->authority, DIGEST_BYTES);

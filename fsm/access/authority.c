@@ -31,7 +31,7 @@ static void renew_authority(struct apply *apply, const void *data)
 const struct command_type authority_renew_command = {
     .number = 137,
     .name = "authority.renew",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &renew_schema,
     .handler = renew_authority,
     .permission = PERMISSION_ROLES,

@@ -138,9 +138,9 @@ bool break_glass_bars(struct reader reader, struct arena *arena, const struct ri
         !find_use(reader, arena, principal, &self))
         return false;
     if (names_are_same(reader, about, principal)) {
-        /* The handler refuses this, but below LEVEL_SPELLINGS only if the spelling is the same. */
+        /* The handler refuses this, but below level 4 only if the spelling is the same. */
         *why = arena_printf(arena, NOT_YOUR_OWN, principal);
-        return reader_meta(reader)->level < LEVEL_SPELLINGS && strcmp(about, principal) != 0;
+        return reader_meta(reader)->level < LEVEL_4 && strcmp(about, principal) != 0;
     }
     *why = arena_printf(
         arena,
@@ -201,7 +201,7 @@ static void begin_break_glass(struct apply *apply, const void *data)
 const struct command_type break_glass_begin_command = {
     .number = 135,
     .name = "break_glass.begin",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &begin_schema,
     .handler = begin_break_glass,
     .answer = &break_glass_begun_shape,
@@ -261,7 +261,7 @@ static void acknowledge_break_glass(struct apply *apply, const void *data)
 const struct command_type break_glass_acknowledge_command = {
     .number = 136,
     .name = "break_glass.acknowledge",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &acknowledge_schema,
     .handler = acknowledge_break_glass,
     .answer = &break_glass_ended_shape,

@@ -152,8 +152,7 @@ static bool may_have_one(struct apply *apply, const char *principal)
 static const char *owner_to_store(struct apply *apply, const char *principal)
 {
     struct role_holder holder;
-    if (apply->level < LEVEL_SPELLINGS ||
-        role_holder_read(apply_reader(apply), principal, apply->arena, &holder))
+    if (apply->level < LEVEL_4 || role_holder_read(apply_reader(apply), principal, apply->arena, &holder))
         return principal;
     return principal_fold(apply->arena, principal);
 }
@@ -183,7 +182,7 @@ static void add_credential(struct apply *apply, const void *data)
 const struct command_type credential_add_command = {
     .number = 133,
     .name = "credential.add",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &add_schema,
     .handler = add_credential,
     .answer = &credential_added_shape,
@@ -250,7 +249,7 @@ static void renew_credential(struct apply *apply, const void *data)
 const struct command_type credential_renew_command = {
     .number = 138,
     .name = "credential.renew",
-    .level = LEVEL_IDENTITY,
+    .level = LEVEL_3,
     .schema = &renew_schema,
     .handler = renew_credential,
     .answer = &credential_added_shape,
@@ -300,7 +299,7 @@ static void use_credential(struct apply *apply, const void *data)
 const struct command_type credential_use_command = {
     .number = 139,
     .name = "credential.use",
-    .level = LEVEL_IDENTITY,
+    .level = LEVEL_3,
     .schema = &use_schema,
     .handler = use_credential,
     .permission = PERMISSION_SYSTEM,
@@ -384,8 +383,8 @@ static void revoke_credential(struct apply *apply, const void *data)
         return;
     if (all == NULL) {
         apply_refuse(apply, RESULT_CREDENTIAL_NOT_FOUND,
-                     apply->level < LEVEL_IDENTITY ? "no token or certificate is \"%s\", or is his"
-                                                   : "no token or certificate has the id or the owner \"%s\"",
+                     apply->level < LEVEL_3 ? "no token or certificate is \"%s\", or is his"
+                                            : "no token or certificate has the id or the owner \"%s\"",
                      body->credential);
         return;
     }
@@ -405,7 +404,7 @@ static void revoke_credential(struct apply *apply, const void *data)
 const struct command_type credential_revoke_command = {
     .number = 134,
     .name = "credential.revoke",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &credential_revoke_schema,
     .handler = revoke_credential,
     .answer = &credential_revoked_shape,

@@ -14,9 +14,6 @@
 #include "fsm/apply.h"
 #include "fsm/view.h"
 
-/** From this level on there are issuers, sessions, limits, the roles after `client`, and tokens that end at a date. */
-#define LEVEL_IDENTITY 3u
-
 #define CREDENTIAL_GROUPS_MAX 32u
 #define CREDENTIAL_NOTICE_MS  (14ull * 86400 * 1000) /* before its end, people are told */
 
@@ -32,7 +29,7 @@ struct credential { /* key 'C' digest */
     uint64_t expires_ms; /* by the wall clock if `dated`, else in state time: ask credential_end_ms() */
     uint64_t added_ms;   /* by the wall clock */
     const char *added_by, *reason;
-    /* Since LEVEL_IDENTITY: */
+    /* Since level 3: */
     bool dated;
     const char *added_with; /* id of the credential of whoever issued it; NULL: none */
     bool unused;            /* of a host: its first use ends the host's other ones */
@@ -70,14 +67,14 @@ struct credential_found {
 struct credential_found *credential_by_id(struct reader reader, struct arena *arena, const char *id);
 /** All that somebody has, in no order. */
 struct credential_found *credentials_of(struct reader reader, struct arena *arena, const char *principal);
-/** Some name with a credential that begins so. Since LEVEL_IDENTITY. @return NULL: none */
+/** Some name with a credential that begins so. Since level 3. @return NULL: none */
 const char *credential_owner_like(struct reader reader, struct arena *arena, const char *prefix);
 /** Up to `count_max` of those that were issued with the one of this id. */
 struct credential_found *credentials_added_with(struct reader reader, struct arena *arena, const char *id,
                                                 uint32_t count_max);
-/** Has LEVEL_IDENTITY written here? */
+/** Has level 3 written here? */
 bool credentials_are_indexed(struct reader reader);
-/** Every handler that changes credentials begins with it: at LEVEL_IDENTITY it indexes what earlier levels stored. */
+/** Every handler that changes credentials begins with it: at level 3 it indexes what earlier levels stored. */
 void credentials_prepare(struct apply *apply);
 /** Stores a new one, in place of one with that digest that has ended. @return false after a refusal: no room */
 bool credential_put(struct apply *apply, const uint8_t digest[DIGEST_BYTES], const struct credential *self);

@@ -1,4 +1,4 @@
-/* Credentials in the store. Since LEVEL_IDENTITY each stands in indexes, so that nothing here reads all of a fleet's:
+/* Credentials in the store. Since level 3 each stands in indexes, so that nothing here reads all of a fleet's:
  *
  *   'L' principal \0 digest       by owner
  *   'E' room(1) end(8) digest     by end: the first to give way
@@ -30,7 +30,7 @@ static const struct {
     [ROOM_JOBS] = {4000, 256, "sessions of jobs"},
 };
 
-#define SINCE .level = LEVEL_IDENTITY, .hidden = true
+#define SINCE .level = LEVEL_3, .hidden = true
 static const struct field credential_fields[] = {
     ROW(credential, principal, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
     ROW(credential, kind, FIELD_ENUM, .names = credential_kind_names, .names_count = CREDENTIAL_KIND_COUNT),
@@ -42,10 +42,10 @@ static const struct field credential_fields[] = {
     ROW(credential, added_with, FIELD_TEXT, .max = CREDENTIAL_ID_BYTES - 1, SINCE),
     ROW(credential, unused, FIELD_BOOL, SINCE),
     ROW(credential, renewed, FIELD_BOOL, SINCE),
-    ROW(credential, issuer, FIELD_NAME, .level = LEVEL_IDENTITY, .omit_empty = true),
+    ROW(credential, issuer, FIELD_NAME, .level = LEVEL_3, .omit_empty = true),
     ROW(credential, job, FIELD_BOOL, SINCE),
     ROW(credential, groups, FIELD_TEXTS, .count_offset = offsetof(struct credential, group_count),
-        .max = CREDENTIAL_GROUPS_MAX, .level = LEVEL_IDENTITY, .omit_empty = true),
+        .max = CREDENTIAL_GROUPS_MAX, .level = LEVEL_3, .omit_empty = true),
 };
 const struct schema credential_schema = SCHEMA("credential", struct credential, credential_fields);
 
@@ -231,7 +231,7 @@ static struct search search_of(struct apply *apply)
 void credentials_prepare(struct apply *apply)
 {
     const struct store_key key = counts_key();
-    if (apply->level < LEVEL_IDENTITY || credentials_are_indexed(apply_reader(apply)))
+    if (apply->level < LEVEL_3 || credentials_are_indexed(apply_reader(apply)))
         return;
     store_put_record(apply->store, &key, &credential_counts_schema, &(struct counts){{0}});
     /* Earlier levels had room for a thousand. */
@@ -424,7 +424,7 @@ void credential_tick(struct apply *apply)
     struct search search = search_of(apply);
     const struct store_key first = store_key_u64('F', 0),
                            limit = store_key_u64('F', apply_wall_ms(apply) + 1);
-    if (apply->level < LEVEL_IDENTITY)
+    if (apply->level < LEVEL_3)
         return;
     if (has_credentials(search.reader))
         credentials_prepare(apply);
@@ -450,7 +450,7 @@ uint64_t credential_next_deadline_ms(struct view *view)
     const struct reader reader = view_reader(view);
     const struct store_key first = store_key_u64('F', 0), limit = store_key_u64('F', NOTICE_TOLD);
     uint64_t wall_ms = 0;
-    if (reader_meta(reader)->level < LEVEL_IDENTITY)
+    if (reader_meta(reader)->level < LEVEL_3)
         return 0;
     if (!credentials_are_indexed(reader))
         return has_credentials(reader) ? FSM_DEADLINE_SWEEP : 0;

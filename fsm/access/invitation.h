@@ -11,7 +11,6 @@
 #include "base/crypto/authority.h"
 #include "fsm/view.h"
 
-#define LEVEL_INVITATIONS   3u
 #define INVITATION_USES_MAX 1000u /* on record; those of expired invitations make room */
 
 /** The header in which a new node shows the secret by which it is known when it asks again. */

@@ -225,7 +225,7 @@ static void set_issuer(struct apply *apply, const void *body)
 const struct command_type issuer_set_command = {
     .number = 140,
     .name = "issuer.set",
-    .level = LEVEL_IDENTITY,
+    .level = LEVEL_3,
     .schema = &set_schema,
     .handler = set_issuer,
     .answer = &issuer_changed_shape,
@@ -253,7 +253,7 @@ static void remove_issuer(struct apply *apply, const void *data)
 const struct command_type issuer_remove_command = {
     .number = 141,
     .name = "issuer.remove",
-    .level = LEVEL_IDENTITY,
+    .level = LEVEL_3,
     .schema = &remove_schema,
     .handler = remove_issuer,
     .answer = &issuer_changed_shape,

@@ -9,7 +9,7 @@
 #include "fsm/person_spellings.h"
 
 #define HOLDERS_MAX      1000u   /* people, programs and groups */
-#define HOST_HOLDERS_MAX 125000u /* since LEVEL_IDENTITY, beside those */
+#define HOST_HOLDERS_MAX 125000u /* since level 3, beside those */
 #define ADMIN_AMONG      16u     /* the first so many holders, an admin is looked for to be named */
 
 #define ONLY_ROW(record, ...)                                                                                \
@@ -30,7 +30,7 @@ static const struct field holder_fields[] = {
     ROW(role_holder, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW(role_holder, limited, FIELD_LIST, .schema = &limited_role_schema,
         .count_offset = offsetof(struct role_holder, limited_count), .max = LIMITED_ROLES_MAX,
-        .level = LEVEL_IDENTITY, .omit_empty = true),
+        .level = LEVEL_3, .omit_empty = true),
 };
 const struct schema role_holder_schema = SCHEMA("role holder", struct role_holder, holder_fields);
 
@@ -39,7 +39,7 @@ static const struct field change_fields[] = {
     ROLE_ROW(role_change),
     ROW(role_change, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
     ONLY_ROW(
-        role_change, .level = LEVEL_IDENTITY, .omit_empty = true,
+        role_change, .level = LEVEL_3, .omit_empty = true,
         .help =
             "when assigning: limits, such as rollout:checkout or flag:checkout-*; they replace those that "
             "the role had"),
@@ -134,9 +134,9 @@ static bool refuse_field(struct apply *apply, const char *path, const char *prob
 
 static bool check_request(struct apply *apply, const struct role_change *body, bool adds)
 {
-    if (body->role >= ROLE_RESPONDER && apply->level < LEVEL_IDENTITY) {
+    if (body->role >= ROLE_RESPONDER && apply->level < LEVEL_3) {
         apply_refuse(apply, RESULT_LEVEL_NOT_REACHED, "the role %s needs level %u", role_names[body->role],
-                     LEVEL_IDENTITY);
+                     LEVEL_3);
         return false;
     }
     if (body->only_count > 0 && !adds)
@@ -160,7 +160,7 @@ static bool has_none(const struct role_holder *holder)
 
 static bool has_room(struct apply *apply, const struct role_holder *after, uint32_t others)
 {
-    const bool host = apply->level >= LEVEL_IDENTITY && principal_is_host(after->principal);
+    const bool host = apply->level >= LEVEL_3 && principal_is_host(after->principal);
     const uint32_t room = host ? HOST_HOLDERS_MAX : HOLDERS_MAX;
     if ((host ? store_meta(apply->store)->role_holder_count - others : others) < room)
         return true;
@@ -266,7 +266,7 @@ static bool change_holder(struct apply *apply, const struct role_change *body, b
 static struct spelling *spellings_to_change(struct apply *apply, const char *principal)
 {
     const struct reader reader = apply_reader(apply);
-    if (apply->level < LEVEL_SPELLINGS)
+    if (apply->level < LEVEL_4)
         return spellings_under(reader, apply->arena, 'g', principal);
     const char *folded = principal_fold(apply->arena, principal);
     struct spelling *all = spellings_under(reader, apply->arena, 'g', folded);
@@ -308,7 +308,7 @@ static void assign_role(struct apply *apply, const void *body)
 const struct command_type role_assign_command = {
     .number = 130,
     .name = "role.assign",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &role_change_schema,
     .handler = assign_role,
     .answer = &role_changed_shape,
@@ -325,7 +325,7 @@ static void unassign_role(struct apply *apply, const void *body)
 const struct command_type role_unassign_command = {
     .number = 131,
     .name = "role.unassign",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &role_change_schema,
     .handler = unassign_role,
     .answer = &role_changed_shape,
@@ -350,7 +350,7 @@ static bool holds_role(struct reader reader, struct arena *arena, const char *pr
 const char *role_change_respell(struct reader reader, struct arena *arena, const struct role_change *change,
                                 bool adds)
 {
-    if (reader_meta(reader)->level >= LEVEL_SPELLINGS)
+    if (reader_meta(reader)->level >= LEVEL_4)
         return NULL;
     if (adds && change->role != ROLE_BLOCKED) {
         const char *folded = principal_fold(arena, change->principal);
@@ -395,7 +395,7 @@ static void record_denied(struct apply *apply, const void *data)
 const struct command_type access_denied_command = {
     .number = 132,
     .name = "access.denied",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &denied_schema,
     .handler = record_denied,
     .permission = PERMISSION_SYSTEM,

@@ -89,7 +89,7 @@ bool principal_is_reserved(const char *principal)
 
 bool roles_are_strict(struct reader reader)
 {
-    return reader.view != NULL || reader_meta(reader)->level >= LEVEL_IDENTITY;
+    return reader.view != NULL || reader_meta(reader)->level >= LEVEL_3;
 }
 
 /* --- what somebody has --- */
@@ -126,8 +126,7 @@ bool blocked_in_other_spelling(struct reader reader, const char *principal)
 
 static bool is_confined_host(struct reader reader, const char *principal)
 {
-    return principal_is_host(principal) &&
-           (reader.view != NULL || reader_meta(reader)->level >= LEVEL_HOST_RIGHTS);
+    return principal_is_host(principal) && (reader.view != NULL || reader_meta(reader)->level >= LEVEL_4);
 }
 
 struct rights rights_of(struct reader reader, struct arena *arena, const char *principal,

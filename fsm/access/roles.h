@@ -4,7 +4,7 @@
  * nobody has a role, everybody may do everything: a cluster begins so. From the first role on, which must be
  * that of an admin, whoever has none may do nothing. The last admin stays one.
  *
- * Since LEVEL_IDENTITY a session also has the roles of its groups, and a role may have limits (limit.h).
+ * Since level 3 a session also has the roles of its groups, and a role may have limits (limit.h).
  *
  * A role counts only for the spelling under which it is stored, so no spelling gains another one's rights. The role
  * `blocked` counts for all of them (fsm/person_spellings.h). */
@@ -33,7 +33,7 @@ enum role { /* stored by its place: a new one comes last */
             ROLE_AGENT,
             ROLE_ADMIN,
             ROLE_CLIENT,
-            /* Since LEVEL_IDENTITY: */
+            /* Since level 3: */
             ROLE_RESPONDER,
             ROLE_ALERTMANAGER,
             ROLE_SCRAPER,
@@ -92,9 +92,6 @@ struct rights {
 
 /* --- roles.c --- */
 
-/** From this level on, a host is no admin while nobody has a role. Views judge so at every level. */
-#define LEVEL_HOST_RIGHTS 4u
-
 /** A name that the cluster uses itself, or for whoever gives none. */
 bool principal_is_reserved(const char *principal);
 /** Does a view judge, or a log of level 3? */
@@ -133,7 +130,7 @@ bool access_permits(struct reader reader, struct arena *arena, const struct comm
 
 /** Somebody to ask for a role. @return NULL: none is found among the first holders */
 const char *roles_some_admin(struct reader reader, struct arena *arena);
-/** Below LEVEL_SPELLINGS a change reaches one spelling only, so a node refuses a change that would miss the person.
+/** Below level 4 a change reaches one spelling only, so a node refuses a change that would miss the person.
  * @return the spelling to use instead; NULL: the change is fine as it is */
 const char *role_change_respell(struct reader reader, struct arena *arena, const struct role_change *change,
                                 bool adds);

@@ -216,7 +216,7 @@ static void session_begin_apply(struct apply *apply, const void *data)
 const struct command_type session_begin_command = {
     .number = 142,
     .name = "session.begin",
-    .level = LEVEL_IDENTITY,
+    .level = LEVEL_3,
     .schema = &session_begin_schema,
     .handler = session_begin_apply,
     .permission = PERMISSION_NONE,

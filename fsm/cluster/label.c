@@ -141,7 +141,7 @@ static void set_label(struct apply *apply, const void *data)
 const struct command_type label_set_command = {
     .number = 190,
     .name = "label.set",
-    .level = 3,
+    .level = LEVEL_3,
     .schema = &set_schema,
     .handler = set_label,
     .answer = &cluster_set_shape,

@@ -15,7 +15,7 @@ const char *const flag_type_names[FLAG_TYPE_COUNT] = {"bool", "string", "integer
 const char *const flag_reason_names[3] = {
     [FLAG_STATIC] = "STATIC", [FLAG_DEFAULT] = "DEFAULT", [FLAG_DISABLED] = "DISABLED"};
 
-#define KEY(type_name)    ROW(type_name, key, FIELD_NAME, .required = true, .wide_level = FLAG_WIDE_KEYS_LEVEL)
+#define KEY(type_name)    ROW(type_name, key, FIELD_NAME, .required = true, .wide_level = LEVEL_3)
 #define REASON(type_name) ROW_AS(type_name, reason, "reason", FIELD_TEXT, .max = REASON_BYTES_MAX)
 #define TYPE(type_name, count)                                                                               \
     ROW_AS(type_name, type, "type", FIELD_ENUM, .names = flag_type_names, .names_count = (count),            \
@@ -34,8 +34,8 @@ static const struct field flag_fields[] = {
     ROW_AS(flag, actor, "actor", FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
     REASON(flag),
     ROW_AS(flag, updated_ms, "updated_at", FIELD_TIME),
-    ROW_AS(flag, off, "off", FIELD_BOOL, .level = 2),
-    ROW_AS(flag, definition, "definition", FIELD_VALUE, .level = 2),
+    ROW_AS(flag, off, "off", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(flag, definition, "definition", FIELD_VALUE, .level = LEVEL_2),
 };
 const struct schema flag_schema = SCHEMA("flag", struct flag, flag_fields);
 
@@ -363,12 +363,12 @@ struct flag_obstacle flag_define_obstacle(struct reader reader, const struct fla
     struct flag before;
     const struct span safe = request->safe.bytes != 0 ? request->safe : request->fallback;
     const uint32_t level = reader_meta(reader)->level;
-    if (!name_valid(request->key) && level < FLAG_WIDE_KEYS_LEVEL)
+    if (!name_valid(request->key) && level < LEVEL_3)
         return (struct flag_obstacle){
             .code = RESULT_LEVEL_NOT_REACHED,
             .why = arena_printf(
                 arena, "flag \"%s\": a key with a colon, slash or space needs level %u, the cluster is at %u",
-                request->key, FLAG_WIDE_KEYS_LEVEL, level)};
+                request->key, LEVEL_3, level)};
     const bool exists = flag_read(reader, request->key, arena, &before);
     const struct flag_obstacle found = find_obstacle(request, exists ? &before : NULL, arena);
     if (found.code != RESULT_OK || !exists)
@@ -419,9 +419,9 @@ static void record_definition(struct apply *apply, const struct flag *before, co
         {"version", apply_number(apply, flag->version)},
     };
     size_t count = 4;
-    if (apply->level >= 2)
+    if (apply->level >= LEVEL_2)
         fields[count++] = (struct field_pair){"description", text_or_empty(flag->description)};
-    if (apply->level >= 2 && before != NULL) {
+    if (apply->level >= LEVEL_2 && before != NULL) {
         fields[count++] =
             (struct field_pair){"previous_default", flag_value_describe(apply, before->fallback)};
         fields[count++] = (struct field_pair){"previous_description", text_or_empty(before->description)};
@@ -454,7 +454,7 @@ bool flag_define_one(struct apply *apply, const struct flag_define *request, con
     const struct flag before = *flag;
     if (!check_definition(apply, request, exists ? &before : NULL))
         return false;
-    if (!exists && apply->level >= 2)
+    if (!exists && apply->level >= LEVEL_2)
         flag->version = removed_version(apply);
     flag->key = request->key;
     enum flag_type type = request->type;
@@ -466,7 +466,7 @@ bool flag_define_one(struct apply *apply, const struct flag_define *request, con
     flag->definition = request->definition;
     if (!take_values(apply, request, flag))
         return false;
-    if (exists && apply->level >= 2 &&
+    if (exists && apply->level >= LEVEL_2 &&
         (!check_obstacle(apply, find_holder(apply_reader(apply), &before, flag->safe, apply->arena)) ||
          !flag_check_person(apply, "redefining flag", request->key, reason)))
         return false;
@@ -577,8 +577,7 @@ static bool set_one(struct apply *apply, const struct flag_change *change, const
                     struct flag *flag)
 {
     struct span value;
-    const bool is_threshold =
-        apply->level >= LEVEL_THRESHOLD_FLAG && strcmp(change->key, FLAG_ERROR_THRESHOLD) == 0;
+    const bool is_threshold = apply->level >= LEVEL_4 && strcmp(change->key, FLAG_ERROR_THRESHOLD) == 0;
     if (is_threshold && !define_threshold(apply, reason))
         return false;
     if (!check_change(apply, change, flag, &value) || (is_threshold && !check_threshold(apply, value)))

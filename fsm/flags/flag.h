@@ -30,11 +30,8 @@ struct apply;
 #define FLAG_CHANGES_MAX     64u    /* of one flags.set */
 #define FLAG_VALUE_BYTES_MAX 16384u /* one value, packed */
 #define FLAG_TEXT_BYTES_MAX  1024u  /* a description */
-#define FLAG_WIDE_KEYS_LEVEL 3u     /* from it on, keys may have colons, slashes and spaces */
 #define FLAG_DISABLE_NEW     "DISABLE_NEW"
 #define FLAG_ERROR_THRESHOLD "ROLLBACK_ERROR_THRESHOLD" /* health monitors read it */
-#define LEVEL_THRESHOLD_FLAG                                                                                 \
-    4u /* from this level, setting that flag defines it, and its value must be a rate */
 
 enum flag_type { FLAG_BOOL, FLAG_STRING, FLAG_INTEGER, FLAG_OBJECT, FLAG_NUMBER, FLAG_TYPE_COUNT };
 #define FLAG_TYPES_OF_DEFINE 4u /* what flag.define takes; a number comes by flags.import */

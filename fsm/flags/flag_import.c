@@ -78,7 +78,7 @@ static void import_flags(struct apply *apply, const void *body)
 const struct command_type flags_import_command = {
     .number = 45,
     .name = "flags.import",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &flags_import_schema,
     .handler = import_flags,
     .answer = &flags_import_shape,

@@ -148,7 +148,7 @@ const char *flag_value_describe(struct apply *apply, struct span value)
     if (read_as(value, &as_integer, arena, &cell))
         return arena_printf(arena, "%" PRIi64, cell.number);
     const bool is_text = read_text(value, arena, &text);
-    if (apply->level < 2)
+    if (apply->level < LEVEL_2)
         return is_text && strlen(text) <= MEASURED_BYTES_MAX
                    ? text
                    : arena_printf(arena, "(%zu bytes)", value.bytes);

@@ -23,7 +23,7 @@
 #define SCOPE(type_name)                                                                                     \
     ROW_AS(type_name, flags, "flags", FIELD_TEXTS, .count_offset = offsetof(struct type_name, flag_count),   \
            .max = KILL_SWITCH_FLAGS_MAX, .help = "keys of defined flags"),                                   \
-        ROW_AS(type_name, prefix, "prefix", FIELD_NAME, .wide_level = FLAG_WIDE_KEYS_LEVEL,                  \
+        ROW_AS(type_name, prefix, "prefix", FIELD_NAME, .wide_level = LEVEL_3,                               \
                .help = "every flag whose key begins with this"),                                             \
         ROW_AS(type_name, all, "all", FIELD_BOOL)
 
@@ -52,11 +52,11 @@ static const struct field switch_fields[] = {
     SENTENCE(kill_switch, reset_reason, "reset_reason", false),
     SENTENCE(kill_switch, root_cause, "root_cause", false),
     ROW_AS(kill_switch, forced, "forced", FIELD_BOOL),
-    ROW_AS(kill_switch, reset_asked_ms, "reset_asked_at", FIELD_TIME, .level = 2),
-    ROW_AS(kill_switch, pressed_ms, "pressed_at", FIELD_TIME, .level = 2),
+    ROW_AS(kill_switch, reset_asked_ms, "reset_asked_at", FIELD_TIME, .level = LEVEL_2),
+    ROW_AS(kill_switch, pressed_ms, "pressed_at", FIELD_TIME, .level = LEVEL_2),
     ROW_AS(kill_switch, acts, "acts", FIELD_TEXTS, .count_offset = offsetof(struct kill_switch, act_count),
-           .max = KILL_SWITCH_ACTS_MAX, .level = 2),
-    ROW_AS(kill_switch, asked, "reset_asked", FIELD_STRUCT, .schema = &switch_asked_schema, .level = 2),
+           .max = KILL_SWITCH_ACTS_MAX, .level = LEVEL_2),
+    ROW_AS(kill_switch, asked, "reset_asked", FIELD_STRUCT, .schema = &switch_asked_schema, .level = LEVEL_2),
 };
 const struct schema kill_switch_schema = SCHEMA("kill switch", struct kill_switch, switch_fields);
 
@@ -135,7 +135,8 @@ bool kill_switch_covers(const struct kill_switch *self, const char *flag_key)
 
 uint32_t kill_switch_rows_max(struct reader reader)
 {
-    return reader.store != NULL && reader_meta(reader)->level < 3 ? KILL_SWITCHES_MAX : KILL_SWITCH_ROWS_MAX;
+    return reader.store != NULL && reader_meta(reader)->level < LEVEL_3 ? KILL_SWITCHES_MAX
+                                                                        : KILL_SWITCH_ROWS_MAX;
 }
 
 struct names {
@@ -264,7 +265,7 @@ static const char *scope_text(struct apply *apply, const struct kill_switch *sel
         return "all";
     if (text_given(self->prefix))
         return arena_printf(apply->arena, "prefix %s", self->prefix);
-    if (apply->level < 2)
+    if (apply->level < LEVEL_2)
         return arena_printf(apply->arena, "%zu flags", self->flag_count);
     struct bytes names;
     bytes_init(&names, 0);
@@ -340,10 +341,10 @@ static void record_definition(struct apply *apply, const struct kill_switch *bef
     struct field_pair fields[5] = {{"scope", scope_text(apply, self)},
                                    {"version", apply_number(apply, self->version)}};
     size_t count = 2;
-    if (apply->level >= 2)
+    if (apply->level >= LEVEL_2)
         fields[count++] =
             (struct field_pair){"description", text_given(self->description) ? self->description : ""};
-    if (apply->level >= 2 && before != NULL) {
+    if (apply->level >= LEVEL_2 && before != NULL) {
         fields[count++] = (struct field_pair){"previous_description",
                                               text_given(before->description) ? before->description : ""};
         fields[count++] = (struct field_pair){"previous_scope", scope_text(apply, before)};
@@ -366,7 +367,7 @@ static void define_switch(struct apply *apply, const void *body)
     const struct kill_switch before = self;
     if (!check_definition(apply, request, exists, &self))
         return;
-    if (!exists && apply->level >= 2) {
+    if (!exists && apply->level >= LEVEL_2) {
         self.version = removed_version(apply);
         self.reset_asked_ms = apply_wall_ms(apply); /* older activations were of another one with this name */
     }
@@ -499,7 +500,7 @@ static void kill_switch_delete(struct apply *apply, const void *body)
 const struct command_type switch_delete_command = {
     .number = 53,
     .name = "switch.delete",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &switch_delete_schema,
     .handler = kill_switch_delete,
     .answer = &kill_switch_deleted_shape,

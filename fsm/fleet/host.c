@@ -39,21 +39,21 @@ static const struct field told_fields[] = {
     ROW(host_told, sample, FIELD_VALUE, .max = HOST_SAMPLE_BYTES_MAX, .omit_empty = true,
         .help =
             "what its worker counts, as POST /v1/rollouts/{plan_id}/samples takes it; for health monitors"),
-    ROW(host_told, by_hand, FIELD_BOOL, .omit_empty = true, .level = LEVEL_WANTED,
+    ROW(host_told, by_hand, FIELD_BOOL, .omit_empty = true, .level = LEVEL_3,
         .help =
             "somebody has activated, reverted or removed it on the host itself since an offer last came up"),
-    ARTIFACT_TEXT(host_told, on, .max = VERSION_BYTES_MAX, .omit_empty = true, .level = LEVEL_WANTED,
+    ARTIFACT_TEXT(host_told, on, .max = VERSION_BYTES_MAX, .omit_empty = true, .level = LEVEL_3,
                   .help = "the version that somebody gave it there, while that doesn't run well"),
-    ROW(host_told, restarts, FIELD_U64, .omit_empty = true, .level = LEVEL_WANTED,
+    ROW(host_told, restarts, FIELD_U64, .omit_empty = true, .level = LEVEL_3,
         .help = "how often its worker has ended since it last ran for an hour, from the third time on"),
-    ROW_AS(host_told, restarts_since_ms, "restarts_since", FIELD_TIME, .omit_empty = true,
-           .level = LEVEL_WANTED, .help = "the first of these times"),
-    ARTIFACT_TEXT(host_told, waiting_id, .max = HOST_OFFER_BYTES, .omit_empty = true, .level = LEVEL_WANTED,
+    ROW_AS(host_told, restarts_since_ms, "restarts_since", FIELD_TIME, .omit_empty = true, .level = LEVEL_3,
+           .help = "the first of these times"),
+    ARTIFACT_TEXT(host_told, waiting_id, .max = HOST_OFFER_BYTES, .omit_empty = true, .level = LEVEL_3,
                   .help = "an offer or a restart that the host has, and doesn't begin yet"),
-    ARTIFACT_TEXT(host_told, waits, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true, .level = LEVEL_WANTED,
+    ARTIFACT_TEXT(host_told, waits, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true, .level = LEVEL_3,
                   .help = "why not"),
-    ROW(host_told, restart, FIELD_STRUCT, .schema = &restart_end_schema, .omit_empty = true,
-        .level = LEVEL_WANTED, .help = "what came of the newest restart that was ordered"),
+    ROW(host_told, restart, FIELD_STRUCT, .schema = &restart_end_schema, .omit_empty = true, .level = LEVEL_3,
+        .help = "what came of the newest restart that was ordered"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -66,8 +66,7 @@ static const struct field report_fields[] = {
         .schema = &host_told_schema, .max = HOST_ARTIFACTS_MAX, .help = "all that the host has"),
     ARTIFACT_TEXT(host_report, incarnation, .max = HOST_AGENT_BYTES - 1),
     ROW(host_report, relay, FIELD_STRUCT, .schema = &host_relay_schema),
-    ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true,
-        .level = LEVEL_WANTED),
+    ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -84,10 +83,10 @@ static const struct field artifact_fields[] = {
     ARTIFACT_TEXT(host_artifact, version, .max = VERSION_BYTES_MAX),
     ARTIFACT_TEXT(host_artifact, offer_id, .max = HOST_OFFER_BYTES),
     ROW(host_artifact, action, FIELD_ENUM, .names = host_action_names, .names_count = HOST_ACTION_COUNT),
-    ARTIFACT_TEXT(host_artifact, on, .max = VERSION_BYTES_MAX, .level = LEVEL_WANTED),
-    ROW(host_artifact, by_hand_ms, FIELD_TIME, .level = LEVEL_WANTED),
-    ROW(host_artifact, offered_ms, FIELD_TIME, .level = LEVEL_WANTED),
-    ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_WANTED),
+    ARTIFACT_TEXT(host_artifact, on, .max = VERSION_BYTES_MAX, .level = LEVEL_3),
+    ROW(host_artifact, by_hand_ms, FIELD_TIME, .level = LEVEL_3),
+    ROW(host_artifact, offered_ms, FIELD_TIME, .level = LEVEL_3),
+    ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_3),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -103,7 +102,7 @@ static const struct field host_fields[] = {
     ROW(host, relay, FIELD_STRUCT, .schema = &host_relay_schema),
     ROW(host, relay_orders, FIELD_LIST, .count_offset = offsetof(struct host, relay_order_count),
         .schema = &host_relay_order_schema, .max = HOST_RELAY_ORDERS_MAX),
-    ROW(host, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .level = LEVEL_WANTED),
+    ROW(host, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .level = LEVEL_3),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 
@@ -120,7 +119,7 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
-    if (level >= LEVEL_WANTED)
+    if (level >= LEVEL_3)
         return;
     told->by_hand = false;
     told->on = NULL;
@@ -341,7 +340,7 @@ bool host_offer(struct apply *apply, const char *host_id, const char *artifact, 
     /* A state from a backup, or after a forced quorum, comes to indexes again that hosts have seen. */
     row->offer_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms);
     row->action = action;
-    row->offered_ms = apply->level < LEVEL_WANTED ? 0 : host_moment(apply);
+    row->offered_ms = apply->level < LEVEL_3 ? 0 : host_moment(apply);
     if (host.artifact_count <= HOST_ROWS_MAX) /* else its plans wait for ever, and say for whom */
         host_write(apply, &host);
     return true;

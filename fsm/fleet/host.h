@@ -61,7 +61,7 @@ struct host_told {
     bool failed;          /* that offer didn't end in its version running, or it was left later */
     const char *detail;   /* why */
     uint64_t changed_ms;  /* since when its files were changed there, not by the agent; 0: never */
-    /* Since LEVEL_WANTED: */
+    /* Since level 3: */
     bool by_hand;       /* it has what somebody gave it on the host itself, */
     const char *on;     /* namely this version, which doesn't run well now. NULL: `version`, or nothing */
     struct span sample; /* what its worker counts, for a monitor (struct monitor_reading). Never in the log */
@@ -112,8 +112,7 @@ struct host_report {
     struct host_told *artifacts; /* all that it has: what is missing is gone */
     size_t artifact_count;
     struct host_relay relay;
-    const char
-        *followed; /* another cluster, which it has followed until now; NULL: none. Since LEVEL_WANTED */
+    const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
 };
 struct host_reports { /* host.report */
     struct host_report *hosts;
@@ -127,7 +126,7 @@ struct host_artifact {
     const char *version; /* that it should run */
     const char *offer_id;
     uint32_t action; /* enum host_action */
-    /* Since LEVEL_WANTED: */
+    /* Since level 3: */
     const char *on;      /* the version that it runs, also while that isn't well; NULL: none */
     uint64_t by_hand_ms; /* the moment since which it has what somebody gave it on the host; 0: it hasn't */
     uint64_t offered_ms; /* the moment of the newest offer */

@@ -55,7 +55,7 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     struct news news = {.free = now->name, .had = host_version_on(row)};
     row->told = *now;
     row->since_ms = apply->time_ms;
-    if (apply->level >= LEVEL_WANTED) {
+    if (apply->level >= LEVEL_3) {
         if (told == NULL || told->by_hand)
             row->on = now->on;
         else if (after == HOST_GAVE_UP && host_text_same(row->version, row->on))
@@ -240,10 +240,9 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     struct host host;
     const bool known = host_read(apply_reader(apply), report->host_id, apply->arena, &host);
     if (!known)
-        host =
-            (struct host){.host_id = report->host_id,
-                          .enrolled_ms = apply->level < LEVEL_WANTED ? apply->time_ms : host_moment(apply)};
-    const bool is_back = apply->level >= LEVEL_WANTED && host.silent_ms != 0; /* who was away had no turn */
+        host = (struct host){.host_id = report->host_id,
+                             .enrolled_ms = apply->level < LEVEL_3 ? apply->time_ms : host_moment(apply)};
+    const bool is_back = apply->level >= LEVEL_3 && host.silent_ms != 0; /* who was away had no turn */
     const bool is_other = !host_labels_same(&host, report), moved = !known || is_back || is_other;
     if (known && is_other)
         plan_host_leaves(apply, host.host_id);
@@ -285,7 +284,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
             plan_host_settle(apply, host.host_id, news[i].free);
     if (moved)
         plan_host_settle_all(apply, host.host_id);
-    if (apply->level < 3)
+    if (apply->level < LEVEL_3)
         plan_host_guide(apply, host.host_id);
 }
 
@@ -314,7 +313,7 @@ static void take_reports(struct apply *apply, const void *body)
     host_relay_record_troubles(apply, &noted.troubles);
     plan_errands_close(apply, errands);
     /* who isn't guided now differs from its record, and comes again with its next request */
-    for (size_t i = 0; i < request->host_count && apply->level >= 3 && !plan_wrote_enough(apply); i++)
+    for (size_t i = 0; i < request->host_count && apply->level >= LEVEL_3 && !plan_wrote_enough(apply); i++)
         guide_host(apply, request->hosts[i].host_id);
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 1);
@@ -324,7 +323,7 @@ static void take_reports(struct apply *apply, const void *body)
 const struct command_type host_report_command = {
     .number = 150,
     .name = "host.report",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &host_reports_schema,
     .handler = take_reports,
     .permission = PERMISSION_REPORT,
@@ -356,7 +355,7 @@ static void remove_host(struct apply *apply, const void *body)
     plan_host_leaves(apply, host.host_id);
     store_delete(apply->store, &key);
     host_uncount(apply, &host);
-    for (size_t i = 0; i < host.artifact_count && apply->level < LEVEL_WANTED; i++)
+    for (size_t i = 0; i < host.artifact_count && apply->level < LEVEL_3; i++)
         if (host.artifacts[i].plan_id != NULL)
             plan_host_gone(apply, host.artifacts[i].plan_id, host.host_id);
     plan_errands_close(apply, errands);
@@ -371,7 +370,7 @@ static void remove_host(struct apply *apply, const void *body)
 const struct command_type host_remove_command = {
     .number = 151,
     .name = "host.remove",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &remove_schema,
     .handler = remove_host,
     .answer = &host_removed_shape,
@@ -435,7 +434,7 @@ static void note_silent(struct apply *apply, const void *body)
 const struct command_type host_silent_command = {
     .number = 153,
     .name = "host.silent",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &silent_schema,
     .handler = note_silent,
     .permission = PERMISSION_SYSTEM,
@@ -488,7 +487,7 @@ static void adopt_fleet(struct apply *apply, const void *body)
 const struct command_type fleet_adopt_command = {
     .number = 152,
     .name = "fleet.adopt",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &adopt_schema,
     .handler = adopt_fleet,
     .answer = &fleet_adopted_shape,

@@ -31,7 +31,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     if (host->silent_ms != 0 || !host_text_same(host->agent_version, report->agent_version) ||
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay) ||
-        (level >= LEVEL_WANTED && !host_text_same(host->followed, report->followed)))
+        (level >= LEVEL_3 && !host_text_same(host->followed, report->followed)))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_told *now = host_told_of(report, host->artifacts[i].told.name);
@@ -62,7 +62,7 @@ static json_t *offer_json(struct reader reader, const struct host *host, const s
 static bool is_still_wanted(struct reader reader, const char *host_id, const struct host_artifact *row,
                             struct arena *arena, struct plan_wish *wish)
 {
-    if (reader_meta(reader)->level < LEVEL_WANTED)
+    if (reader_meta(reader)->level < LEVEL_3)
         return row->action == HOST_REVERT || plan_offers(reader, row->plan_id, arena);
     return plan_wanted(reader, host_id, row->told.name, arena, wish) &&
            host_text_same(wish->version, row->version);
@@ -127,7 +127,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     struct host_orders orders = {0};
     struct arena arena, one; /* of an artifact: its plans are big */
     struct host host;
-    if (reader_meta(reader)->level < 2)
+    if (reader_meta(reader)->level < LEVEL_2)
         return error_set(error, ERROR_CONFLICT,
                          "hosts need level 2 of the cluster's behaviour; run: autonomy ha level raise");
     arena_init(&arena, VIEW_ARENA_BYTES);
@@ -341,7 +341,7 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
         struct pending *pending = pending_new(self);
         *out = host_json(view_reader(self), &host, pending, &arena);
         pending_free(pending);
-        if (reader_meta(view_reader(self))->level >= LEVEL_WANTED)
+        if (reader_meta(view_reader(self))->level >= LEVEL_3)
             add_reasons(view_reader(self), &host, *out);
     } else if (code == ERROR_OK) {
         code = error_set(error, ERROR_NOT_FOUND, "there is no host \"%.128s\"", host_id);

@@ -323,7 +323,7 @@ static void give_turns(struct apply *apply, struct restart *self, uint32_t *budg
 void restart_tick(struct apply *apply)
 {
     uint32_t budget = RESTART_TICK_HOSTS_MAX;
-    while (apply->level >= LEVEL_WANTED && budget-- > 1 && !plan_wrote_enough(apply) &&
+    while (apply->level >= LEVEL_3 && budget-- > 1 && !plan_wrote_enough(apply) &&
            !store_failed(apply->store)) {
         const struct first_name due = first_due(apply_reader(apply));
         struct apply_part part;
@@ -414,7 +414,7 @@ static void start_restart(struct apply *apply, const void *body)
 const struct command_type fleet_restart_command = {
     .number = 160,
     .name = "fleet.restart",
-    .level = LEVEL_WANTED,
+    .level = LEVEL_3,
     .schema = &request_schema,
     .handler = start_restart,
     .answer = &restart_changed_shape,
@@ -466,7 +466,7 @@ static void stop_restart(struct apply *apply, const void *body)
 const struct command_type fleet_restart_stop_command = {
     .number = 161,
     .name = "fleet.restart.stop",
-    .level = LEVEL_WANTED,
+    .level = LEVEL_3,
     .schema = &verb_schema,
     .handler = stop_restart,
     .answer = &restart_changed_shape,
@@ -483,7 +483,7 @@ static void resume_restart(struct apply *apply, const void *body)
 const struct command_type fleet_restart_resume_command = {
     .number = 162,
     .name = "fleet.restart.resume",
-    .level = LEVEL_WANTED,
+    .level = LEVEL_3,
     .schema = &verb_schema,
     .handler = resume_restart,
     .answer = &restart_changed_shape,

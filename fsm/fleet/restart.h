@@ -1,4 +1,4 @@
-/* Restarts of an artifact's worker on all its hosts, a few at a time. Since LEVEL_WANTED.
+/* Restarts of an artifact's worker on all its hosts, a few at a time. Since level 3.
  *
  *     running --a host fails, `stop`--> stopped --`resume`--> running --every host has had its turn--> completed
  *
@@ -80,6 +80,6 @@ enum error_code view_restart(struct view *self, const char *artifact, struct jso
                              struct error *error) MUST_USE;
 enum error_code view_restarts(struct view *self, const struct page *page, struct json_t **out,
                               struct error *error) MUST_USE;
-/** Which hosts it would restart; looks at all of them. @return ERROR_CONFLICT below LEVEL_WANTED */
+/** Which hosts it would restart; looks at all of them. @return ERROR_CONFLICT below level 3 */
 enum error_code view_restart_trial(struct view *self, const struct restart_request *request,
                                    struct json_t **out, struct error *error) MUST_USE;

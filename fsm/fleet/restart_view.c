@@ -142,8 +142,8 @@ static enum error_code try_restart(struct trial *self, json_t **out, struct erro
     const struct reader reader = view_reader(self->view);
     const struct store_key hosts = host_key("");
     struct restart before;
-    if (reader_meta(reader)->level < LEVEL_WANTED)
-        return error_set(error, ERROR_CONFLICT, "restarts need level %u, the cluster is at %u", LEVEL_WANTED,
+    if (reader_meta(reader)->level < LEVEL_3)
+        return error_set(error, ERROR_CONFLICT, "restarts need level %u, the cluster is at %u", LEVEL_3,
                          reader_meta(reader)->level);
     const bool running =
         restart_read(reader, self->request.artifact, self->arena, &before) && before.phase == RESTART_RUNNING;

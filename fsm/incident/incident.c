@@ -203,7 +203,7 @@ static void attach_to_incident(struct apply *apply, const void *body)
 const struct command_type incident_attach_command = {
     .number = 182,
     .name = "incident.attach",
-    .level = LEVEL_INCIDENTS,
+    .level = LEVEL_3,
     .schema = &attach_schema,
     .handler = attach_to_incident,
     .answer = &incident_shape,
@@ -244,7 +244,7 @@ static void open_incident(struct apply *apply, const void *body)
 const struct command_type incident_open_command = {
     .number = 180,
     .name = "incident.open",
-    .level = LEVEL_INCIDENTS,
+    .level = LEVEL_3,
     .schema = &open_schema,
     .handler = open_incident,
     .answer = &incident_shape,
@@ -288,7 +288,7 @@ static void add_note(struct apply *apply, const void *body)
 const struct command_type incident_note_command = {
     .number = 181,
     .name = "incident.note",
-    .level = LEVEL_INCIDENTS,
+    .level = LEVEL_3,
     .schema = &note_schema,
     .handler = add_note,
     .answer = &incident_noted_shape,
@@ -356,7 +356,7 @@ static void close_incident(struct apply *apply, const void *body)
 const struct command_type incident_close_command = {
     .number = 183,
     .name = "incident.close",
-    .level = LEVEL_INCIDENTS,
+    .level = LEVEL_3,
     .schema = &close_schema,
     .handler = close_incident,
     .answer = &incident_shape,

@@ -19,7 +19,6 @@
 
 struct apply;
 
-#define LEVEL_INCIDENTS           3u
 #define INCIDENTS_OPEN_MAX        64u
 #define INCIDENT_NOTES_MAX        1000u
 #define INCIDENT_NOTE_BYTES_MAX   4096u

@@ -98,7 +98,7 @@ static void run_trial(struct telling *self)
                                     self->command->level, level);
         return;
     }
-    if (level >= LEVEL_PREVIEW)
+    if (level >= LEVEL_3)
         preview_token(trial, self->arena, self->command, token);
     command_try(trial, self->arena, self->command, &result);
     out->code = result.code;

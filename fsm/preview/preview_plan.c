@@ -180,7 +180,7 @@ static bool foresee_hosts(struct telling *self, const struct plan *plan, size_t 
     part.stage_count = last + 1;
     part.stages = memcpy(arena_new(self->arena, part.stage_count * sizeof *part.stages), plan->stages,
                          part.stage_count * sizeof *part.stages);
-    if (plan->level >= LEVEL_WANTED)
+    if (plan->level >= LEVEL_3)
         plan_share_foresee(self->after, &part, PLAN_KNOWN_MAX);
     plan_known(self->after, &part, self->arena, known);
     for (size_t i = first; i <= last; i++) {

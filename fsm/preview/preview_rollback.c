@@ -48,7 +48,7 @@ static void follow_host(struct forecast *self, const struct plan_node *node, str
     const bool has_agent =
         seats_read(undo->reader, one, undo->artifact, undo->plans, undo->count, node->node_id, &seats);
     const bool silent = has_agent && seats.host.silent_ms != 0;
-    if (has_agent && plan->level >= LEVEL_WANTED) {
+    if (has_agent && plan->level >= LEVEL_3) {
         if (version_same(seats.is.on, plan->artifact.version))
             count_host(self, node->node_id, undo_destination(&seats), silent);
     } else if (node->exposed || node->state != NODE_ACTIVATED) { /* else it is a host that was removed */
@@ -145,7 +145,7 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
         .undo = {.reader = self->after, .arena = self->arena, .artifact = after->artifact.name},
         .plan = after,
         .leaving = hosts};
-    if (after->level >= LEVEL_WANTED)
+    if (after->level >= LEVEL_3)
         undo_read_plans(&forecast.undo);
     reader_scan(self->after, &nodes, false, visit_node, &forecast);
     if (forecast.undo.is_cut)

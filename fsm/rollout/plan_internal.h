@@ -94,7 +94,7 @@ void plan_settle_all(struct apply *apply, struct plan_errands *all);
 /** Sends hosts that waited to the artifacts that may concern them. */
 void plan_settle_spread(struct apply *apply, const char **hosts, size_t count, uint32_t *budget);
 
-/* --- plan_reach.c: which artifacts may concern a host. Since LEVEL_WANTED --- */
+/* --- plan_reach.c: which artifacts may concern a host. Since level 3 --- */
 
 struct host;
 typedef void plan_reach_fn(void *context, const char *artifact);
@@ -103,7 +103,7 @@ void plan_reach_file(struct apply *apply, const struct plan *plan);
 /** An artifact may be visited more than once, or in vain. */
 void plan_reach_find(struct reader reader, const struct host *host, plan_reach_fn *visit, void *context);
 
-/* --- plan_lineup.c: all plans of an artifact at once, and the hosts that follow them. Since LEVEL_WANTED --- */
+/* --- plan_lineup.c: all plans of an artifact at once, and the hosts that follow them. Since level 3 --- */
 
 /** Loads the artifact's started plans. While they are open, plan_with() uses them. */
 struct lineup *plan_lineup_open(struct apply *apply, const char *artifact);
@@ -126,12 +126,12 @@ void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const ch
 void plan_lineup_file(struct apply *apply, const struct lineup *self);
 /** Promotes stages whose gates pass, and saves the plans that have changed. */
 void plan_lineup_close(struct apply *apply, struct lineup *self);
-/** The first thing that happens to plans and hosts at LEVEL_WANTED. */
+/** The first thing that happens to plans and hosts at level 3. */
 void plan_take_over(struct apply *apply);
 /** The moment of a plan's change: later than all before it, also in the same millisecond. */
 uint64_t plan_moment(struct apply *apply);
 
-/* --- plan_round.c: which hosts are still to be compared. Since LEVEL_WANTED --- */
+/* --- plan_round.c: which hosts are still to be compared. Since level 3 --- */
 
 /** All of them, for this artifact. */
 void plan_round_begin(struct apply *apply, const char *artifact);
@@ -221,7 +221,7 @@ struct plan_verdict { /* what the answer says beside the plan */
     bool already_halted, approved, promoted;
     const char *message;
     const char *stage_id;                    /* of halt, approve */
-    const struct destinations *destinations; /* of a rollback, since LEVEL_DESTINATIONS */
+    const struct destinations *destinations; /* of a rollback, since level 4 */
 };
 /** Refuses when the table forbids it. */
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event);
@@ -292,7 +292,7 @@ const char *plan_way_back(struct reader reader, const struct plan *plan, struct 
 uint64_t stage_healthy_seconds(const struct plan_stage *stage);
 /** The node has begun to run the version, or does so well again. */
 void plan_proof_begin(struct apply *apply, struct plan *plan, struct plan_node *node);
-/** The same of a host with an agent, which has run it since then. Since LEVEL_WANTED */
+/** The same of a host with an agent, which has run it since then. Since level 3 */
 void plan_proof_begin_host(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t since_ms);
 /** It belongs to another stage, and goes on there. */
 void plan_proof_restage(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t to);
@@ -391,12 +391,12 @@ const char *plan_nobody(struct reader reader, const struct plan_target *target, 
 
 /** Decides what becomes of the nodes that have activated; nothing is offered yet. */
 void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan_recover *request);
-/** The plan names no previous version, but its hosts have a destination: it gets a wave. Since LEVEL_DESTINATIONS */
+/** The plan names no previous version, but its hosts have a destination: it gets a wave. Since level 4 */
 void plan_revert_open_wave(struct plan *plan, uint64_t wave_seconds);
 /** Offers the previous version to as many nodes as `budget` allows and the pace asks for; notes when all have
  * answered. */
 void plan_wave_run(struct apply *apply, struct plan *plan, uint32_t *budget);
-/** Hosts have moved by themselves: is the wave over, or does it go on? Since LEVEL_WANTED */
+/** Hosts have moved by themselves: is the wave over, or does it go on? Since level 3 */
 void plan_wave_follow(const struct apply *apply, struct plan *plan);
 /** Does the wave have something to do now? */
 bool plan_wave_ready(const struct plan *plan);

@@ -261,7 +261,7 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
             apply_refuse_with(apply, RESULT_INVALID, "path", "topics",
                               "topics[%zu]: there are no alerts about \"%.64s\"; there are: rollback, "
                               "escalation, kill-switch, quorum, split-brain, break-glass, host, delivery%s",
-                              i, body->topics[i], apply->level >= 3 ? ", token, incident" : "");
+                              i, body->topics[i], apply->level >= LEVEL_3 ? ", token, incident" : "");
     if (!apply_refused(apply) && is_new &&
         alert_targets(apply_reader(apply), apply->arena, all) >= ALERT_TARGETS_MAX)
         apply_refuse(apply, RESULT_TOO_MANY, "there are %u alert targets, and no more may be added",
@@ -319,7 +319,7 @@ static void set_target(struct apply *apply, const void *data)
 const struct command_type alert_target_set_command = {
     .number = 113,
     .name = "alert.target.set",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &set_schema,
     .handler = set_target,
     .answer = &alert_target_shape,
@@ -347,7 +347,7 @@ static void remove_target(struct apply *apply, const void *data)
 const struct command_type alert_target_remove_command = {
     .number = 114,
     .name = "alert.target.remove",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &remove_schema,
     .handler = remove_target,
     .answer = &alert_removed_shape,
@@ -423,7 +423,7 @@ static void note_progress(struct apply *apply, const void *data)
 const struct command_type alert_progress_command = {
     .number = 115,
     .name = "alert.progress",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &alert_progress_schema,
     .handler = note_progress,
     .permission = PERMISSION_SYSTEM,

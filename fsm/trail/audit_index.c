@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#define BLOCK_LEVEL   3u
 #define BLOCK_RECORDS 1024u
 
 struct block { /* which of its records have a value */
@@ -68,7 +67,7 @@ static struct block block_of_row(struct reader reader, uint64_t seq, struct span
 
 static bool has_blocks(struct store *store)
 {
-    return store_meta(store)->level >= BLOCK_LEVEL;
+    return store_meta(store)->level >= LEVEL_3;
 }
 
 static struct block block_read(struct store *store, const struct store_key *key, uint64_t seq)

@@ -13,7 +13,6 @@
 #include "fsm/trail/audit_store.h"
 
 #define CLOCK_STEPS_MAX 1000u
-#define CLOCK_LEVEL     2u /* from which on a step of the clock leaves a record */
 #define ARENA_BYTES     (16u * 1024u * 1024u)
 
 struct search {
@@ -77,7 +76,7 @@ static uint64_t first_younger(const struct search *self, uint64_t age_ms)
 
 static void hold_for_clock(struct search *self, uint64_t keep_ms)
 {
-    if (reader_meta(self->reader)->level < CLOCK_LEVEL)
+    if (reader_meta(self->reader)->level < LEVEL_2)
         hold_from(self, self->first,
                   "a cluster at level 1 can't tell whether its clock was set: autonomy ha level raise");
     if (self->step_count == CLOCK_STEPS_MAX)

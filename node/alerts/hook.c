@@ -188,8 +188,7 @@ static void halt_next(struct operation *operation)
     origin.request_id = json_string_value(json_object_get(halt, "request_id"));
     operation_hold(operation);
     change_from(operation->service,
-                operation->service->level >= LEVEL_IDENTITY ? "rollout.halt_by_alert" : "rollout.halt",
-                &origin,
+                operation->service->level >= LEVEL_3 ? "rollout.halt_by_alert" : "rollout.halt", &origin,
                 json_pack("{s:O, s:O}", "plan_id", json_object_get(halt, "plan_id"), "reason",
                           json_object_get(halt, "reason")),
                 on_halted, operation);

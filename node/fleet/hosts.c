@@ -283,7 +283,7 @@ static void pass_sample(const struct hosts *self, const char *host_id, const str
 static void keep_lasting(struct host_report *report, uint32_t level)
 {
     report->incarnation = NULL;
-    if (level < LEVEL_WANTED)
+    if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);
     for (size_t i = 0; i < report->artifact_count; i++) {

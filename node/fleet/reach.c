@@ -178,7 +178,7 @@ void reach_turn(struct reach *self)
     if (self->waiting > 0 || self->proposing || (self->count == 0 && now_ms < self->next_ms))
         return;
     const bool is_due = service->joined && !service->stopping && !service->copy &&
-                        service->level >= LEVEL_INCIDENTS && leads(service);
+                        service->level >= LEVEL_3 && leads(service);
     const bool has_answers = self->count > 0;
     if (is_due && has_answers)
         end_round(self);

@@ -244,7 +244,7 @@ void silence_turn(struct silence *self)
 {
     const struct service *service = self->service;
     const uint64_t now_ms = clock_now_ms(&service->clock);
-    if (service->stopping || !service->joined || service->copy || service->level < 2)
+    if (service->stopping || !service->joined || service->copy || service->level < LEVEL_2)
         return;
     if (!leads(service)) {
         self->term = 0;

@@ -59,9 +59,9 @@ static json_t *own_record(const struct service *service)
 /** A cluster of level 1 has no place for a key, and one below 3 none for a browser's URL. */
 static json_t *without_key(const struct service *service, json_t *record)
 {
-    if (service->level < 2)
+    if (service->level < LEVEL_2)
         json_object_del(record, "key");
-    if (service->level < 3)
+    if (service->level < LEVEL_3)
         json_object_del(record, "browser_url");
     return record;
 }
@@ -71,7 +71,7 @@ static bool key_is_recorded(const struct service *service, const struct member_r
     char recorded[2 * DIGEST_BYTES + 1] = "";
     if (row->has_key)
         hex_encode(row->key, sizeof row->key, recorded);
-    return service->level < 2 || strcmp(recorded, service->own_key) == 0;
+    return service->level < LEVEL_2 || strcmp(recorded, service->own_key) == 0;
 }
 
 /* --- asking to be let in --- */
@@ -190,7 +190,7 @@ static bool is_recorded(const struct service *service)
     return row && strcmp(row->name, config->name) == 0 && strcmp(row->url, config->api_advertise_url) == 0 &&
            strcmp(row->address, config->wire_advertise) == 0 && strcmp(row->version, NODE_VERSION) == 0 &&
            row->level == FSM_LEVEL && key_is_recorded(service, row) &&
-           (service->level < 3 ||
+           (service->level < LEVEL_3 ||
             strcmp(row->browser_url, config->tls_advertise_url ? config->tls_advertise_url : "") == 0);
 }
 

@@ -373,7 +373,7 @@ static void change_forward(struct change *change)
 
 bool change_is_too_old(struct service *self, uint64_t date_ms)
 {
-    if (self->level >= LEVEL_REQUEST_AGE || date_ms == 0)
+    if (self->level >= LEVEL_4 || date_ms == 0)
         return false;
     uint64_t now_ms = service_request_date_ms(self);
     if (now_ms == REQUEST_DATE_UNKNOWN_MS)

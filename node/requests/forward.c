@@ -10,8 +10,6 @@
 #include "node/requests/outcome.h"
 #include "node/requests/status.h"
 
-#define SEVERAL_LEVEL 3u
-
 struct trip { /* one request to the leader */
     struct link link;
     struct forwards *forwards;
@@ -148,7 +146,7 @@ static void on_answer(void *context, const struct client_answer *answer)
 static uint64_t trip_board(struct trip *self, struct bytes *body)
 {
     struct link *waiting = &self->forwards->waiting;
-    const uint32_t count_max = self->forwards->service->level >= SEVERAL_LEVEL ? SEVERAL_MAX : 1;
+    const uint32_t count_max = self->forwards->service->level >= LEVEL_3 ? SEVERAL_MAX : 1;
     uint64_t deadline_ms = 0;
     while (!link_is_empty(waiting) && self->count < count_max) {
         struct forward *next = (struct forward *)waiting->next;

@@ -259,7 +259,7 @@ static void machine_clock(void *context, struct machine_clock *out)
 {
     const struct state *self = context;
     *out = (struct machine_clock){
-        .time_ms = self->now.time_ms, .ahead_ms = self->now.ahead_ms, .steady = self->now.level >= 2};
+        .time_ms = self->now.time_ms, .ahead_ms = self->now.ahead_ms, .steady = self->now.level >= LEVEL_2};
 }
 
 static void machine_fetch(void *context, const char *folder, uint64_t index_min,

@@ -101,7 +101,7 @@ FIXTURE_FN bool access_is_good(struct fixture *self, uint32_t number)
 FIXTURE_FN int access_set_up(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_IDENTITY);
+    fixture_found(*state, LEVEL_3);
     assert_result(access_assign(*state, "ann", "admin", ""), RESULT_OK);
     return 0;
 }

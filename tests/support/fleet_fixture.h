@@ -168,14 +168,14 @@ FIXTURE_FN void fleet_prove(struct fleet *self)
     fleet_settle(self);
 }
 
-/* The cluster behaves by LEVEL_WANTED from now on. */
+/* The cluster behaves by level 3 from now on. */
 FIXTURE_FN void fleet_raise_level(struct fixture *fixture)
 {
     assert_true(result_succeeded(
         run(fixture, "member.add", "{\"node_id\": 1, \"name\": \"n1\", \"address\": \"h:1\", \"level\": %u}",
-            LEVEL_WANTED)
+            LEVEL_3)
             .code));
-    assert_result(run(fixture, "level.raise", "{\"level\": %u, \"reason\": \"all upgraded\"}", LEVEL_WANTED),
+    assert_result(run(fixture, "level.raise", "{\"level\": %u, \"reason\": \"all upgraded\"}", LEVEL_3),
                   RESULT_OK);
 }
 

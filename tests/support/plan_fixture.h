@@ -190,10 +190,10 @@ FIXTURE_FN void check_filed(struct fixture *self, uint64_t nodes, uint64_t start
     const bool filed = fixture_describe(self).schema >= 2;
     assert_true(!filed || count_keys(kv, 's') == nodes);
     assert_true(!filed || count_keys(kv, 'V') == started);
-    /* from LEVEL_WANTED on also cancelled plans whose version hosts may have taken, and not all of many that have ended */
+    /* from level 3 on also cancelled plans whose version hosts may have taken, and not all of many that have ended */
     const uint32_t by_artifact = count_keys(kv, 'X');
     assert_true(!filed || by_artifact == started - cancelled ||
-                (fixture_describe(self).level >= LEVEL_WANTED && by_artifact <= started &&
+                (fixture_describe(self).level >= LEVEL_3 && by_artifact <= started &&
                  (by_artifact > started - cancelled || by_artifact >= PLAN_SIBLINGS_MAX)));
     assert_true(fixture_describe(self).level >= 2 || count_keys(kv, 's') + count_keys(kv, 'X') == 0);
 }

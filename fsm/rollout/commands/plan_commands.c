@@ -163,7 +163,7 @@ const struct command_type rollout_halt_command = {
 const struct command_type rollout_halt_by_alert_command = {
     .number = 22,
     .name = "rollout.halt_by_alert",
-    .level = LEVEL_WANTED,
+    .level = LEVEL_3,
     .schema = &plan_halt_schema,
     .handler = halt_stage,
     .permission = PERMISSION_ALERT_HOOK,
@@ -265,9 +265,9 @@ static void recover_plan(struct apply *apply, const void *body)
     name_attempt(apply, PLAN_EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
     if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
         return;
-    if (apply->level >= LEVEL_WANTED && plan.phase == PLAN_ROLLED_BACK)
+    if (apply->level >= LEVEL_3 && plan.phase == PLAN_ROLLED_BACK)
         begin_wave(apply, &plan, &verdict);
-    if (apply->level >= LEVEL_WANTED && request->strategy == RECOVER_RETRY && host_any(apply_reader(apply)))
+    if (apply->level >= LEVEL_3 && request->strategy == RECOVER_RETRY && host_any(apply_reader(apply)))
         offer_again(apply, &plan, &verdict);
     struct bytes *answer = plan_answer(apply, &plan, &verdict, 2);
     value_text(answer, "strategy", recover_strategy_names[request->strategy]);

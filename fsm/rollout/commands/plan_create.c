@@ -45,10 +45,10 @@ static bool check_target(struct apply *apply, const struct plan_target *target, 
 {
     const char *path = arena_printf(apply->arena, "stages[%zu].target", stage_index);
     const int kinds = (target->percent != 0) + (target->label_count != 0) + (target->node_count != 0);
-    if (kinds > 1 && (apply->level < LEVEL_WANTED || target->node_count != 0))
+    if (kinds > 1 && (apply->level < LEVEL_3 || target->node_count != 0))
         return refuse_field(apply, path,
-                            apply->level < LEVEL_WANTED ? "takes one of percent, labels and nodes"
-                                                        : "takes nodes, or percent and labels");
+                            apply->level < LEVEL_3 ? "takes one of percent, labels and nodes"
+                                                   : "takes nodes, or percent and labels");
     for (size_t i = 0; i < target->node_count; i++)
         if (!name_valid(target->nodes[i]))
             return refuse_field(apply, arena_printf(apply->arena, "%s.nodes[%zu]", path, i),

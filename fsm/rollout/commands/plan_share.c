@@ -225,7 +225,7 @@ static void plan_share_handle(struct apply *apply, const void *body)
 const struct command_type rollout_share_command = {
     .number = 21,
     .name = "rollout.share",
-    .level = LEVEL_WANTED,
+    .level = LEVEL_3,
     .schema = &plan_share_schema,
     .handler = plan_share_handle,
     .permission = PERMISSION_SYSTEM,

@@ -75,7 +75,7 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
         plan_hosts_run(apply, plan, wave_budget);
         plan_proof_run(apply, plan, wave_budget);
         plan_queue_run(apply, plan, wave_budget);
-        if (plan->level >= 2)
+        if (plan->level >= LEVEL_2)
             plan_deadline_run(apply, plan, wave_budget);
         if (plan->phase == PLAN_ACTIVE) /* the deadline may have ended it */
             plan_advance(apply, plan);
@@ -93,7 +93,7 @@ static void plan_stuck(struct apply *apply, struct plan *plan, uint64_t stuck_af
     }
     char waits[WAITS_BYTES], since[TIME_TEXT_BYTES];
     const char *reason = waits;
-    if (apply->level < LEVEL_DESTINATIONS)
+    if (apply->level < LEVEL_4)
         plan_waits_for(plan, apply->time_ms, waits, sizeof waits);
     else
         reason = destinations_stuck_reason(apply_reader(apply), plan, apply->time_ms, apply->arena);
@@ -115,14 +115,14 @@ static void stuck_act(struct apply *apply, struct plan *plan, void *stuck_after_
     plan_stuck(apply, plan, *(const uint64_t *)stuck_after_ms);
 }
 
-/* Since LEVEL_WANTED a plan does its part with all others of its artifact in sight. */
+/* Since level 3 a plan does its part with all others of its artifact in sight. */
 static void wake(struct apply *apply, const char *plan_id, uint32_t *wave_budget)
 {
     struct lineup *lineup = NULL;
     struct apply_part part;
     struct plan plan;
     apply_part_begin(apply, &part);
-    if (apply->level >= LEVEL_WANTED && plan_read(apply_reader(apply), plan_id, apply->arena, &plan))
+    if (apply->level >= LEVEL_3 && plan_read(apply_reader(apply), plan_id, apply->arena, &plan))
         lineup = plan_lineup_open(apply, plan.artifact.name);
     plan_with(apply, plan_id, due_act, wave_budget);
     if (lineup != NULL) {
@@ -132,15 +132,15 @@ static void wake(struct apply *apply, const char *plan_id, uint32_t *wave_budget
     apply_part_end(apply, &part);
 }
 
-/* Is there time for another plan? Since LEVEL_WANTED all that a tick does counts. */
+/* Is there time for another plan? Since level 3 all that a tick does counts. */
 static bool has_time(const struct apply *apply, uint32_t budget)
 {
-    return (apply->level < LEVEL_WANTED || budget > 0) && !plan_wrote_enough(apply);
+    return (apply->level < LEVEL_3 || budget > 0) && !plan_wrote_enough(apply);
 }
 
 void plan_tick(struct apply *apply, uint64_t stuck_after_ms)
 {
-    uint32_t wave_budget = apply->level < 2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
+    uint32_t wave_budget = apply->level < LEVEL_2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
     uint32_t rounds_budget = PLAN_ROUND_UNITS;
     const struct due_list due = list_due(apply, due_prefix(), apply->time_ms, PLAN_TICK_PLANS_MAX);
     const struct due_list starts = list_due(apply, start_prefix(), apply_wall_ms(apply), PLAN_TICK_PLANS_MAX);
@@ -185,7 +185,7 @@ static struct first_time first_time(struct view *view, struct store_key prefix)
 static bool take_over_waits(struct reader reader)
 {
     char artifact[NAME_BYTES_MAX + 1];
-    return reader_meta(reader)->level >= LEVEL_WANTED && reader_meta(reader)->moment_ms == 0 &&
+    return reader_meta(reader)->level >= LEVEL_3 && reader_meta(reader)->moment_ms == 0 &&
            plan_artifact_after(reader, "", artifact);
 }
 

@@ -72,7 +72,7 @@ bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, str
     plan_enter(apply, plan, PLAN_EVENT_RESUME);
     plan_move(apply, plan);
     record_phase(apply, plan, PLAN_EVENT_RESUME, "resume", reason, verdict->previous_phase);
-    if (plan->level >= 2)
+    if (plan->level >= LEVEL_2)
         plan_hosts_again(apply, plan, false);
     verdict->promoted = plan_advance(apply, plan) > 0; /* what came while it was paused counts now */
     plan_save(apply, plan);
@@ -128,7 +128,7 @@ bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_i
             plan->revision++;
         else
             plan_close_stage(apply, plan, STAGE_HALTED);
-        plan->halted = plan->level >= 2;
+        plan->halted = plan->level >= LEVEL_2;
     }
     plan_record(apply, plan, verdict->stage_id, plan_event_info(PLAN_EVENT_HALT)->event_name, "halt", reason,
                 "plan_id", plan->plan_id, "stage_id", verdict->stage_id, "phase",
@@ -140,7 +140,7 @@ bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_i
 
 static bool approvable(struct apply *apply, const struct plan *plan, const struct plan_stage *stage)
 {
-    if (plan->level >= 2 && !apply_named(apply, "approving a gate"))
+    if (plan->level >= LEVEL_2 && !apply_named(apply, "approving a gate"))
         return false;
     if (stage->phase == STAGE_HALTED)
         apply_refuse_with(apply, RESULT_STAGE_HALTED, "stage_phase", stage_phase_names[stage->phase],
@@ -247,7 +247,7 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
 {
     const bool rollback = request->strategy == RECOVER_ROLLBACK,
                again = plan->phase == PLAN_ROLLED_BACK && rollback;
-    if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_WANTED &&
+    if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_3 &&
         request->policy == REVERT_KEEP) {
         apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
                           "plan \"%s\" is cancelled; policy keep is for a plan that is rolled back",
@@ -260,7 +260,7 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
         apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase], "%s", why);
         return false;
     }
-    if (!again || plan->level != 2 || plan->revert.state != REVERT_RUNNING)
+    if (!again || plan->level != LEVEL_2 || plan->revert.state != REVERT_RUNNING)
         return plan_permit(apply, plan, recover_event(request->strategy));
     if (request->policy == REVERT_KEEP ||
         (request->pace == REVERT_IMMEDIATE && plan->revert.pace == REVERT_STAGED))
@@ -275,7 +275,7 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
 static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
     if (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED) {
-        (plan->level < LEVEL_WANTED ? change_revert : repeat_rollback)(apply, plan, request);
+        (plan->level < LEVEL_3 ? change_revert : repeat_rollback)(apply, plan, request);
         return;
     }
     if (plan->stages[plan->current].phase == STAGE_OPEN)
@@ -358,18 +358,18 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
         roll_back(apply, plan, request);
     else
         plan_enter(apply, plan, event);
-    if (request->strategy == RECOVER_ROLLBACK && plan->level >= LEVEL_DESTINATIONS)
+    if (request->strategy == RECOVER_ROLLBACK && plan->level >= LEVEL_4)
         find_destinations(apply, plan, wave_seconds, verdict);
     plan_move(apply, plan);
     record_recovery(apply, plan, request, verdict, stage_id);
     if (request->strategy == RECOVER_RETRY) {
-        if (plan->level >= 2)
+        if (plan->level >= LEVEL_2)
             plan_hosts_again(apply, plan, true);
         verdict->promoted = plan_advance(apply, plan) > 0;
     } else if (request->strategy == RECOVER_SKIP_FAILED) {
         plan_skip(apply, plan);
     } else {
-        uint32_t budget = plan->level < 2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
+        uint32_t budget = plan->level < LEVEL_2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
         plan_wave_run(apply, plan, &budget);
         verdict->message = plan_rollback_message(apply, plan, verdict);
     }

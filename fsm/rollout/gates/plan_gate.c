@@ -37,7 +37,7 @@ uint64_t stage_soak_end_ms(const struct plan_stage *stage, uint64_t now_ms)
 bool plan_hosts_known(const struct plan *plan)
 {
     const struct plan_stage *open = &plan->stages[plan->current];
-    return plan->level < LEVEL_WANTED || !plan->has_fleet || (open->met && !stage_uncounted(open));
+    return plan->level < LEVEL_3 || !plan->has_fleet || (open->met && !stage_uncounted(open));
 }
 
 /* Time without hosts doesn't count. */
@@ -99,7 +99,7 @@ static struct answers answers_of(const struct plan *plan, const struct plan_stag
                                     .unproven = unproven,
                                     .gone = state[NODE_SUPERSEDED]};
     const bool is_empty = answers.good + answers.bad + answers.missing + answers.gone == 0;
-    return plan->level >= LEVEL_WANTED && is_empty ? answers_of_others(plan) : answers;
+    return plan->level >= LEVEL_3 && is_empty ? answers_of_others(plan) : answers;
 }
 
 static void add_unproven(const struct plan_stage *stage, const struct answers *answers, char *detail)
@@ -206,11 +206,11 @@ bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const 
     case GATE_MANUAL:
         return manual_passed(stage, detail);
     case GATE_HEALTH:
-        return plan->level < 2 ? health_passed_level_1(stage, detail)
-                               : health_passed(plan, stage, gate, detail);
+        return plan->level < LEVEL_2 ? health_passed_level_1(stage, detail)
+                                     : health_passed(plan, stage, gate, detail);
     case GATE_SUCCESS_RATIO:
-        return plan->level < 2 ? ratio_passed_level_1(stage, gate, detail)
-                               : ratio_passed(plan, stage, gate, detail);
+        return plan->level < LEVEL_2 ? ratio_passed_level_1(stage, gate, detail)
+                                     : ratio_passed(plan, stage, gate, detail);
     case GATE_KIND_COUNT:
         break;
     }
@@ -232,7 +232,7 @@ static uint64_t last_awaited(const struct plan *plan)
     const struct plan_stage *stage = &plan->stages[plan->current];
     const bool last = plan->current + 1 == plan->stage_count;
     const struct answers answers = answers_of(plan, stage);
-    if (plan->level < 2 || !last)
+    if (plan->level < LEVEL_2 || !last)
         return 0;
     /* without a gate nobody waits for the minute that hosts have by default */
     return stage->spec.healthy_seconds == 0 ? answers.missing - answers.unproven : answers.missing;
@@ -288,7 +288,7 @@ uint64_t plan_planned_until_ms(const struct plan *plan)
 
 uint64_t plan_still_since_ms(const struct plan *plan)
 {
-    return plan->level < 2 ? plan->moved_ms : plan_planned_until_ms(plan);
+    return plan->level < LEVEL_2 ? plan->moved_ms : plan_planned_until_ms(plan);
 }
 
 void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes)
@@ -309,7 +309,7 @@ void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t 
         snprintf(out, out_bytes, "waits for its start at %s", when);
         return;
     }
-    if (plan->level >= 2 && plan->revert.state == REVERT_RUNNING) {
+    if (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING) {
         plan_say_who_owes(plan, plan->artifact.previous_version, out, out_bytes);
         return;
     }

@@ -22,7 +22,7 @@ static const struct field sample_fields[] = {
 const struct schema monitor_sample_schema = SCHEMA("monitor sample", struct monitor_sample, sample_fields);
 
 #define HOSTS(member)     ROW(monitor_check, member, FIELD_U64, .max = MONITOR_HOSTS_MAX)
-#define HOSTS_NOW(member) ROW(monitor_check, member, FIELD_U64, .max = MONITOR_HOSTS_MAX, .level = 3)
+#define HOSTS_NOW(member) ROW(monitor_check, member, FIELD_U64, .max = MONITOR_HOSTS_MAX, .level = LEVEL_3)
 static const struct field check_fields[] = {
     HOSTS(hosts),
     ROW(monitor_check, errors, FIELD_U64, .max = MONITOR_COUNT_MAX),
@@ -36,8 +36,9 @@ static const struct field check_fields[] = {
     HOSTS_NOW(unheard),
     HOSTS_NOW(counting),
     HOSTS_NOW(unmeasured),
-    ROW_AS(monitor_check, old.errors, "old_errors", FIELD_U64, .max = MONITOR_COUNT_MAX, .level = 3),
-    ROW_AS(monitor_check, old.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX, .level = 3),
+    ROW_AS(monitor_check, old.errors, "old_errors", FIELD_U64, .max = MONITOR_COUNT_MAX, .level = LEVEL_3),
+    ROW_AS(monitor_check, old.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX,
+           .level = LEVEL_3),
 };
 const struct schema monitor_check_schema = SCHEMA("monitor sums", struct monitor_check, check_fields);
 

@@ -52,7 +52,7 @@ const struct schema monitor_readings_schema =
 
 void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
 {
-    if (level >= 3)
+    if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;
     self->counts = false;

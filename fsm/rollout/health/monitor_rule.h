@@ -30,11 +30,9 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/levels.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
-
-#define LEVEL_MONITOR_SUMS   3u
-#define LEVEL_MONITOR_STRICT 4u
 
 #define MONITOR_WINDOW_MAX 60u
 #define MONITOR_WORST_MAX  5u      /* hosts that a check names */

@@ -21,7 +21,7 @@ struct errand {
 
 struct plan_errands *plan_errands_open(struct apply *apply)
 {
-    if (apply->level < 3 || apply->errands != NULL)
+    if (apply->level < LEVEL_3 || apply->errands != NULL)
         return NULL;
     struct plan_errands *self = memory_zero(1, sizeof *self);
     self->last = &self->first;
@@ -101,12 +101,12 @@ void plan_errands_close(struct apply *apply, struct plan_errands *self)
 
 bool plan_wrote_enough(const struct apply *apply)
 {
-    return apply->level >= 3 && store_entry_bytes(apply->store) > STORE_ENTRY_BYTES_ENOUGH;
+    return apply->level >= LEVEL_3 && store_entry_bytes(apply->store) > STORE_ENTRY_BYTES_ENOUGH;
 }
 
 void plan_spend(const struct apply *apply, uint32_t cost, size_t before, uint32_t *budget)
 {
-    if (apply->level >= 3)
+    if (apply->level >= LEVEL_3)
         cost += (uint32_t)((store_entry_bytes(apply->store) - before) / SPENT_BYTES);
     *budget -= cost < *budget ? cost : *budget;
 }

@@ -1,6 +1,6 @@
 /* A host follows the plans: it is compared with what it should run (wanted.h), and its offer and its seats in the plans are
  * put right where they say something else. So nothing depends on which event was heard first, and comparing again does no
- * harm. Since LEVEL_WANTED. */
+ * harm. Since level 3. */
 #include <string.h>
 
 #include "base/check.h"
@@ -293,7 +293,7 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (plan->ran && !node->ran) /* as lower levels say it, by the state that it leaves now */
         node->ran = seat->changed = true;
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
-        if (seat->plan->level >= LEVEL_DESTINATIONS && node->ran && node->state != NODE_REVERTED)
+        if (seat->plan->level >= LEVEL_4 && node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
         seat_move(self, seat, node->ran ? NODE_REVERTED : NODE_SUPERSEDED);
     } else if (wanted->why == WANTED_BY_HAND && by == plan) {

@@ -1,5 +1,5 @@
 /* The started plans of one artifact in memory, all at once: what a host should run depends on each of them, and hosts are
- * compared with them one after the other (plan_follow.c). Since LEVEL_WANTED. */
+ * compared with them one after the other (plan_follow.c). Since level 3. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -51,7 +51,7 @@ uint64_t host_moment(const struct apply *apply)
 void plan_take_over(struct apply *apply)
 {
     char artifact[NAME_BYTES_MAX + 1] = "";
-    if (apply->level < LEVEL_WANTED || store_meta(apply->store)->moment_ms != 0)
+    if (apply->level < LEVEL_3 || store_meta(apply->store)->moment_ms != 0)
         return;
     const uint64_t raised_ms = next_moment(apply);
     while (plan_artifact_after(apply_reader(apply), artifact, artifact))

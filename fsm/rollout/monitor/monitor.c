@@ -88,7 +88,7 @@ bool monitor_take(struct apply *apply, struct reader reader, struct span given, 
     struct kill_switch named;
     if (!monitor_is_given(given))
         return true;
-    if (apply->level < 2) {
+    if (apply->level < LEVEL_2) {
         apply_refuse_with(apply, RESULT_MONITOR_UNSUPPORTED, "path", "monitor",
                           "monitor: health monitors are not served by this version; leave the field out");
         return false;
@@ -118,7 +118,7 @@ bool monitor_awaited(const struct plan *plan)
 
 bool monitor_watches(const struct plan *plan, uint32_t level)
 {
-    return monitor_awaited(plan) || (level >= 3 && plan->monitor.gate == PLAN_WATCH_PASSED);
+    return monitor_awaited(plan) || (level >= LEVEL_3 && plan->monitor.gate == PLAN_WATCH_PASSED);
 }
 
 void monitor_stage_opened(struct plan *plan)
@@ -137,7 +137,7 @@ void monitor_file(struct apply *apply, const struct plan *plan)
     const bool filed = reader_has(apply_reader(apply), &key);
     const bool watched = monitor_watches(plan, apply->level) && plan->phase == PLAN_ACTIVE &&
                          plan->stages[plan->current].phase == STAGE_OPEN && plan_hosts_known(plan);
-    if (apply->level >= 3)
+    if (apply->level >= LEVEL_3)
         both = arena_printf(apply->arena, "%s/%s", plan->artifact.name, plan->artifact.version);
     if (watched && !filed)
         store_put(apply->store, &key, both == NULL ? span_of(NULL, 0) : span_text(both));
@@ -213,12 +213,12 @@ static void start_monitor(struct apply *apply, const void *data)
         return;
     }
     /* a plan keeps the rule of its first watch, so raising the level rolls nothing back */
-    const bool earlier = self.number > 0 && !self.watch.strict && apply->level >= LEVEL_MONITOR_STRICT;
+    const bool earlier = self.number > 0 && !self.watch.strict && apply->level >= LEVEL_4;
     self = (struct monitor){.plan_id = plan.plan_id,
                             .number = self.number + 1,
                             .stage = plan.current,
                             .clock_ms = plan.stages[plan.current].clock_since_ms};
-    monitor_watch_begin(&self.watch, &settings, apply->time_ms, earlier ? LEVEL_MONITOR_SUMS : apply->level);
+    monitor_watch_begin(&self.watch, &settings, apply->time_ms, earlier ? LEVEL_3 : apply->level);
     save_monitor(apply, &self);
     plan.monitor.gate = PLAN_WATCHED;
     plan.monitor.until_ms = apply->time_ms + settings.watch_ms;
@@ -234,7 +234,7 @@ static void start_monitor(struct apply *apply, const void *data)
 const struct command_type monitor_start_command = {
     .number = 85,
     .name = "monitor.start",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &monitor_start_schema,
     .handler = start_monitor,
     .permission = PERMISSION_SYSTEM,
@@ -304,7 +304,7 @@ static void take_check(struct apply *apply, const void *data)
 const struct command_type monitor_check_command = {
     .number = 86,
     .name = "monitor.check",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &monitor_report_schema,
     .handler = take_check,
     .permission = PERMISSION_SYSTEM,
@@ -370,7 +370,7 @@ static void stop_monitor(struct apply *apply, const void *data)
 const struct command_type monitor_stop_command = {
     .number = 87,
     .name = "monitor.stop",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &monitor_request_schema,
     .handler = stop_monitor,
     .answer = &monitor_changed_shape,
@@ -390,7 +390,7 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
                        monitor_watch_lacks_requests(&self.watch, apply->time_ms);
     if (!waits || self.acknowledged || !monitor_current(apply_reader(apply), &plan, &self)) {
         refuse_phase(apply, &self,
-                     apply->level < 3
+                     apply->level < LEVEL_3
                          ? "only one that has expired_degraded for the open stage can be acknowledged"
                          : "only one that has expired_degraded for the open stage, or whose time is over "
                            "while it waits for more requests, can be acknowledged");
@@ -415,7 +415,7 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
 const struct command_type monitor_acknowledge_command = {
     .number = 88,
     .name = "monitor.acknowledge",
-    .level = 2,
+    .level = LEVEL_2,
     .schema = &monitor_request_schema,
     .handler = acknowledge_monitor,
     .answer = &monitor_changed_shape,

@@ -85,7 +85,7 @@ static bool roll_back(struct apply *apply, struct plan *plan, const char *reason
 
 static bool hosts_can_go_back(struct apply *apply, const struct plan *plan)
 {
-    if (apply->level < LEVEL_DESTINATIONS)
+    if (apply->level < LEVEL_4)
         return text_given(plan->artifact.previous_version);
     const struct destinations where =
         destinations_find(apply_reader(apply), plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, apply->arena);
@@ -102,7 +102,7 @@ static bool act_on_decision(struct apply *apply, struct plan *plan, const struct
             ? NULL /* flags of programs aren't changed for want of a measurement */
             : monitor_switch(apply_reader(apply), &watch->settings, plan->artifact.name, apply->arena);
     struct plan_verdict verdict;
-    const char *why = apply->level < 3
+    const char *why = apply->level < LEVEL_3
                           ? watch->reason
                           : arena_printf(apply->arena, "%s (version %s of %s, plan %s)", watch->reason,
                                          plan->artifact.version, plan->artifact.name, plan->plan_id);

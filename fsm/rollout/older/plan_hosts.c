@@ -196,7 +196,7 @@ static const char *unheard(struct reader reader, const char *host_id, const stru
 bool plan_host_astray(struct reader reader, const char *host_id, const struct host_artifact *row,
                       struct arena *arena)
 {
-    if (reader_meta(reader)->level >= LEVEL_WANTED)
+    if (reader_meta(reader)->level >= LEVEL_3)
         return false;
     return was_left(reader, row, arena) || unheard(reader, host_id, row, arena) != NULL;
 }
@@ -231,7 +231,7 @@ static void guide_artifact(struct apply *apply, const char *host_id, const struc
 void plan_host_guide(struct apply *apply, const char *host_id)
 {
     struct host host;
-    if (apply->level >= LEVEL_WANTED || !host_read(apply_reader(apply), host_id, apply->arena, &host))
+    if (apply->level >= LEVEL_3 || !host_read(apply_reader(apply), host_id, apply->arena, &host))
         return;
     for (size_t i = 0; i < host.artifact_count; i++) {
         struct apply_part part;
@@ -245,13 +245,13 @@ void plan_host_guide(struct apply *apply, const char *host_id)
 
 bool plan_hosts_ready(const struct plan *plan)
 {
-    return plan->level >= 2 && plan->level < LEVEL_WANTED && plan->phase == PLAN_ACTIVE &&
+    return plan->level >= LEVEL_2 && plan->level < LEVEL_3 && plan->phase == PLAN_ACTIVE &&
            !plan_halted(plan) && plan->hosts_seen <= plan->current;
 }
 
 void plan_hosts_again(struct apply *apply, struct plan *plan, bool failed_too)
 {
-    if (plan->level >= LEVEL_WANTED) {
+    if (plan->level >= LEVEL_3) {
         if (failed_too)
             plan->retried_ms = plan_moment(apply);
         return;

@@ -45,8 +45,7 @@ static void enrol_listed(struct apply *apply, struct plan *plan, uint64_t stage,
     if (!plan_node_read(apply_reader(apply), plan, node_id, apply->arena, &node)) { /* else named twice */
         const struct candidate who = candidate_node(plan, node_id, NULL, 0);
         enrol_node(apply, plan, &who, &node);
-        if (plan->level >=
-            LEVEL_WANTED) /* a share before it doesn't wait for somebody whom nobody has heard */
+        if (plan->level >= LEVEL_3) /* a share before it doesn't wait for somebody whom nobody has heard */
             plan_node_restage(apply, plan, &node, stage);
         plan_node_save(apply, plan, &node);
     }
@@ -131,18 +130,18 @@ void plan_node_move(struct apply *apply, struct plan *plan, struct plan_node *no
 {
     plan_node_count(apply, plan, node, to);
     if (to == NODE_ACTIVATED) {
-        plan_node_expose(apply, plan, node, plan->level < 2 || plan_owner_take(apply, plan, node));
+        plan_node_expose(apply, plan, node, plan->level < LEVEL_2 || plan_owner_take(apply, plan, node));
         plan_proof_begin(apply, plan, node);
     }
     if (to == NODE_REVERT_OFFERED || to == NODE_REVERTED)
         plan_node_expose(apply, plan, node, false);
-    if (to == NODE_REVERTED && plan->level >= 2)
+    if (to == NODE_REVERTED && plan->level >= LEVEL_2)
         plan_owner_leave(apply, plan, node);
-    if (plan->level >= 2 && to == NODE_OFFERED &&
+    if (plan->level >= LEVEL_2 && to == NODE_OFFERED &&
         host_offer(apply, node->node_id, plan->artifact.name, plan->artifact.version, plan->plan_id,
                    HOST_ACTIVATE))
         plan_owner_alone(apply, plan, node->node_id);
-    if (plan->level >= 2 && to == NODE_REVERT_OFFERED)
+    if (plan->level >= LEVEL_2 && to == NODE_REVERT_OFFERED)
         (void)host_offer(apply, node->node_id, plan->artifact.name, plan->revert.to, plan->plan_id,
                          HOST_REVERT);
 }
@@ -150,7 +149,7 @@ void plan_node_move(struct apply *apply, struct plan *plan, struct plan_node *no
 void plan_node_offer(struct apply *apply, struct plan *plan, struct plan_node *node)
 {
     struct host host;
-    const bool is_full = apply->level >= 3 &&
+    const bool is_full = apply->level >= LEVEL_3 &&
                          host_read(apply_reader(apply), node->node_id, apply->arena, &host) &&
                          host_is_full(&host, plan->artifact.name);
     if (is_full)
@@ -197,14 +196,14 @@ static bool check_offer(struct apply *apply, const struct plan *plan, const stru
         return false;
     }
     const struct plan_stage *stage = &plan->stages[node->stage];
-    if (plan->level >= 2 && plan_halted(plan)) {
+    if (plan->level >= LEVEL_2 && plan_halted(plan)) {
         apply_refuse_with(apply, RESULT_STAGE_HALTED, "stage_phase", stage_phase_names[stage->phase],
                           "plan \"%s\" is halted and offers nothing until it is recovered with skip_failed",
                           plan->plan_id);
         return false;
     }
     if (stage->phase == STAGE_OPEN || stage->phase == STAGE_PROMOTED)
-        return plan->level < 2 || check_newer(apply, plan, node);
+        return plan->level < LEVEL_2 || check_newer(apply, plan, node);
     apply_refuse_with(apply, stage->phase == STAGE_HALTED ? RESULT_STAGE_HALTED : RESULT_STAGE_PHASE,
                       "stage_phase", stage_phase_names[stage->phase],
                       "node \"%s\" belongs to stage \"%s\" of plan \"%s\", which is %s and offers nothing",
@@ -277,7 +276,7 @@ static void follow_report(struct apply *apply, struct plan *plan, struct plan_no
     plan_tell_nodes(apply, plan, node->stage, false);
     if (plan->phase == PLAN_ACTIVE) {
         plan_advance(apply, plan);
-    } else if (plan->level >= 2 && (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED)) {
+    } else if (plan->level >= LEVEL_2 && (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED)) {
         bring_back(apply, plan, node);
     } else if (plan->phase == PLAN_ROLLED_BACK) {
         uint32_t budget = PLAN_WAVE_NODES_MAX_LEVEL_1;
@@ -322,7 +321,7 @@ static void plan_report_handle(struct apply *apply, const void *body)
         plan_node_resettle(apply, &plan, &node);
     if (!check_move(apply, &plan, &node, report) || !check_version(apply, &plan, report))
         return;
-    if (plan.level >= LEVEL_WANTED && node.stage == plan.current && !plan.stages[plan.current].met) {
+    if (plan.level >= LEVEL_3 && node.stage == plan.current && !plan.stages[plan.current].met) {
         plan.stages[plan.current].met = true;
         plan_stage_begin(apply, &plan);
     }

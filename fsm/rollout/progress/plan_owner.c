@@ -95,7 +95,7 @@ struct store_key plan_version_key(const struct plan *plan)
 /* Hosts may still take what a cancelled plan had offered them. */
 static bool was_offered(const struct plan *plan)
 {
-    return plan->level >= LEVEL_WANTED &&
+    return plan->level >= LEVEL_3 &&
            plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_FAILED) > 0;
 }
 
@@ -170,7 +170,7 @@ void plan_file(struct apply *apply, const struct plan *plan)
         struct store_key key = started_key(plan->artifact.name, side == 1);
         append_owner(&key, &self);
         const bool belongs = (plan->phase != PLAN_CANCELLED || was_offered(plan)) && running == (side == 1),
-                   has_ended = belongs && side == 0 && plan->level >= LEVEL_WANTED &&
+                   has_ended = belongs && side == 0 && plan->level >= LEVEL_3 &&
                                !reader_has(apply_reader(apply), &key);
         if (belongs)
             store_put(apply->store, &key, span_of(NULL, 0));
@@ -182,7 +182,7 @@ void plan_file(struct apply *apply, const struct plan *plan)
     const struct store_key key = plan_version_key(plan);
     store_put(apply->store, &key, span_of(NULL, 0));
     /* also when it completes: one that began at level 1 wasn't filed yet */
-    if (plan->level >= LEVEL_WANTED && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED))
+    if (plan->level >= LEVEL_3 && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED))
         plan_reach_file(apply, plan);
 }
 
@@ -419,7 +419,7 @@ static bool node_awaited(struct apply *apply, const char *plan_id, const char *n
 
 void plan_owner_alone(struct apply *apply, const struct plan *plan, const char *node_id)
 {
-    CHECK(plan->level >= 2, "plans of level %u don't know of each other", plan->level);
+    CHECK(plan->level >= LEVEL_2, "plans of level %u don't know of each other", plan->level);
     const struct owner self = owner_of(plan);
     const struct store_key first = started_key(plan->artifact.name, true);
     struct store_key limit = first;
@@ -433,7 +433,7 @@ void plan_owner_alone(struct apply *apply, const struct plan *plan, const char *
 
 bool plan_owner_take(struct apply *apply, const struct plan *plan, const struct plan_node *node)
 {
-    CHECK(plan->level >= 2, "plans of level %u don't know of each other", plan->level);
+    CHECK(plan->level >= LEVEL_2, "plans of level %u don't know of each other", plan->level);
     const struct store_key key = owner_key(plan->artifact.name, node->node_id);
     const struct owner self = owner_of(plan);
     struct owner before = {0};
@@ -506,7 +506,7 @@ void plan_node_left(struct apply *apply, struct plan *plan, struct plan_node *no
 
 void plan_owner_leave(struct apply *apply, const struct plan *plan, const struct plan_node *node)
 {
-    CHECK(plan->level >= 2, "plans of level %u don't know of each other", plan->level);
+    CHECK(plan->level >= LEVEL_2, "plans of level %u don't know of each other", plan->level);
     const char *back_on = node->back_on != NULL ? node->back_on : plan->artifact.previous_version;
     const struct store_key key = owner_key(plan->artifact.name, node->node_id);
     struct owner owner = {0};

@@ -75,7 +75,7 @@ static bool fail_late(struct apply *apply, struct plan *plan, struct plan_node *
     if (node->updated_ms > late->until_ms)
         return false;
     node->detail = late->detail;
-    node->late_ms = plan->level < LEVEL_WANTED ? 0 : host_moment(apply);
+    node->late_ms = plan->level < LEVEL_3 ? 0 : host_moment(apply);
     plan_node_move(apply, plan, node, NODE_FAILED);
     return true;
 }
@@ -154,7 +154,7 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
           stage, plan->stage_count);
     const uint64_t most = plan->stages[stage].spec.max_parallel;
     const struct plan_counts *counts = &plan->stages[stage].counts;
-    const bool holds = plan->level < LEVEL_WANTED || plan->stages[stage].spec.healthy_seconds != 0;
+    const bool holds = plan->level < LEVEL_3 || plan->stages[stage].spec.healthy_seconds != 0;
     const uint64_t offered = counts->state[NODE_OFFERED] + (holds ? counts->unproven : 0);
     if (plan->phase == PLAN_COMPLETED) /* hosts that come late come one by one */
         return UINT64_MAX;
@@ -226,10 +226,10 @@ static void settle_queued(struct apply *apply, struct plan *plan, uint64_t stage
 
 void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 {
-    for (uint64_t i = 0; plan->level >= LEVEL_WANTED && plan_queue_ready(plan) && i <= plan->current; i++)
+    for (uint64_t i = 0; plan->level >= LEVEL_3 && plan_queue_ready(plan) && i <= plan->current; i++)
         if (plan->stages[i].counts.queued > 0 && *budget > 0)
             settle_queued(apply, plan, i, budget);
-    if (plan->level >= LEVEL_WANTED)
+    if (plan->level >= LEVEL_3)
         return;
     uint32_t offered = 0;
     for (uint64_t i = 0; plan_queue_ready(plan) && i <= plan->current && *budget > 0; i++)

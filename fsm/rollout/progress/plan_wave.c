@@ -28,7 +28,7 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
         plan->revert.policy = REVERT_KEEP;
     if (plan->revert.state != REVERT_RUNNING)
         plan->revert.ended_ms = apply->time_ms;
-    if (plan->level < 2 || plan->revert.state != REVERT_RUNNING)
+    if (plan->level < LEVEL_2 || plan->revert.state != REVERT_RUNNING)
         return;
     plan->revert.wave_seconds =
         request->wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : request->wave_seconds;
@@ -135,8 +135,8 @@ static void give_up(struct apply *apply, struct plan *plan)
 bool plan_wave_ready(const struct plan *plan)
 {
     uint64_t stage;
-    if (plan->level >= 2 && ((plan->revert.state == REVERT_RUNNING && nobody_owes(plan)) ||
-                             (plan->revert.state == REVERT_DONE && plan_exposed(plan) > 0)))
+    if (plan->level >= LEVEL_2 && ((plan->revert.state == REVERT_RUNNING && nobody_owes(plan)) ||
+                                   (plan->revert.state == REVERT_DONE && plan_exposed(plan) > 0)))
         return true; /* since a newer plan took nodes away, or left them here */
     return plan->revert.state == REVERT_RUNNING && next_stage(plan, &stage);
 }
@@ -151,7 +151,7 @@ static void forget_host(struct apply *apply, struct plan *plan, const char *host
     plan_node_save(apply, plan, &node);
 }
 
-/* A node without an agent knows only previous_version. Since LEVEL_DESTINATIONS a plan may have a wave without one. */
+/* A node without an agent knows only previous_version. Since level 4 a plan may have a wave without one. */
 static void offer_previous(struct apply *apply, struct plan *plan, struct plan_node *node)
 {
     if (text_given(plan->artifact.previous_version)) {
@@ -171,14 +171,14 @@ static uint32_t offer_one(struct apply *apply, struct plan *plan, const char *no
     struct host host;
     uint32_t cost = 1;
     apply_part_begin(apply, &part);
-    if (plan->level >= LEVEL_WANTED && host_read(apply_reader(apply), node_id, apply->arena, &host)) {
+    if (plan->level >= LEVEL_3 && host_read(apply_reader(apply), node_id, apply->arena, &host)) {
         plan_lineup_settle(apply, apply->lineup, node_id);
         if (plan_lineup_find(apply->lineup, plan->plan_id) != plan)
             forget_host(apply, plan, node_id);
     } else if (plan_node_read(apply_reader(apply), plan, node_id, apply->arena, &node)) {
         offer_previous(apply, plan, &node);
         plan_node_save(apply, plan, &node);
-        cost = plan->level < 2 ? 1 : plan_node_cost(&node);
+        cost = plan->level < LEVEL_2 ? 1 : plan_node_cost(&node);
     } /* else after a read error, which the store keeps */
     apply_part_end(apply, &part);
     return cost;
@@ -224,7 +224,7 @@ static uint32_t offer_stage(struct apply *apply, struct plan *plan, uint64_t sta
 void plan_wave_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 {
     uint64_t stage;
-    if (plan->level >= LEVEL_WANTED && apply->lineup == NULL && host_any(apply_reader(apply)))
+    if (plan->level >= LEVEL_3 && apply->lineup == NULL && host_any(apply_reader(apply)))
         return; /* the next tick begins, with all plans in sight */
     if (plan->revert.state == REVERT_DONE && plan_exposed(plan) > 0) {
         plan->revert.state = REVERT_RUNNING; /* a late activation */
@@ -232,12 +232,12 @@ void plan_wave_run(struct apply *apply, struct plan *plan, uint32_t *budget)
     }
     if (plan->revert.state != REVERT_RUNNING)
         return;
-    if (plan->level >= 2)
+    if (plan->level >= LEVEL_2)
         give_up(apply, plan);
     while (*budget > 0 && next_stage(plan, &stage)) {
         if (offer_stage(apply, plan, stage, budget) == 0)
             break; /* only after a read error, which the store keeps */
-        if (plan->level >= 2)
+        if (plan->level >= LEVEL_2)
             plan->revert.offered_ms = apply->time_ms;
     }
     if (nobody_owes(plan)) {
@@ -251,7 +251,7 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
     struct plan_revert *revert = &plan->revert;
     const uint64_t concerned = plan_exposed(plan) + plan_sum(plan, NODE_REVERT_OFFERED) +
                                plan_sum(plan, NODE_REVERTED) + plan_sum(plan, NODE_REVERT_FAILED);
-    if (plan->level >= LEVEL_DESTINATIONS && revert->state == REVERT_NO_TARGET &&
+    if (plan->level >= LEVEL_4 && revert->state == REVERT_NO_TARGET &&
         plan_sum(plan, NODE_REVERT_OFFERED) > 0) {
         revert->pace = REVERT_IMMEDIATE; /* hosts have begun to leave without a wave */
         plan_revert_open_wave(plan, 0);
@@ -270,7 +270,7 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
 uint64_t plan_revert_stay(const struct plan *plan)
 {
     const uint64_t running = plan_sum(plan, NODE_ACTIVATED), waiting = plan_exposed(plan);
-    return plan->level < LEVEL_WANTED || running < waiting ? 0 : running - waiting;
+    return plan->level < LEVEL_3 || running < waiting ? 0 : running - waiting;
 }
 
 static const char *say_who_stays(const struct plan *plan, uint64_t count, struct arena *arena)
@@ -309,9 +309,9 @@ const char *plan_revert_message(const struct plan *plan, struct arena *arena)
         return arena_printf(arena, "version %s stays on %" PRIu64 " node%s, as asked for",
                             plan->artifact.version, PLAN_NODES(waiting));
     case REVERT_NO_TARGET:
-        return arena_printf(
-            arena, "%s%s", plan_revert_say_no_target(plan, waiting, arena),
-            plan->level < LEVEL_WANTED ? "" : ", but for hosts that an older plan has another one for");
+        return arena_printf(arena, "%s%s", plan_revert_say_no_target(plan, waiting, arena),
+                            plan->level < LEVEL_3 ? ""
+                                                  : ", but for hosts that an older plan has another one for");
     case REVERT_RUNNING:
     case REVERT_DONE:
         if (revert->nodes > 0)

@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/levels.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/tally.h"
@@ -35,9 +36,6 @@ struct arena;
 struct host;
 struct reader;
 struct view;
-
-/* From this level on hosts with an agent run what fsm/rollout/wanted/wanted.h says. */
-#define LEVEL_WANTED 3u
 
 #define PLAN_STAGES_MAX 64u
 #define PLAN_GATES_MAX  4u /* of one stage: each kind once */
@@ -54,7 +52,7 @@ struct view;
 #define PLAN_WAVE_NODES_MAX         1024u /* nodes that are offered the previous version, or given up */
 #define PLAN_WAVE_NODES_MAX_LEVEL_1 256u
 #define PLAN_REPORT_NODES_MAX       16u   /* the same for a node's report: ticks do the rest */
-#define PLAN_ROUND_UNITS            1024u /* of comparing hosts, since LEVEL_WANTED; each some 10 us */
+#define PLAN_ROUND_UNITS            1024u /* of comparing hosts, since level 3; each some 10 us */
 #define PLAN_TICK_PLANS_MAX         64u   /* plans whose time has come */
 #define PLAN_TICK_STUCK_MAX         64u   /* plans found stuck */
 
@@ -131,7 +129,7 @@ struct plan_artifact {
     const char *signature;        /* base64; agents with trusted keys ask for it. Since level 2 */
 };
 
-/** One of the three, since LEVEL_WANTED also a share of those with labels; none means every node. */
+/** One of the three, since level 3 also a share of those with labels; none means every node. */
 struct plan_target {
     uint64_t percent; /* 1 .. 100: plan_target.h; a later stage's percentage includes the earlier ones' */
     struct field_pair *labels; /* all must match */
@@ -226,7 +224,7 @@ struct plan_stage {
     uint64_t deadline_ms; /* on its clock, when its nodes must have answered next; 0: by its deadline. Since
                              level 2 */
     uint64_t proven_ms;   /* when the next unproven node counts, or before; 0: none will. Since level 2 */
-    /* Since LEVEL_WANTED: */
+    /* Since level 3: */
     bool met;         /* a host was seen that may be in it */
     uint64_t idle_ms; /* on its clock, when its hosts were known: soaks count from there */
     uint64_t
@@ -300,7 +298,7 @@ struct plan {
     uint64_t hosts_seen; /* all hosts were looked through for so many stages, */
     const char *hosts_after; /* and for the next one up to this host */
     bool retrying;           /* those that have failed get their offer again */
-    /* Since LEVEL_WANTED, moments: */
+    /* Since level 3, moments: */
     uint64_t retried_ms;  /* 0: never */
     uint64_t repeated_ms; /* it was taken back, for the last time so far */
     /* No part of the record, filled by loading for a command: */
@@ -327,7 +325,7 @@ struct plan_node {
     uint32_t stored_state;
     uint64_t stored_stage;
     const char *back_on; /* a host says which version it went back to; NULL: the plan's previous one */
-    /* Of hosts with an agent, since LEVEL_WANTED: */
+    /* Of hosts with an agent, since level 3: */
     bool ran;           /* it has run the version, and hasn't given it up since */
     uint64_t late_ms;   /* the moment at which it missed a deadline; 0: it didn't */
     uint64_t failed_ms; /* the moment at which it gave the version up */
@@ -365,7 +363,7 @@ void plan_host_guide(struct apply *apply, const char *host_id);
 void plan_host_gone(struct apply *apply, const char *plan_id, const char *host_id);
 /** Does the plan still want its version to be activated? */
 bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena);
-/** What a host should run of an artifact, and why, in words. Since LEVEL_WANTED. @return false: there is no such host */
+/** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
 struct plan_wish {
     const char *version; /* NULL: nothing */
     const char *why;

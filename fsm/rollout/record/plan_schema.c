@@ -34,7 +34,8 @@ static const struct field artifact_fields[] = {
            .omit_empty = true, .help = "64 hex digits"),
     ROW_AS(plan_artifact, previous_version, "previous_version", FIELD_TEXT, .max = PLAN_VERSION_BYTES_MAX,
            .help = "the version that a rollback returns to; without it, nodes keep what they run"),
-    ROW_AS(plan_artifact, signature, "signature", FIELD_TEXT, .max = 128, .omit_empty = true, .level = 2,
+    ROW_AS(plan_artifact, signature, "signature", FIELD_TEXT, .max = 128, .omit_empty = true,
+           .level = LEVEL_2,
            .help = "of the file, as autonomy artifact build prints it; agents with trusted keys need it"),
 };
 const struct schema plan_artifact_schema = SCHEMA("artifact", struct plan_artifact, artifact_fields);
@@ -58,7 +59,7 @@ static const struct field gate_fields[] = {
     ROW_AS(plan_gate, min_percent, "min_percent", FIELD_U64, .min = 1, .max = 100, .omit_empty = true,
            .help = "success_ratio only: of all nodes of the stage, whether they have answered or not"),
     ROW_AS(plan_gate, min_nodes, "min_nodes", FIELD_U64, .min = 1, .max = PLAN_NODES_MAX, .omit_empty = true,
-           .level = 2,
+           .level = LEVEL_2,
            .help = "health and success_ratio only: how many nodes must have answered; 1 when absent"),
 };
 static const struct schema gate_schema = SCHEMA("gate", struct plan_gate, gate_fields);
@@ -74,18 +75,18 @@ static const struct field stage_spec_fields[] = {
            .help = "all must pass; without gates the stage is promoted at once",
            .instead = "write [] for a stage without gates, which is promoted as it opens"),
     ROW_AS(plan_stage_spec, deadline_seconds, "deadline_seconds", FIELD_U64, .min = 1,
-           .max = PLAN_SOAK_SECONDS_MAX, .omit_empty = true, .level = 2,
+           .max = PLAN_SOAK_SECONDS_MAX, .omit_empty = true, .level = LEVEL_2,
            .help = "a node that hasn't answered this long after the stage opened has failed"),
     ROW_AS(plan_stage_spec, max_parallel, "max_parallel", FIELD_U64, .min = 1, .max = PLAN_NODES_MAX,
-           .omit_empty = true, .level = 2,
+           .omit_empty = true, .level = LEVEL_2,
            .help = "hosts with an agent that change at the same time; all at once when absent"),
     ROW_AS(plan_stage_spec, healthy_seconds, "healthy_seconds", FIELD_U64, .min = 1,
-           .max = PLAN_SOAK_SECONDS_MAX, .omit_empty = true, .level = 2,
+           .max = PLAN_SOAK_SECONDS_MAX, .omit_empty = true, .level = LEVEL_2,
            .help = "how long a node must run the version well before it counts; hosts with an agent 60 s "
                    "when absent"),
     ROW_AS(
         plan_stage_spec, on_deadline, "on_deadline", FIELD_ENUM, NAMES(deadline_act_names),
-        .omit_empty = true, .level = 2,
+        .omit_empty = true, .level = LEVEL_2,
         .help =
             "what happens when health or success_ratio fail at the deadline, silent nodes counted as failed"),
 };
@@ -130,7 +131,7 @@ static const struct field recover_fields[] = {
     ROW_AS(plan_recover, policy, "policy", FIELD_ENUM, NAMES(revert_policy_names),
            .help = "what a rollback does with nodes that have activated"),
     ROW_AS(plan_recover, wave_seconds, "wave_seconds", FIELD_U64, .min = 1, .max = PLAN_WAVE_SECONDS_MAX,
-           .omit_empty = true, .level = 2,
+           .omit_empty = true, .level = LEVEL_2,
            .help = "how long a rollback waits for silent nodes before it goes on; 300 when absent"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
@@ -177,9 +178,9 @@ static const struct field counts_fields[] = {
     ROW_AS(plan_counts, failed_untold, "failed_untold", FIELD_U64),
     ROW_AS(plan_counts, reverted_untold, "reverted_untold", FIELD_U64),
     ROW_AS(plan_counts, revert_failed_untold, "revert_failed_untold", FIELD_U64),
-    ROW_AS(plan_counts, state[NODE_SUPERSEDED], "NODE_SUPERSEDED", FIELD_U64, .level = 2),
-    ROW_AS(plan_counts, queued, "queued", FIELD_U64, .level = 2),
-    ROW_AS(plan_counts, unproven, "unproven", FIELD_U64, .level = 2),
+    ROW_AS(plan_counts, state[NODE_SUPERSEDED], "NODE_SUPERSEDED", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan_counts, queued, "queued", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan_counts, unproven, "unproven", FIELD_U64, .level = LEVEL_2),
 };
 static const struct schema counts_schema = SCHEMA("counts", struct plan_counts, counts_fields);
 
@@ -197,12 +198,12 @@ static const struct field stage_fields[] = {
     ROW_AS(plan_stage, approve_reason, "approve_reason", FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW_AS(plan_stage, approved_ms, "approved_at", FIELD_TIME),
     ROW_AS(plan_stage, counts, "counts", FIELD_STRUCT, .schema = &counts_schema),
-    ROW_AS(plan_stage, deadline_ms, "deadline_ms", FIELD_U64, .level = 2),
-    ROW_AS(plan_stage, proven_ms, "proven_at", FIELD_TIME, .level = 2),
-    ROW_AS(plan_stage, met, "met", FIELD_BOOL, .level = LEVEL_WANTED),
-    ROW_AS(plan_stage, idle_ms, "idle_ms", FIELD_U64, .level = LEVEL_WANTED),
-    ROW_AS(plan_stage, counted_ms, "counted_ms", FIELD_U64, .level = LEVEL_WANTED),
-    ROW_AS(plan_stage, share_end, "share_end", FIELD_U64, .level = LEVEL_WANTED),
+    ROW_AS(plan_stage, deadline_ms, "deadline_ms", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan_stage, proven_ms, "proven_at", FIELD_TIME, .level = LEVEL_2),
+    ROW_AS(plan_stage, met, "met", FIELD_BOOL, .level = LEVEL_3),
+    ROW_AS(plan_stage, idle_ms, "idle_ms", FIELD_U64, .level = LEVEL_3),
+    ROW_AS(plan_stage, counted_ms, "counted_ms", FIELD_U64, .level = LEVEL_3),
+    ROW_AS(plan_stage, share_end, "share_end", FIELD_U64, .level = LEVEL_3),
 };
 static const struct schema stage_schema = SCHEMA("stage record", struct plan_stage, stage_fields);
 
@@ -215,12 +216,12 @@ static const struct field revert_fields[] = {
     ROW_AS(plan_revert, nodes, "nodes", FIELD_U64),
     ROW_AS(plan_revert, stage, "stage", FIELD_U64, .max = PLAN_STAGE_NONE),
     ROW_AS(plan_revert, after, "after", FIELD_NAME),
-    ROW_AS(plan_revert, wave_seconds, "wave_seconds", FIELD_U64, .level = 2),
-    ROW_AS(plan_revert, offered_ms, "offered_at", FIELD_TIME, .level = 2),
-    ROW_AS(plan_revert, given_up, "given_up", FIELD_U64, .max = PLAN_STAGES_MAX + 1, .level = 2),
-    ROW_AS(plan_revert, given_up_ms, "given_up_at", FIELD_TIME, .level = 2),
-    ROW_AS(plan_revert, silent, "silent", FIELD_U64, .level = 2),
-    ROW_AS(plan_revert, to, "to", FIELD_TEXT, .max = PLAN_VERSION_BYTES_MAX, .level = 2),
+    ROW_AS(plan_revert, wave_seconds, "wave_seconds", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan_revert, offered_ms, "offered_at", FIELD_TIME, .level = LEVEL_2),
+    ROW_AS(plan_revert, given_up, "given_up", FIELD_U64, .max = PLAN_STAGES_MAX + 1, .level = LEVEL_2),
+    ROW_AS(plan_revert, given_up_ms, "given_up_at", FIELD_TIME, .level = LEVEL_2),
+    ROW_AS(plan_revert, silent, "silent", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan_revert, to, "to", FIELD_TEXT, .max = PLAN_VERSION_BYTES_MAX, .level = LEVEL_2),
 };
 static const struct schema revert_schema = SCHEMA("revert", struct plan_revert, revert_fields);
 
@@ -260,16 +261,16 @@ static const struct field plan_fields[] = {
     ROW_AS(plan, last_actor, "last_actor", FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
     ROW_AS(plan, last_reason, "last_reason", FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW_AS(plan, filed_ms, "filed_at", FIELD_TIME),
-    ROW_AS(plan, monitor, "monitor", FIELD_STRUCT, .schema = &plan_monitor_schema, .level = 2),
-    ROW_AS(plan, halted, "halted", FIELD_BOOL, .level = 2),
-    ROW_AS(plan, leaving, "leaving", FIELD_U64, .max = PLAN_STAGES_MAX, .level = 2),
-    ROW_AS(plan, order, "order", FIELD_U64, .level = 2),
-    ROW_AS(plan, scheduled, "scheduled", FIELD_BOOL, .level = 2),
-    ROW_AS(plan, hosts_seen, "hosts_seen", FIELD_U64, .max = PLAN_STAGES_MAX, .level = 2),
-    ROW_AS(plan, hosts_after, "hosts_after", FIELD_NAME, .level = 2),
-    ROW_AS(plan, retrying, "retrying", FIELD_BOOL, .level = 2),
-    ROW_AS(plan, retried_ms, "retried_at", FIELD_TIME, .level = LEVEL_WANTED),
-    ROW_AS(plan, repeated_ms, "repeated_at", FIELD_TIME, .level = LEVEL_WANTED),
+    ROW_AS(plan, monitor, "monitor", FIELD_STRUCT, .schema = &plan_monitor_schema, .level = LEVEL_2),
+    ROW_AS(plan, halted, "halted", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(plan, leaving, "leaving", FIELD_U64, .max = PLAN_STAGES_MAX, .level = LEVEL_2),
+    ROW_AS(plan, order, "order", FIELD_U64, .level = LEVEL_2),
+    ROW_AS(plan, scheduled, "scheduled", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(plan, hosts_seen, "hosts_seen", FIELD_U64, .max = PLAN_STAGES_MAX, .level = LEVEL_2),
+    ROW_AS(plan, hosts_after, "hosts_after", FIELD_NAME, .level = LEVEL_2),
+    ROW_AS(plan, retrying, "retrying", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(plan, retried_ms, "retried_at", FIELD_TIME, .level = LEVEL_3),
+    ROW_AS(plan, repeated_ms, "repeated_at", FIELD_TIME, .level = LEVEL_3),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 
@@ -284,11 +285,11 @@ static const struct field node_fields[] = {
     ROW_AS(plan_node, enrolled_ms, "enrolled_at", FIELD_TIME),
     ROW_AS(plan_node, updated_ms, "updated_at", FIELD_TIME),
     ROW_AS(plan_node, activated_ms, "activated_at", FIELD_TIME),
-    ROW_AS(plan_node, queued, "queued", FIELD_BOOL, .level = 2),
-    ROW_AS(plan_node, unproven, "unproven", FIELD_BOOL, .level = 2),
-    ROW_AS(plan_node, proven_ms, "proven_at", FIELD_TIME, .level = 2),
-    ROW_AS(plan_node, ran, "ran", FIELD_BOOL, .level = LEVEL_WANTED),
-    ROW_AS(plan_node, late_ms, "late_at", FIELD_TIME, .level = LEVEL_WANTED),
-    ROW_AS(plan_node, failed_ms, "failed_at", FIELD_TIME, .level = LEVEL_WANTED),
+    ROW_AS(plan_node, queued, "queued", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(plan_node, unproven, "unproven", FIELD_BOOL, .level = LEVEL_2),
+    ROW_AS(plan_node, proven_ms, "proven_at", FIELD_TIME, .level = LEVEL_2),
+    ROW_AS(plan_node, ran, "ran", FIELD_BOOL, .level = LEVEL_3),
+    ROW_AS(plan_node, late_ms, "late_at", FIELD_TIME, .level = LEVEL_3),
+    ROW_AS(plan_node, failed_ms, "failed_at", FIELD_TIME, .level = LEVEL_3),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

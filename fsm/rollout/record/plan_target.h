@@ -1,6 +1,6 @@
 /* Whom a stage has: everybody, or those that are named, those with its labels, or a share of either.
  *
- * A host's place in a plan is fixed, 0 .. 999,999, and a share has the hosts with the lowest places. Since LEVEL_WANTED it has
+ * A host's place in a plan is fixed, 0 .. 999,999, and a share has the hosts with the lowest places. Since level 3 it has
  * exactly as many as it says of the hosts that are there when it opens: plan_share.c counts them. Those that come later are
  * in it by the same proportion, as all nodes are that have no agent. So nobody ever leaves a share. */
 #pragma once

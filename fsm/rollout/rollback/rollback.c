@@ -133,7 +133,7 @@ bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct a
                          char why[PLAN_WHY_BYTES])
 {
     const char *ids[PLAN_STARTED_MAX];
-    if (plan->level < LEVEL_WANTED || !plan->started || !plan_phase_terminal(plan->phase) ||
+    if (plan->level < LEVEL_3 || !plan->started || !plan_phase_terminal(plan->phase) ||
         (plan->phase == PLAN_CANCELLED && plan_sum(plan, NODE_ACTIVATED) == 0) || !host_any(reader))
         return false;
     for (uint32_t i = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, ids); i > 0; i--)
@@ -349,8 +349,9 @@ static bool find_target(struct apply *apply, struct execution *execution)
     execution->target = rollback_target_find(request->target);
     if (execution->target != NULL)
         execution->strategy = rollback_strategy_find(execution->target, request->strategy);
-    const char *by_hand =
-        execution->target != NULL && apply->level < 2 ? actions[execution->target->object].by_hand : NULL;
+    const char *by_hand = execution->target != NULL && apply->level < LEVEL_2
+                              ? actions[execution->target->object].by_hand
+                              : NULL;
     if (by_hand != NULL && execution->strategy != &execution->target->strategies[0])
         execution->strategy = NULL; /* the others came with level 2 */
     name_attempt(apply, execution);

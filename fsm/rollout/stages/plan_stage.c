@@ -9,8 +9,7 @@
 #include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/record/plan_target.h"
 
-#define RECORD_FIELDS_MAX  16u
-#define LEVEL_FAILED_HOSTS 4u /* from it on, a record that names failed hosts has the outcome `failure` */
+#define RECORD_FIELDS_MAX 16u
 
 size_t plan_stage_find(const struct plan *plan, const char *stage_id)
 {
@@ -69,7 +68,7 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
     va_end(pairs);
     const struct audit_record record = {
         .category = AUDIT_ROLLOUT,
-        .outcome = names_failed_hosts && apply->level >= LEVEL_FAILED_HOSTS ? AUDIT_FAILURE : AUDIT_SUCCESS,
+        .outcome = names_failed_hosts && apply->level >= LEVEL_4 ? AUDIT_FAILURE : AUDIT_SUCCESS,
         .event_name = event_name,
         .action = action,
         .reason = reason,
@@ -136,7 +135,7 @@ static const char *failed_names(struct apply *apply, const struct plan *plan, ui
 {
     const struct plan_counts *counts =
         stage == PLAN_STAGE_NONE ? &plan->outside : &plan->stages[stage].counts;
-    return plan->level < 2 || untold == 0 || counts->state[state] == 0
+    return plan->level < LEVEL_2 || untold == 0 || counts->state[state] == 0
                ? NULL
                : node_names(apply, plan, stage, state, counts->state[state]);
 }
@@ -208,8 +207,8 @@ void plan_enter(struct apply *apply, struct plan *plan, enum plan_event event)
         clock_stop(apply, &plan->stages[plan->current]);
     if (!ends)
         return;
-    plan->ended_ms = plan->level < LEVEL_WANTED ? apply->time_ms : plan_moment(apply);
-    if (plan->level >= LEVEL_WANTED && plan->phase != PLAN_COMPLETED)
+    plan->ended_ms = plan->level < LEVEL_3 ? apply->time_ms : plan_moment(apply);
+    if (plan->level >= LEVEL_3 && plan->phase != PLAN_COMPLETED)
         plan->repeated_ms = plan_moment(apply);
 }
 
@@ -229,13 +228,13 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
     plan->started = true;
     monitor_stage_opened(plan);
     stage->phase = STAGE_OPEN;
-    stage->opened_ms = plan->level < LEVEL_WANTED ? apply->time_ms : plan_moment(apply);
+    stage->opened_ms = plan->level < LEVEL_3 ? apply->time_ms : plan_moment(apply);
     clock_start(apply, stage);
-    if (plan->level >= LEVEL_WANTED) { /* they are compared first: plan_save() begins the round */
+    if (plan->level >= LEVEL_3) { /* they are compared first: plan_save() begins the round */
         plan->unsettled = plan->has_fleet = host_any(apply_reader(apply));
         stage->met = stage->spec.target.node_count != 0; /* gates wait for those that it names */
         stage->counted_ms = stage_is_share(stage) ? NEVER_COUNTED : 0;
-    } else if (plan->level >= 2 && !host_any(apply_reader(apply)))
+    } else if (plan->level >= LEVEL_2 && !host_any(apply_reader(apply)))
         plan->hosts_seen = index + 1;
     plan->revision++;
     plan_move(apply, plan);
@@ -253,7 +252,7 @@ void plan_stage_begin(const struct apply *apply, struct plan *plan)
 
 void plan_open_first(struct apply *apply, struct plan *plan)
 {
-    if (plan->level >= 2)
+    if (plan->level >= LEVEL_2)
         plan->order = plan_order_next(apply, plan->artifact.name);
     open_stage(apply, plan, 0);
 }
@@ -322,7 +321,7 @@ void plan_skip(struct apply *apply, struct plan *plan)
     if (plan->stages[plan->current].phase == STAGE_OPEN)
         promote_stage(apply, plan, true);
     leave_stage(apply, plan);
-    if (plan->level >= 2 && halted && plan->phase == PLAN_ACTIVE)
+    if (plan->level >= LEVEL_2 && halted && plan->phase == PLAN_ACTIVE)
         plan->leaving = plan->current; /* the stage before it, counted from 1 */
     plan_leaving_run(apply, plan, &budget);
     plan_advance(apply, plan);

@@ -274,8 +274,8 @@ static bool plan_take(struct reader reader, struct arena *arena, bool alone, str
     plan->stored = place_of(plan);
     plan->arena = arena;
     plan->has_fleet =
-        !alone && plan->level >= LEVEL_WANTED && !plan_phase_terminal(plan->phase) && host_any(reader);
-    if (!alone && plan->phase == PLAN_ACTIVE && plan->level >= LEVEL_WANTED)
+        !alone && plan->level >= LEVEL_3 && !plan_phase_terminal(plan->phase) && host_any(reader);
+    if (!alone && plan->phase == PLAN_ACTIVE && plan->level >= LEVEL_3)
         plan_see_others(reader, plan);
     plan_show(reader, plan);
     return true;
@@ -374,7 +374,7 @@ static void move_phase_key(struct apply *apply, const struct plan *plan)
     const struct plan_place *was = &plan->stored;
     if (was->there && was->phase == plan->phase)
         return;
-    if (plan->level >= 2)
+    if (plan->level >= LEVEL_2)
         plan_file(apply, plan);
     if (was->there)
         delete_key(apply, plan_phase_key(was->phase, plan->plan_id));
@@ -395,7 +395,7 @@ static void move_due_key(struct apply *apply, const struct plan *plan)
 static void move_start_key(struct apply *apply, struct plan *plan)
 {
     const struct store_key key = plan_start_key(plan->start_ms, plan->plan_id); /* a start never changes */
-    plan->scheduled = plan->level >= 2 && plan->phase == PLAN_PUBLISHED;
+    plan->scheduled = plan->level >= LEVEL_2 && plan->phase == PLAN_PUBLISHED;
     if (plan->scheduled && !plan->stored.scheduled)
         put_key(apply, key);
     else if (!plan->scheduled && plan->stored.scheduled)
@@ -409,8 +409,8 @@ static void move_unmoved_key(struct apply *apply, struct plan *plan)
 {
     const struct plan_place *was = &plan->stored;
     const uint64_t since_ms = plan_still_since_ms(plan);
-    plan->unmoved = plan->phase == PLAN_ACTIVE || (plan->level < 2 && plan->phase == PLAN_PUBLISHED) ||
-                    (plan->level >= 2 && plan->revert.state == REVERT_RUNNING);
+    plan->unmoved = plan->phase == PLAN_ACTIVE || (plan->level < LEVEL_2 && plan->phase == PLAN_PUBLISHED) ||
+                    (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING);
     if (!was->unmoved || was->stuck_recorded != plan->stuck_recorded || plan->filed_ms > since_ms)
         plan->filed_ms = since_ms;
     if (was->unmoved == plan->unmoved && was->filed_ms == plan->filed_ms &&
@@ -424,12 +424,12 @@ static void move_unmoved_key(struct apply *apply, struct plan *plan)
 
 void plan_save(struct apply *apply, struct plan *plan)
 {
-    if (plan->level >= LEVEL_WANTED && plan->started && plan->revision != plan->stored.revision) {
+    if (plan->level >= LEVEL_3 && plan->started && plan->revision != plan->stored.revision) {
         plan_round_begin(apply, plan->artifact.name);
         plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);
     }
     plan->due_ms =
-        plan->level < 2 ? plan_due_ms_level_1(plan, apply->time_ms) : plan_due_ms(plan, apply->time_ms);
+        plan->level < LEVEL_2 ? plan_due_ms_level_1(plan, apply->time_ms) : plan_due_ms(plan, apply->time_ms);
     move_phase_key(apply, plan);
     move_due_key(apply, plan);
     move_start_key(apply, plan);
@@ -440,7 +440,7 @@ void plan_save(struct apply *apply, struct plan *plan)
         return; /* nothing of this will be written */
     plan_check(plan);
     const struct store_key key = plan_key(plan->plan_id);
-    if (plan->level < 3)
+    if (plan->level < LEVEL_3)
         store_put_record(apply->store, &key, &plan_schema, plan);
     else
         store_put_changed(apply->store, &key, &plan_schema, plan);
@@ -540,7 +540,7 @@ static void move_state_key(struct apply *apply, const struct plan *plan, struct 
 
 void plan_node_save(struct apply *apply, const struct plan *plan, struct plan_node *node)
 {
-    if (plan->level >= 2)
+    if (plan->level >= LEVEL_2)
         move_state_key(apply, plan, node);
     const struct store_key key = plan_node_key(plan->plan_id, node->node_id);
     store_put_record(apply->store, &key, &plan_node_schema, node);

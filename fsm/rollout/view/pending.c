@@ -61,7 +61,7 @@ static bool count_new_host(void *context, struct span key, struct span value)
 
 uint64_t pending_count_hosts(struct reader reader, const struct plan *plan)
 {
-    if (plan->level < LEVEL_WANTED || plan->phase != PLAN_ACTIVE || !pending_in_plan(reader, plan))
+    if (plan->level < LEVEL_3 || plan->phase != PLAN_ACTIVE || !pending_in_plan(reader, plan))
         return 0;
     const struct store_key hosts = store_key1('h', span_of(NULL, 0));
     struct arena arena;
@@ -125,7 +125,7 @@ struct pending *pending_new(struct view *view)
     self->has_rounds = plan_rounds_wait(view);
     arena_init(&self->arena, PLAN_LINEUP_BYTES);
     arena_init(&self->scratch, PLAN_LINEUP_BYTES);
-    if (reader_meta(self->reader)->level >= LEVEL_WANTED)
+    if (reader_meta(self->reader)->level >= LEVEL_3)
         view_scan(view, &live, false, keep_queue, self);
     return self;
 }

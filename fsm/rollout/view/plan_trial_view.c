@@ -172,7 +172,7 @@ static const char *gates_in_words(struct trial *trial, size_t index)
     const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
     const bool last = index + 1 == trial->plan->stage_count;
     const char *text = "promoted after";
-    if (stage->gate_count == 0 && last && index > 0 && trial->plan->level >= 2)
+    if (stage->gate_count == 0 && last && index > 0 && trial->plan->level >= LEVEL_2)
         return "no gates: done when all of its hosts have answered";
     if (stage->gate_count == 0) {
         if (!last || index == 0)
@@ -327,7 +327,7 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
         struct trial trial = {.view = self, .arena = &arena, .plan = &plan, .warnings = json_array()};
         /* a percentage is drawn by the plan's id */
         if (text_given(request->plan_id) && reader_meta(reader)->schema >= 2) {
-            if (apply.level >= LEVEL_WANTED)
+            if (apply.level >= LEVEL_3)
                 plan_share_foresee(reader, &plan, PLAN_KNOWN_MAX);
             trial.known = arena_new(&arena, plan.stage_count * sizeof *trial.known);
             plan_known(reader, &plan, &arena, trial.known);

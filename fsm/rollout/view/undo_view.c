@@ -77,13 +77,13 @@ enum error_code view_undo(struct view *self, const char *artifact, const char *v
     struct arena arena;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     struct undo undo = {.reader = view_reader(self), .arena = &arena, .artifact = artifact};
-    if (name_valid(artifact) && reader_meta(undo.reader)->level >= LEVEL_WANTED)
+    if (name_valid(artifact) && reader_meta(undo.reader)->level >= LEVEL_3)
         undo_look(&undo);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && !undo.has_agents)
         code = error_set(error, ERROR_NOT_FOUND,
                          "no host with an agent has had a plan of artifact \"%.128s\" since level %u",
-                         artifact, LEVEL_WANTED);
+                         artifact, LEVEL_3);
     if (code == ERROR_OK) {
         undo_find(&undo, version);
         json_t *json = undo_json(&undo, version);

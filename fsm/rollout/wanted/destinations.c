@@ -37,7 +37,7 @@ static void spend_units(struct survey *self, uint32_t units)
 static void read_lineup(struct survey *self)
 {
     struct undo *lineup = &self->lineup;
-    if (self->plan->level < LEVEL_WANTED)
+    if (self->plan->level < LEVEL_3)
         return;
     undo_read_plans(lineup);
     if (!self->plan->started) { /* undo_read_plans() leaves room for one more */
@@ -136,7 +136,7 @@ static void count_node(struct survey *self, const struct plan_node *node, struct
     spend_units(self, lineup->count / PLANS_PER_UNIT);
     const bool has_agent = seats_read(lineup->reader, one, lineup->artifact, lineup->plans, lineup->count,
                                       node->node_id, &seats);
-    if (has_agent && self->plan->level >= LEVEL_WANTED)
+    if (has_agent && self->plan->level >= LEVEL_3)
         count_agent(self, node, &seats);
     else if (node->exposed || node->state == NODE_REVERT_OFFERED ||
              (node->state == NODE_REVERT_FAILED && is_forecast(self)))
@@ -264,7 +264,7 @@ static const char *find_only_version(const struct survey *self, bool has_fleet)
     const struct undo_move *moves = self->result.moves;
     if (moves != NULL || self->out.checked > 0)
         return moves != NULL && moves->next == NULL ? moves->to : NULL;
-    const char *named = find_named(self, has_fleet && self->plan->level < LEVEL_WANTED, self->result.arena);
+    const char *named = find_named(self, has_fleet && self->plan->level < LEVEL_3, self->result.arena);
     return is_withdrawn(self, named) ? NULL : named;
 }
 
@@ -279,7 +279,7 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
                           .units = units,
                           .lineup = {.reader = reader, .arena = &plans, .artifact = plan->artifact.name},
                           .result = {.arena = arena}};
-    const bool has_fleet = plan->level >= 2 && host_any(reader);
+    const bool has_fleet = plan->level >= LEVEL_2 && host_any(reader);
     if (has_fleet)
         read_lineup(&self);
     if (question == DESTINATIONS_IF_LATER)

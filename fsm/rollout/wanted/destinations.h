@@ -4,10 +4,8 @@
  * plan's previous_version. Hosts are checked one by one until a budget is spent, and the result says how many were left. */
 #pragma once
 
+#include "base/levels.h"
 #include "fsm/rollout/wanted/undo.h"
-
-/* From this level on, the answers, records and stored state of a rollback follow its destinations. */
-#define LEVEL_DESTINATIONS 4u
 
 /* Budgets, in units of some 10 us. A host costs one unit, and one more for every four plans of the artifact. */
 #define DESTINATIONS_UNITS         2048u  /* for a log entry, and for a view that clients poll */

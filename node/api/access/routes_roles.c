@@ -26,17 +26,17 @@ static enum error_code check_level(struct request *request, struct reader reader
                                    const struct role_change *change, struct error *error)
 {
     const uint32_t level = reader_meta(reader)->level;
-    if (change->role >= ROLE_RESPONDER && level < LEVEL_IDENTITY)
+    if (change->role >= ROLE_RESPONDER && level < LEVEL_3)
         return error_set(error, ERROR_CONFLICT,
                          "the role %s needs level %u, and the cluster is at %u: autonomy ha level",
-                         role_names[change->role], LEVEL_IDENTITY, level);
+                         role_names[change->role], LEVEL_3, level);
     const char *spelling =
         role_change_respell(reader, &request->decoded, change, strcmp(request->route->method, "PUT") == 0);
     if (spelling != NULL)
         return error_set(error, ERROR_CONFLICT,
                          "write the name as \"%s\": until the cluster is at level %u, a role change applies "
                          "to one spelling only",
-                         spelling, LEVEL_SPELLINGS);
+                         spelling, LEVEL_4);
     return ERROR_OK;
 }
 

@@ -113,7 +113,7 @@ static void activate(struct request *request)
     if (!read_switch(request, given->name, &seen) ||
         !access_covers(request, &switch_activate_command, &(struct switch_activate){.name = given->name}))
         return;
-    if (seen.level < 2) {
+    if (seen.level < LEVEL_2) {
         problem_answer(request, 409, "level_not_reached",
                        "this cluster is at level %u; a kill switch can be activated without a quorum from "
                        "level 2 on",

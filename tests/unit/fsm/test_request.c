@@ -418,7 +418,7 @@ static void any_date_is_kept_for_two_minutes(void **state)
                 {-86400000, false}};
     struct fixture *fixture = *state;
     uint64_t seq = 0;
-    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    fixture_found(fixture, LEVEL_3);
     define(fixture, "a", "");
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const char *id = dated_id(fixture->log->wall_ms + (uint64_t)rows[i].ahead_ms, 0);
@@ -450,10 +450,10 @@ static void repeat_finds_what_the_table_has(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t now_ms = fixture->log->wall_ms, later_ms = now_ms + 5 * REQUEST_DATE_EARLY_MS;
-    fixture_found(fixture, REQUEST_DATED_LEVEL - 1);
+    fixture_found(fixture, LEVEL_3 - 1);
     define(fixture, "a", "");
     set(fixture, "a", dated_id(now_ms, 1), 5);
-    fixture_raise(fixture, REQUEST_DATED_LEVEL);
+    fixture_raise(fixture, LEVEL_3);
     set(fixture, "a", dated_id(later_ms, 2), 6);
     assert_int_equal(remembered(fixture), 2);
 
@@ -477,7 +477,7 @@ static void dated_requests_need_no_room_and_leave_in_steps(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t now_ms = fixture->log->wall_ms;
-    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    fixture_found(fixture, LEVEL_3);
     define(fixture, "a", "");
     store_meta(fsm_store(fixture->fsm))->request_count = REQUESTS_MAX;
     assert_result(set(fixture, "a", "of-a-client", 5), RESULT_REQUESTS_FULL);
@@ -503,7 +503,7 @@ static void dated_row_of_another_form_is_damage(void **state)
     struct fixture *fixture = *state;
     struct error error = {0};
     const struct store_key cut = store_key_u64(REQUEST_ID_NODE, fixture->log->wall_ms + 1);
-    fixture_found(fixture, REQUEST_DATED_LEVEL);
+    fixture_found(fixture, LEVEL_3);
     define(fixture, "a", dated_id(fixture->log->wall_ms, 1));
     fixture_plant_row(fixture, store_key_span(&cut), span_text("x"));
     const uint64_t applied = fixture_describe(fixture).index;
@@ -567,7 +567,7 @@ static void late_retry_is_never_applied_again(void **state)
 {
     static const int64_t ahead_ms[] = {0, -60000, 5000, 300000};
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    fixture_found(fixture, LEVEL_4);
     define(fixture, "a", "");
     for (size_t i = 0; i < sizeof ahead_ms / sizeof ahead_ms[0]; i++) {
         const char *id = dated_id(fixture->log->wall_ms + (uint64_t)ahead_ms[i], 0);
@@ -593,7 +593,7 @@ static void outage_does_not_count_against_a_request(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t date_ms = fixture->log->wall_ms;
-    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    fixture_found(fixture, LEVEL_4);
     define(fixture, "a", "");
     set(fixture, "a", dated_id(date_ms, 1), 5);
     set(fixture, "a", "of-a-client", 6);
@@ -618,7 +618,7 @@ static void outage_does_not_count_against_a_request(void **state)
 static void repeated_outages_do_not_keep_requests_forever(void **state)
 {
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    fixture_found(fixture, LEVEL_4);
     define(fixture, "a", dated_id(fixture->log->wall_ms, 1));
     for (int i = 0; i < 4; i++)
         elect_after(fixture, 60000);
@@ -630,7 +630,7 @@ static void only_a_clients_dated_id_gets_too_old(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t date_ms = fixture->log->wall_ms;
-    fixture_found(fixture, LEVEL_REQUEST_AGE);
+    fixture_found(fixture, LEVEL_4);
     define(fixture, "a", "");
     assert_result(set(fixture, "a", dated_id(REQUEST_DATE_UNKNOWN_MS, 1), 5), RESULT_OK);
     let_pass(fixture, 3600000);
@@ -647,7 +647,7 @@ static void level_3_forgets_during_an_outage(void **state)
 {
     struct fixture *fixture = *state;
     const char *id = dated_id(fixture->log->wall_ms, 1);
-    fixture_found(fixture, LEVEL_REQUEST_AGE - 1);
+    fixture_found(fixture, LEVEL_4 - 1);
     define(fixture, "a", "");
     set(fixture, "a", id, 5);
     elect_after(fixture, 300000);

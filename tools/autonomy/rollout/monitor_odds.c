@@ -101,7 +101,7 @@ static uint64_t play(const struct monitor_settings *settings, const struct traff
     arena_init(&arena, ARENA_BYTES);
     uint64_t last_ms = 0, now_ms = settings->interval_ms; /* so that the first check has counted something */
     const uint64_t outage_ms = now_ms + (uint64_t)(draw(seed) * (double)settings->watch_ms);
-    monitor_watch_begin(watch, settings, now_ms, LEVEL_MONITOR_STRICT);
+    monitor_watch_begin(watch, settings, now_ms, LEVEL_4);
     while (watch->phase == MONITOR_WATCHING && now_ms < LONGEST_MS + settings->watch_ms) {
         struct monitor_check check = {0};
         char problem[MONITOR_PROBLEM_BYTES];

@@ -177,7 +177,7 @@ static void a_restore_brings_the_level_that_todays_tokens_need(void **state)
     access_issue(today, "bob", 1, 90);
     assert_int_equal(fsm_keep_access(backup->fsm, today->fsm, &error), ERROR_OK);
     fixture_free(today);
-    assert_int_equal(fixture_describe(backup).level, LEVEL_IDENTITY);
+    assert_int_equal(fixture_describe(backup).level, LEVEL_3);
     assert_result(access_run(backup, "credential.revoke", "ann", 0, "{'credential': 'bob', 'reason': 'r'}"),
                   RESULT_OK);
 }

@@ -106,7 +106,7 @@ static void terms_are_read_back(void **state)
 static int set_up(void **state)
 {
     struct fixture *fixture = *state = fixture_new();
-    fixture_found(fixture, LEVEL_INVITATIONS);
+    fixture_found(fixture, LEVEL_3);
     return 0;
 }
 

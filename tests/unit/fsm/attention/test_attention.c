@@ -24,7 +24,7 @@ static unsigned checks;
 static int set_up(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     cluster = (struct attention_cluster){
         .name = "n1",
         .nodes = {{"n1", true, true, 0}, {"n2", true, true, 0}, {"n3", true, true, 0}},
@@ -427,7 +427,7 @@ static void watch_that_ends_badly_waits_for_its_acknowledgement(void **state)
 static void unmeasured_monitor_waits_and_says_why(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    fixture_raise(self, LEVEL_4);
     watch_with(self, "\"watch_ms\": 6000");
     check(self, 8, "\"unmeasured\": 1, \"worst\": [\"e1: no number\"]");
     assert_plan(

@@ -577,7 +577,7 @@ static void threshold_is_defined_by_its_first_setting(void **state)
     struct fixture *fixture = *state;
     fixture_found(fixture, 3);
     assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_FLAG_NOT_FOUND);
-    fixture_raise(fixture, LEVEL_THRESHOLD_FLAG);
+    fixture_raise(fixture, LEVEL_4);
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++)
         assert_result(set(fixture, FLAG_ERROR_THRESHOLD, wrong[i]), RESULT_INVALID);
     assert_int_equal(fixture_count(fixture, "flags.defined", AUDIT_SUCCESS), 0);
@@ -594,7 +594,7 @@ static void threshold_is_defined_by_its_first_setting(void **state)
 static void threshold_keeps_its_own_definition(void **state)
 {
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_THRESHOLD_FLAG);
+    fixture_found(fixture, LEVEL_4);
     assert_result(define(fixture, FLAG_ERROR_THRESHOLD, "string", "\"0.3\""), RESULT_CREATED);
     assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_OK);
     assert_string_equal(flag_at(fixture, FLAG_ERROR_THRESHOLD, "default"), "\"0.3\"");

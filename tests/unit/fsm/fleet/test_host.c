@@ -734,7 +734,7 @@ static void full_host_is_offered_nothing_new(void **state)
 static int set_up_wanted(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

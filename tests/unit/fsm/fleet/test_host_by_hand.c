@@ -323,7 +323,7 @@ static void version_that_was_taken_back_is_wanted_nowhere(void **state)
 static int set_up(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

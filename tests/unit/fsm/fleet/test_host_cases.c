@@ -309,7 +309,7 @@ static void play(FILE *file, const char *name)
     char line[512], *words[WORDS_MAX];
     story->name = name;
     story->fleet.fixture = fixture_new();
-    fixture_found(story->fleet.fixture, LEVEL_WANTED);
+    fixture_found(story->fleet.fixture, LEVEL_3);
     while (fgets(line, sizeof line, file) != NULL && line[0] != '\n') {
         uint32_t count = 0;
         for (char *rest = NULL, *word = strtok_r(line, " \n", &rest); word != NULL;

@@ -109,7 +109,7 @@ static void late_host_that_fails_again_is_left_alone(void **state)
 static int set_up_wanted(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

@@ -325,7 +325,7 @@ static void trial_is_refused_below_level_3(void **state)
 static int set_up_hosts(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     for (uint32_t i = 0; i < HOSTS; i++)
         say(*state, i, "");
     return 0;

@@ -429,7 +429,7 @@ static void large_fleet_is_counted_and_partly_looked_at(void **state)
 static int set_up(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_PREVIEW);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

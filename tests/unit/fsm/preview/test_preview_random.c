@@ -43,7 +43,7 @@ static void preview_and_apply(struct fixture *fixture, struct counts *counts)
     const struct preview preview = preview_of(fixture, entry->data, header.wall_ms);
     hash_store(fixture, after);
     assert_memory_equal(before, after, DIGEST_BYTES);
-    assert_int_equal(preview.token[0] != '\0', preview.refusal == NULL && level >= LEVEL_PREVIEW);
+    assert_int_equal(preview.token[0] != '\0', preview.refusal == NULL && level >= LEVEL_3);
     if (preview.token[0] != '\0')
         preview_attach(fixture, preview.token);
     fixture_apply(fixture, 1);
@@ -70,7 +70,7 @@ static void preview_and_apply(struct fixture *fixture, struct counts *counts)
 
 static void preview_is_what_happens(void **state)
 {
-    static const uint32_t levels[] = {LEVEL_PREVIEW, 1, LEVEL_PREVIEW, 2};
+    static const uint32_t levels[] = {LEVEL_3, 1, LEVEL_3, 2};
     const char *asked = getenv("SEEDS");
     const uint64_t seeds = asked != NULL ? strtoull(asked, NULL, 10) : 4;
     struct counts counts = {0};

@@ -312,7 +312,7 @@ static void long_labels_are_no_names(void **state)
 static int set_up_fleet(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

@@ -104,7 +104,7 @@ static void trial_warns_of_the_real_destination(void **state)
         "{\"artifact\": {\"name\": \"web\", \"version\": \"3\"%s}, \"stages\": [{}]}";
     struct fixture *fixture = *state;
     struct fleet fleet;
-    fixture_found(fixture, LEVEL_WANTED);
+    fixture_found(fixture, LEVEL_3);
     fleet_start(&fleet, fixture);
     publish(fixture, "old", "2", "1", "[{}]");
     fleet_prove(&fleet);

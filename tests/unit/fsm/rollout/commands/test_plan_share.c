@@ -44,7 +44,7 @@ static void share_is_exact(void **state)
     for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
         struct fixture *fixture = fixture_new();
         struct fleet fleet;
-        fixture_found(fixture, LEVEL_WANTED);
+        fixture_found(fixture, LEVEL_3);
         start(&fleet, fixture, sizes[i][0]);
         publish_stages(
             fixture, "p",
@@ -265,7 +265,7 @@ static void node_without_agent_is_met(void **state)
 static int set_up(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

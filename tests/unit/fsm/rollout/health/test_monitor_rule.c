@@ -187,7 +187,7 @@ static void bounds_belong_to_the_better_side(void **state)
     for (int i = 0; i < 6; i++)
         assert_int_equal(feed(&at, traffic(2000, 10000), NULL), MONITOR_DEGRADE);
     for (int i = 0; i < 5; i++)
-        feed(&above, traffic(level == 2 ? 2001 : level == LEVEL_MONITOR_SUMS ? 2490 : 2054, 10000), NULL);
+        feed(&above, traffic(level == 2 ? 2001 : level == LEVEL_3 ? 2490 : 2054, 10000), NULL);
     assert_int_equal(above.watch.decision, MONITOR_ROLLBACK);
     arena_done(&at.arena);
     arena_done(&above.arena);
@@ -572,7 +572,7 @@ int main(void)
         cmocka_unit_test(slow_reports_make_no_watch_longer),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    for (level = LEVEL_MONITOR_SUMS; level <= LEVEL_MONITOR_STRICT; level++)
+    for (level = LEVEL_3; level <= LEVEL_4; level++)
         failed +=
             cmocka_run_group_tests(tests, NULL, NULL) + cmocka_run_group_tests(tests_of_sums, NULL, NULL);
     return failed;

@@ -27,7 +27,7 @@ static struct run run_new(const struct monitor_settings *given)
     struct monitor_settings settings = *given;
     arena_init(&run.arena, 1u << 20);
     monitor_settings_resolve(&settings);
-    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_MONITOR_SUMS);
+    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_3);
     return run;
 }
 
@@ -265,7 +265,7 @@ static struct run strict_run_new(const struct monitor_settings *given)
 {
     struct run run = run_new(given);
     const struct monitor_settings settings = run.watch.settings;
-    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_MONITOR_STRICT);
+    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_4);
     return run;
 }
 

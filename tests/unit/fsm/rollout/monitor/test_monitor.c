@@ -253,7 +253,7 @@ static const char slightly_bad[] = "\"hosts\": 1, \"errors\": 2250, \"requests\"
 static void threshold_is_strict_from_level_4(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    fixture_raise(self, LEVEL_4);
     begin(self, "{}");
     assert_string_equal(checks(self, 5, slightly_bad, 10), "\"rolled_back\"");
     assert_string_equal(monitor_at(self, "reason"), "\"High error rate (22.5%) with 5 failures\"");
@@ -263,7 +263,7 @@ static void plan_watched_before_level_4_keeps_its_rule(void **state)
 {
     struct fixture *self = *state;
     begin(self, "{}");
-    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    fixture_raise(self, LEVEL_4);
     assert_string_equal(checks(self, 100, slightly_bad, 10), "\"expired_degraded\"");
     assert_result(run(self, "monitor.acknowledge", "{\"plan_id\": \"p\", \"reason\": \"r\"}"), RESULT_OK);
     assert_result(start(self, "all"), RESULT_OK);
@@ -273,7 +273,7 @@ static void plan_watched_before_level_4_keeps_its_rule(void **state)
 static void unmeasured_monitor_closes_its_gate_and_shows_no_rate(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_MONITOR_STRICT);
+    fixture_raise(self, LEVEL_4);
     begin(self, "{}");
     assert_string_equal(
         checks(self, 100, "\"hosts\": 2, \"requests\": 100, \"counting\": 2, \"unmeasured\": 1", 30),
@@ -290,7 +290,7 @@ static void unmeasured_monitor_closes_its_gate_and_shows_no_rate(void **state)
 static int set_up_sums(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

@@ -400,7 +400,7 @@ static void damaged_host_is_told(void **state)
 static int set_up(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 

@@ -12,7 +12,7 @@
 
 static bool stores_destinations(const struct fleet *fleet)
 {
-    return fixture_describe(fleet->fixture).level >= LEVEL_DESTINATIONS;
+    return fixture_describe(fleet->fixture).level >= LEVEL_4;
 }
 
 static void roll_out(struct fleet *fleet, const char *plan_id, const char *version, const char *previous,
@@ -299,14 +299,14 @@ static void failed_revert_is_no_success(void **state)
 static int set_up_level_3(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_WANTED);
+    fixture_found(*state, LEVEL_3);
     return 0;
 }
 
 static int set_up_level_4(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_DESTINATIONS);
+    fixture_found(*state, LEVEL_4);
     return 0;
 }
 

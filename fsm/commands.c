@@ -21,6 +21,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/preview/preview.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
 
 #define ENVELOPE_HEAD_BYTES 16u

@@ -5,6 +5,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/request.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/trail/audit_store.h"
 #include "fsm/view.h"

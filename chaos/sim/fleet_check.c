@@ -6,6 +6,9 @@
 
 #include "chaos/sim/fleet_internal.h"
 #include "chaos/sim/mutants.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
 

@@ -10,7 +10,8 @@
 #include "chaos/sim/operator.h"
 #include "fsm/rollout/commands/plan_share.h"
 #include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/view.h"
 
 #define DUTY_MS    250u

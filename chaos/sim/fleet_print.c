@@ -3,7 +3,9 @@
 #include <stdio.h>
 
 #include "chaos/sim/fleet_internal.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/view.h"
 
 #define WAITS_BYTES 1024u

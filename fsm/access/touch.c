@@ -9,9 +9,9 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/incident/incident.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define NO_PART "this is neither a rollout nor a flag"
 

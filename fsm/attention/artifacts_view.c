@@ -11,7 +11,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 
 #define VERSIONS_MAX 32u /* of one artifact that are told apart */

@@ -8,7 +8,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/settled.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit.h"
 
 #define SCRATCH_BYTES (2 * PLAN_ARENA_BYTES)

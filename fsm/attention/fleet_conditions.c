@@ -5,6 +5,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/record.h"
 
 #define HOST_ARENA_BYTES (16u * 1024u * 1024u)
 /* The agent puts changed files back, and nobody acknowledges that: the row stays until the next morning. */

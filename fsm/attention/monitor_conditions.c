@@ -2,8 +2,9 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit.h"
 
 #define PROBLEM_STAYS_MS 60000u /* by the last check alone, the verdict would flip every few seconds */

@@ -7,7 +7,8 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/settled.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define REASONS_MAX 20u
 #define NAMED_MAX   10u    /* hosts of one reason */

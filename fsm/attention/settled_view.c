@@ -4,7 +4,9 @@
 
 #include "fsm/attention/settled.h"
 #include "fsm/fleet/restart.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/wanted/wanted.h"

@@ -9,7 +9,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/health/monitor_rule.h"
 
 const char *const flag_type_names[FLAG_TYPE_COUNT] = {"bool", "string", "integer", "object", "number"};
 const char *const flag_reason_names[3] = {

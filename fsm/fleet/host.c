@@ -352,3 +352,9 @@ void host_wake(struct apply *apply, const char *host_id)
     if (host_read(apply_reader(apply), host_id, apply->arena, &host))
         host_write(apply, &host); /* whatever is written wakes it: fsm_touched() */
 }
+
+uint64_t host_moment(const struct apply *apply)
+{
+    const uint64_t last_ms = store_meta(apply->store)->moment_ms;
+    return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
+}

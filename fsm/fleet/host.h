@@ -161,6 +161,9 @@ extern const struct schema host_relay_schema; /* as a host says it */
 extern const struct schema host_relay_preview_shape, host_relay_ordered_shape;
 extern const struct schema host_schema, host_told_schema, host_report_schema, host_reports_schema;
 
+/** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
+uint64_t host_moment(const struct apply *apply);
+
 /** @return false: there is none, or a latched error */
 bool host_read(struct reader reader, const char *host_id, struct arena *arena, struct host *out);
 /** @return that its worker keeps ending, how often and since when; NULL: it doesn't */

@@ -7,7 +7,11 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/storage/storage.h"
 
 bool host_labels_same(const struct host *host, const struct host_report *report)
 {

@@ -9,8 +9,12 @@
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/pending.h"
+#include "fsm/rollout/view/view.h"
+#include "fsm/rollout/wanted/offers.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 

@@ -9,6 +9,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define WHY_BYTES_MAX                                                                                        \
     (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)

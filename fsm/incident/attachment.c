@@ -7,7 +7,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
 #include "fsm/incident/incident.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 
 /* --- the things of a cluster --- */
 

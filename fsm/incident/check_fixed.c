@@ -1,7 +1,8 @@
 /* `fixed`: for each attached plan, a later plan of its artifact has brought another version past its monitor. */
 #include "fsm/incident/inquiry.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* Versions have no order: one is old if the bad plan, or one before it, names it. */

@@ -4,7 +4,7 @@
 
 #include "fsm/incident/inquiry.h"
 #include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
 #include "fsm/trail/record_text.h"
 

@@ -3,7 +3,9 @@
 
 #include "fsm/flags/kill_switch.h"
 #include "fsm/incident/inquiry.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* --- plans --- */

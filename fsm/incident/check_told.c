@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fsm/incident/inquiry.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
 

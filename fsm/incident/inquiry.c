@@ -3,7 +3,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
 
 #define FINDINGS_TOLD_MAX 3u /* of one check; the others are counted */

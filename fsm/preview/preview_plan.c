@@ -4,8 +4,12 @@
 
 #include "fsm/preview/preview_internal.h"
 #include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/offers.h"
 
 #define NO_EVENT PLAN_EVENT_COUNT
 

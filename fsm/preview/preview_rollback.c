@@ -3,6 +3,8 @@
  *
  * The plan's counters say how many hosts run its version. Where they go is asked host by host, until UNDO_LOOKS_MAX. */
 #include "fsm/preview/preview_internal.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 

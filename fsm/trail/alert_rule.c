@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fsm/commands.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/alert.h"
 
 #define CLOCKS_MS    60000u /* between Prometheus' clock and the cluster's */

@@ -21,7 +21,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/incident/incident.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
 

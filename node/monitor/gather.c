@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "fsm/rollout/view/view.h"
+
 #define NO_SAMPLE "no_sample"
 
 struct walk {

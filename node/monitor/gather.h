@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/view/view.h"
 #include "node/monitor/readings.h"
 
 struct gathering {

@@ -10,6 +10,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/result.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/view/view.h"
 #include "node/client/client.h"
 #include "node/monitor/gather.h"
 #include "node/monitor/watched.h"

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/view/view.h"
 
 #define TEXTS_BYTES (64u << 20)
 

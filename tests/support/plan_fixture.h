@@ -8,7 +8,9 @@
 
 #include "base/clock.h"
 #include "fsm/fsm_internal.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define HOUR_MS 3600000ull
 

@@ -4,9 +4,13 @@
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/commands/plan_share.h"
-#include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/record/plan_draft.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/progress/progress.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 /* A refusal of a terminal action leaves its record. */
 static void name_attempt(struct apply *apply, enum plan_event event, const char *action, const char *plan_id,

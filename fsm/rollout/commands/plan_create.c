@@ -3,9 +3,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/record/plan_draft.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/storage/storage.h"
 
 static bool refuse_field(struct apply *apply, const char *path, const char *problem)
 {

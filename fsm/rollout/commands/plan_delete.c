@@ -2,14 +2,16 @@
 #include "base/check.h"
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
-#include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/record/plan_draft.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 static const struct field deleted_fields[] = {
     SHAPE_TEXT("plan_id"),
     SHAPE_YES_NO("deleted"),
 };
-const struct schema plan_deleted_shape = SHAPE("plan deleted", deleted_fields);
+static const struct schema plan_deleted_shape = SHAPE("plan deleted", deleted_fields);
 
 static bool deletable(struct apply *apply, const struct plan *plan)
 {

@@ -7,8 +7,11 @@
 #include "base/check.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define HOST_ARENA_BYTES (1024u * 1024u)
 
@@ -127,27 +130,6 @@ void plan_share_foresee(struct reader reader, struct plan *plan, uint32_t host_m
 
 /* --- for the leader --- */
 
-static struct store_key waiting_key(const char *plan_id)
-{
-    return store_key1('z', span_text(plan_id));
-}
-
-bool plan_share_waits(const struct plan *plan)
-{
-    const struct plan_stage *stage = &plan->stages[plan->current];
-    return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && stage->met && stage_uncounted(stage);
-}
-
-void plan_share_file(struct apply *apply, const struct plan *plan)
-{
-    const struct store_key key = waiting_key(plan->plan_id);
-    const bool waits = plan_share_waits(plan);
-    if (waits && !plan->stored.uncounted)
-        store_put(apply->store, &key, span_of(NULL, 0));
-    else if (!waits && plan->stored.uncounted)
-        store_delete(apply->store, &key);
-}
-
 static bool take_first(void *context, struct span key, struct span value)
 {
     struct share_count *count = context;
@@ -159,7 +141,7 @@ static bool take_first(void *context, struct span key, struct span value)
 
 bool plan_shares_wait(struct reader reader)
 {
-    const struct store_key all = waiting_key("");
+    const struct store_key all = plan_share_key("");
     struct share_count first = {.stage = 0};
     reader_scan(reader, &all, false, take_first, &first);
     return first.plan_id[0] != '\0';
@@ -169,7 +151,7 @@ bool view_share_count(struct view *self, struct share_count *count, uint32_t hos
                       struct plan_share *out)
 {
     const struct reader reader = view_reader(self);
-    const struct store_key all = waiting_key("");
+    const struct store_key all = plan_share_key("");
     struct plan plan;
     const bool begins = count->plan_id[0] == '\0';
     if (begins)

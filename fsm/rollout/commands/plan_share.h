@@ -44,11 +44,7 @@ void share_count_end(struct share_count *self);
 
 /* --- for the plan machine --- */
 
-/** Files the plan among those that wait for a count, or takes it away. */
-void plan_share_file(struct apply *apply, const struct plan *plan);
-/** Does the plan wait for a count? */
-bool plan_share_waits(const struct plan *plan);
-/** Does any? */
+/** Does any plan wait for a count? */
 bool plan_shares_wait(struct reader reader);
 /** Has the shares of a plan that weren't counted yet as if they were counted now, one after the other.
  * @param host_max  that are looked at */

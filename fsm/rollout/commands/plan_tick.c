@@ -8,6 +8,14 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/older/older.h"
+#include "fsm/rollout/progress/progress.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 
 #define WAITS_BYTES 1024u
@@ -74,7 +82,12 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
         plan_leaving_run(apply, plan, wave_budget);
         plan_hosts_run(apply, plan, wave_budget);
         plan_proof_run(apply, plan, wave_budget);
-        plan_queue_run(apply, plan, wave_budget);
+        if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].deadline_ms != 0) /* it is past */
+            plan_deadline_follow(apply, plan);
+        if (plan->level >= LEVEL_3)
+            plan_queue_run(apply, plan, wave_budget);
+        else
+            level_2_run_queue(apply, plan, wave_budget);
         if (plan->level >= LEVEL_2)
             plan_deadline_run(apply, plan, wave_budget);
         if (plan->phase == PLAN_ACTIVE) /* the deadline may have ended it */

@@ -4,8 +4,13 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/progress/progress.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/offers.h"
 
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
 {

@@ -1,44 +1,14 @@
-/* Gates: integers only, and the same answer for a command and for a GET. */
+/* Decides each gate (gate_passed), and whether a stage may be left (plan_stage_done). Commands and views both ask here. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
-#include "fsm/rollout/record/plan_target.h"
-
-uint64_t stage_open_ms(const struct plan_stage *stage, uint64_t now_ms)
-{
-    uint64_t open_ms = stage->clock_ms;
-    if (stage->clock_running && now_ms > stage->clock_since_ms)
-        open_ms += now_ms - stage->clock_since_ms;
-    return open_ms;
-}
-
-const struct plan_gate *stage_gate(const struct plan_stage *stage, enum gate_kind kind)
-{
-    for (size_t i = 0; i < stage->spec.gate_count; i++)
-        if (stage->spec.gates[i].kind == (uint32_t)kind)
-            return &stage->spec.gates[i];
-    return NULL;
-}
-
-uint64_t stage_soak_end_ms(const struct plan_stage *stage, uint64_t now_ms)
-{
-    const struct plan_gate *gate = stage_gate(stage, GATE_TIME_SOAK);
-    if (gate == NULL || !stage->clock_running)
-        return 0;
-    const uint64_t wanted_ms = gate->seconds * 1000 + stage->idle_ms, open_ms = stage_open_ms(stage, now_ms);
-    return open_ms >= wanted_ms ? 0 : now_ms + (wanted_ms - open_ms);
-}
-
-bool plan_hosts_known(const struct plan *plan)
-{
-    const struct plan_stage *open = &plan->stages[plan->current];
-    return plan->level < LEVEL_3 || !plan->has_fleet || (open->met && !stage_uncounted(open));
-}
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
 
 /* Time without hosts doesn't count. */
 static uint64_t soaked_ms(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms)
@@ -166,32 +136,6 @@ static bool ratio_passed(const struct plan *plan, const struct plan_stage *stage
     return answers.good * 100 >= gate->min_percent * all;
 }
 
-/* --- as level 1 judges: only nodes that have answered count --- */
-
-static bool health_passed_level_1(const struct plan_stage *stage, char *detail)
-{
-    const uint64_t good = stage->counts.state[NODE_ACTIVATED], bad = stage->counts.state[NODE_FAILED];
-    if (good + bad == 0)
-        snprintf(detail, GATE_DETAIL_BYTES, "no node has reported yet");
-    else if (bad == 0)
-        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " node%s activated, none failed", PLAN_NODES(good));
-    else
-        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " of %" PRIu64 " nodes failed", bad, good + bad);
-    return good > 0 && bad == 0;
-}
-
-static bool ratio_passed_level_1(const struct plan_stage *stage, const struct plan_gate *gate, char *detail)
-{
-    const uint64_t good = stage->counts.state[NODE_ACTIVATED], all = good + stage->counts.state[NODE_FAILED];
-    if (all == 0)
-        snprintf(detail, GATE_DETAIL_BYTES, "no node has reported yet; %" PRIu64 " %% must succeed",
-                 gate->min_percent);
-    else
-        snprintf(detail, GATE_DETAIL_BYTES, "%" PRIu64 " of %" PRIu64 " nodes succeeded; %" PRIu64 " %% must",
-                 good, all, gate->min_percent);
-    return all > 0 && good * 100 >= gate->min_percent * all;
-}
-
 /* --- a stage's gates --- */
 
 bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const struct plan_gate *gate,
@@ -206,10 +150,10 @@ bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const 
     case GATE_MANUAL:
         return manual_passed(stage, detail);
     case GATE_HEALTH:
-        return plan->level < LEVEL_2 ? health_passed_level_1(stage, detail)
+        return plan->level < LEVEL_2 ? level_1_health_passed(stage, detail)
                                      : health_passed(plan, stage, gate, detail);
     case GATE_SUCCESS_RATIO:
-        return plan->level < LEVEL_2 ? ratio_passed_level_1(stage, gate, detail)
+        return plan->level < LEVEL_2 ? level_1_ratio_passed(stage, gate, detail)
                                      : ratio_passed(plan, stage, gate, detail);
     case GATE_KIND_COUNT:
         break;
@@ -257,39 +201,7 @@ bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
            last_awaited(plan) == 0;
 }
 
-/* --- how long it has stood still, and why --- */
-
-/* When the open stage's clock reaches so much, if nothing stops it; it may lie in the past. */
-static uint64_t clock_reaches_ms(const struct plan_stage *stage, uint64_t wanted_ms)
-{
-    if (!stage->clock_running || wanted_ms == 0)
-        return 0;
-    return stage->clock_since_ms + (wanted_ms > stage->clock_ms ? wanted_ms - stage->clock_ms : 0);
-}
-
-static uint64_t stage_planned_ms(const struct plan_stage *stage)
-{
-    const struct plan_gate *soak = stage_gate(stage, GATE_TIME_SOAK);
-    const uint64_t soak_end_ms =
-        clock_reaches_ms(stage, soak == NULL ? 0 : soak->seconds * 1000 + stage->idle_ms);
-    const uint64_t answered_ms = clock_reaches_ms(stage, stage->spec.deadline_seconds * 1000);
-    return soak_end_ms > answered_ms ? soak_end_ms : answered_ms;
-}
-
-uint64_t plan_planned_until_ms(const struct plan *plan)
-{
-    uint64_t planned_ms = plan->phase == PLAN_PUBLISHED ? plan->start_ms
-                          : plan->phase == PLAN_ACTIVE  ? stage_planned_ms(&plan->stages[plan->current])
-                                                        : plan_wave_limit_ms(plan);
-    if (plan->phase == PLAN_ACTIVE && monitor_awaited(plan) && plan->monitor.until_ms > planned_ms)
-        planned_ms = plan->monitor.until_ms;
-    return planned_ms > plan->moved_ms ? planned_ms : plan->moved_ms;
-}
-
-uint64_t plan_still_since_ms(const struct plan *plan)
-{
-    return plan->level < LEVEL_2 ? plan->moved_ms : plan_planned_until_ms(plan);
-}
+/* --- what holds a plan up --- */
 
 void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes)
 {

@@ -7,12 +7,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define ERRANDS_BYTES                                                                                        \
     (512u * 1024u * 1024u) /* one for each artifact that a command tells of, and each older plan */
-
-#define SPENT_BYTES 1024u /* that are written count like one node more */
 
 struct errand {
     struct errand *next;
@@ -29,6 +29,25 @@ struct plan_errands *plan_errands_open(struct apply *apply)
     arena_init(&self->arena, ERRANDS_BYTES);
     apply->errands = self;
     return self;
+}
+
+void plan_with(struct apply *apply, const char *plan_id, plan_act *act, void *context)
+{
+    struct plan_errands *errands = plan_errands_open(apply);
+    struct apply_part part;
+    struct plan plan, *open = plan_lineup_find(apply->lineup, plan_id);
+    if (open != NULL) { /* saved with the others; its texts live until then */
+        act(apply, open, context);
+        plan_errands_close(apply, errands);
+        return;
+    }
+    apply_part_begin(apply, &part);
+    if (plan_read(apply_reader(apply), plan_id, apply->arena, &plan)) {
+        act(apply, &plan, context);
+        plan_save(apply, &plan);
+    }
+    apply_part_end(apply, &part);
+    plan_errands_close(apply, errands);
 }
 
 static const char *copy_text(struct arena *arena, const char *text)
@@ -97,16 +116,4 @@ void plan_errands_close(struct apply *apply, struct plan_errands *self)
     plan_settle_all(apply, self);
     arena_done(&self->arena);
     free(self);
-}
-
-bool plan_wrote_enough(const struct apply *apply)
-{
-    return apply->level >= LEVEL_3 && store_entry_bytes(apply->store) > STORE_ENTRY_BYTES_ENOUGH;
-}
-
-void plan_spend(const struct apply *apply, uint32_t cost, size_t before, uint32_t *budget)
-{
-    if (apply->level >= LEVEL_3)
-        cost += (uint32_t)((store_entry_bytes(apply->store) - before) / SPENT_BYTES);
-    *budget -= cost < *budget ? cost : *budget;
 }

@@ -4,7 +4,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 

@@ -5,9 +5,11 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
-#include "fsm/rollout/wanted/wanted.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define SETTLE_UNITS 2u /* of an entry's budget, for one host; and its seats in the plans */
 
@@ -25,38 +27,6 @@ struct lineup {
     bool has_fleet;
     uint64_t raised_ms; /* hosts are compared for the first time since the level was raised; 0: they aren't */
 };
-
-/* Moments are times of the state, raised where needed: a change of a plan is later than all that happened on hosts before
- * it, and earlier than all that happens there afterwards, also within a millisecond. */
-static uint64_t next_moment(struct apply *apply)
-{
-    struct store_meta *meta = store_meta(apply->store);
-    meta->moment_ms = apply->time_ms > meta->moment_ms ? apply->time_ms + 1 : meta->moment_ms + 2;
-    return meta->moment_ms;
-}
-
-uint64_t plan_moment(struct apply *apply)
-{
-    plan_take_over(apply);
-    return next_moment(apply);
-}
-
-uint64_t host_moment(const struct apply *apply)
-{
-    const uint64_t last_ms = store_meta(apply->store)->moment_ms;
-    return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
-}
-
-/* All artifacts are gone through after the level was raised: see stay(). */
-void plan_take_over(struct apply *apply)
-{
-    char artifact[NAME_BYTES_MAX + 1] = "";
-    if (apply->level < LEVEL_3 || store_meta(apply->store)->moment_ms != 0)
-        return;
-    const uint64_t raised_ms = next_moment(apply);
-    while (plan_artifact_after(apply_reader(apply), artifact, artifact))
-        plan_round_begin_raised(apply, artifact, raised_ms);
-}
 
 static struct span pack(const struct plan *plan, struct arena *arena)
 {

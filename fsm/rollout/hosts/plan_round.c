@@ -11,189 +11,11 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define TURN_UNITS   512u /* of an entry's budget, for one artifact */
 #define GLANCE_HOSTS 128u /* that are looked at together; one unit each */
-#define LIST_MAX     128u /* hosts */
-
-struct round { /* key 'y' artifact */
-    bool runs;
-    const char *at;      /* all up to this host were compared; NULL: none was */
-    const char *until;   /* the last one of the round; NULL: it ends behind the last host of all */
-    bool begins_anew;    /* the end of all hosts lies ahead of `until` */
-    uint64_t raised_ms;  /* it is the first one since the level was raised at this moment; 0: it isn't */
-    uint64_t first, end; /* the numbers of the lists, from `first` on and before `end` */
-};
-static const struct field round_fields[] = {
-    ROW(round, runs, FIELD_BOOL),        ROW(round, at, FIELD_NAME),        ROW(round, until, FIELD_NAME),
-    ROW(round, begins_anew, FIELD_BOOL), ROW(round, raised_ms, FIELD_TIME), ROW(round, first, FIELD_U64),
-    ROW(round, end, FIELD_U64),
-};
-static const struct schema round_schema = SCHEMA("round of an artifact", struct round, round_fields);
-
-struct waiting { /* key 'e' artifact \0 number */
-    const char **hosts;
-    size_t host_count;
-};
-static const struct field waiting_fields[] = {
-    ROW(waiting, hosts, FIELD_TEXTS, .count_offset = offsetof(struct waiting, host_count), .required = true,
-        .min = 1, .max = LIST_MAX),
-};
-static const struct schema waiting_schema = SCHEMA("hosts that wait", struct waiting, waiting_fields);
-
-struct agenda {          /* key 'y' */
-    uint64_t artifacts;  /* that have a round or lists */
-    const char *served;  /* the last one that had its turn */
-    uint64_t first, end; /* lists of hosts that have yet to find their artifacts */
-};
-static const struct field agenda_fields[] = {
-    ROW(agenda, artifacts, FIELD_U64),
-    ROW(agenda, served, FIELD_NAME),
-    ROW(agenda, first, FIELD_U64),
-    ROW(agenda, end, FIELD_U64),
-};
-static const struct schema agenda_schema = SCHEMA("hosts to be compared", struct agenda, agenda_fields);
-
-#define ALL "" /* artifacts: where the agenda stands, and its lists */
-
-static struct store_key round_key(const char *artifact)
-{
-    return store_key1('y', span_text(artifact));
-}
-
-static struct store_key list_key(const char *artifact, uint64_t number)
-{
-    struct store_key key = store_key1('e', span_text(artifact));
-    store_key_append_u8(&key, 0);
-    store_key_append_u64(&key, number);
-    return key;
-}
-
-/* --- records --- */
-
-static struct agenda agenda_read(struct reader reader, struct arena *arena)
-{
-    const struct store_key key = round_key(ALL);
-    struct agenda agenda = {0};
-    return reader_get_record(reader, &key, &agenda_schema, arena, &agenda) ? agenda : (struct agenda){0};
-}
-
-static void agenda_write(struct apply *apply, const struct agenda *agenda)
-{
-    const struct store_key key = round_key(ALL);
-    store_put_record(apply->store, &key, &agenda_schema, agenda);
-}
-
-/* Empty if nothing is to be compared for the artifact. */
-static struct round round_read(struct apply *apply, const char *artifact)
-{
-    const struct store_key key = round_key(artifact);
-    struct round round;
-    return store_get_record(apply->store, &key, &round_schema, apply->arena, &round) ? round
-                                                                                     : (struct round){0};
-}
-
-static void round_write(struct apply *apply, const char *artifact, const struct round *round)
-{
-    const struct store_key key = round_key(artifact);
-    const bool was = reader_has(apply_reader(apply), &key), is = round->runs || round->first < round->end;
-    if (is)
-        store_put_record(apply->store, &key, &round_schema, round);
-    else if (was)
-        store_delete(apply->store, &key);
-    if (is == was)
-        return;
-    struct agenda agenda = agenda_read(apply_reader(apply), apply->arena);
-    agenda.artifacts += is ? 1 : (uint64_t)-1;
-    agenda_write(apply, &agenda);
-}
-
-/* --- what begins --- */
-
-void plan_round_begin_raised(struct apply *apply, const char *artifact, uint64_t raised_ms)
-{
-    const struct round old = round_read(apply, artifact); /* a change may have begun one since */
-    const struct round round = {.runs = true, .raised_ms = raised_ms, .first = old.first, .end = old.end};
-    round_write(apply, artifact, &round);
-}
-
-void plan_round_begin(struct apply *apply, const char *artifact)
-{
-    if (!host_any(apply_reader(apply)))
-        return;
-    struct round round = round_read(apply, artifact);
-    if (round.at != NULL) {
-        round.until = round.at;
-        round.begins_anew = true;
-    }
-    round.runs = true;
-    round_write(apply, artifact, &round);
-}
-
-static uint64_t append_lists(struct apply *apply, const char *artifact, uint64_t end, const char **hosts,
-                             size_t count)
-{
-    for (size_t done = 0; done < count; done += LIST_MAX) {
-        const size_t left = count - done;
-        const struct waiting list = {.hosts = hosts + done, .host_count = left < LIST_MAX ? left : LIST_MAX};
-        const struct store_key key = list_key(artifact, end++);
-        store_put_record(apply->store, &key, &waiting_schema, &list);
-    }
-    return end;
-}
-
-void plan_round_join(struct apply *apply, const char *artifact, const char **hosts, size_t count)
-{
-    if (artifact == NULL) {
-        struct agenda agenda = agenda_read(apply_reader(apply), apply->arena);
-        agenda.end = append_lists(apply, ALL, agenda.end, hosts, count);
-        agenda_write(apply, &agenda);
-        return;
-    }
-    struct round round = round_read(apply, artifact);
-    round.end = append_lists(apply, artifact, round.end, hosts, count);
-    round_write(apply, artifact, &round);
-}
-
-/* --- what waits --- */
-
-static bool hosts_wait(const struct agenda *agenda)
-{
-    return agenda->first < agenda->end;
-}
-
-bool plan_round_waits(struct reader reader, const char *artifact)
-{
-    const struct store_key key = round_key(artifact);
-    struct arena arena;
-    if (reader_has(reader, &key))
-        return true;
-    arena_init(&arena, 4 * NAME_BYTES_MAX);
-    const struct agenda agenda = agenda_read(reader, &arena);
-    arena_done(&arena);
-    return hosts_wait(&agenda);
-}
-
-bool plan_rounds_wait(struct view *view)
-{
-    struct arena arena;
-    arena_init(&arena, 4 * NAME_BYTES_MAX);
-    const struct agenda agenda = agenda_read(view_reader(view), &arena);
-    arena_done(&arena);
-    return agenda.artifacts > 0 || hosts_wait(&agenda);
-}
-
-bool plan_round_has_lists(struct apply *apply, const char *artifact)
-{
-    const struct round round = round_read(apply, artifact);
-    return round.first < round.end;
-}
-
-uint64_t plan_round_raised_ms(struct apply *apply, const char *artifact)
-{
-    return round_read(apply, artifact).raised_ms;
-}
 
 /* --- a round: all hosts --- */
 
@@ -306,24 +128,16 @@ static void go_round(struct apply *apply, struct lineup *lineup, struct round *r
 
 /* --- in ticks --- */
 
-static bool read_list(struct apply *apply, const char *artifact, uint64_t number, struct waiting *out)
-{
-    const struct store_key key = list_key(artifact, number);
-    const bool good = store_get_record(apply->store, &key, &waiting_schema, apply->arena, out);
-    store_delete(apply->store, &key);
-    return good;
-}
-
 static void serve(struct apply *apply, const char *artifact, uint32_t *budget)
 {
     struct round round = round_read(apply, artifact);
-    struct waiting list;
+    struct round_list list;
     uint32_t turn = *budget < TURN_UNITS ? *budget : TURN_UNITS;
     *budget -= turn;
     struct lineup *lineup = plan_lineup_open(apply, artifact);
     if (round.raised_ms != 0 && round.at == NULL)
         plan_lineup_file(apply, lineup);
-    while (turn > 0 && round.first < round.end && read_list(apply, artifact, round.first, &list)) {
+    while (turn > 0 && round.first < round.end && round_list_take(apply, artifact, round.first, &list)) {
         round.first++;
         for (size_t i = 0; i < list.host_count; i++)
             plan_lineup_settle_for(apply, lineup, list.hosts[i], &turn);
@@ -352,10 +166,10 @@ static bool take_artifact(void *context, struct span key, struct span value)
 /* The next one in the order of names, and after the last the first. */
 static const char *next_artifact(struct apply *apply, const char *served)
 {
-    const struct store_key all = round_key(ALL), limit = store_key_after(&all);
+    const struct store_key all = round_key(ROUND_ALL), limit = store_key_after(&all);
     struct next_artifact next = {.arena = apply->arena};
     for (int turn = 0; turn < 2 && next.name == NULL; turn++) {
-        struct store_key first = round_key(turn == 0 && served != NULL ? served : ALL);
+        struct store_key first = round_key(turn == 0 && served != NULL ? served : ROUND_ALL);
         store_key_append_u8(&first, 0);
         store_scan_range(apply->store, &first, &limit, false, take_artifact, &next);
     }
@@ -365,11 +179,11 @@ static const char *next_artifact(struct apply *apply, const char *served)
 /* @return false: there is nothing to do */
 static bool run_one(struct apply *apply, uint32_t *budget)
 {
-    struct agenda agenda = agenda_read(apply_reader(apply), apply->arena);
-    struct waiting list;
-    if (hosts_wait(&agenda)) {
-        const bool good = read_list(apply, ALL, agenda.first++, &list);
-        agenda_write(apply, &agenda);
+    struct round_agenda agenda = round_agenda_read(apply_reader(apply), apply->arena);
+    struct round_list list;
+    if (round_agenda_has_lists(&agenda)) {
+        const bool good = round_list_take(apply, ROUND_ALL, agenda.first++, &list);
+        round_agenda_write(apply, &agenda);
         if (good)
             plan_settle_spread(apply, list.hosts, list.host_count, budget);
         return good;
@@ -378,7 +192,7 @@ static bool run_one(struct apply *apply, uint32_t *budget)
     if (artifact == NULL)
         return false;
     agenda.served = artifact;
-    agenda_write(apply, &agenda);
+    round_agenda_write(apply, &agenda);
     serve(apply, artifact, budget);
     return true;
 }

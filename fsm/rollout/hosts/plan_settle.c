@@ -9,7 +9,9 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define REPORT_UNITS   512u /* of work in the entry of the reports themselves */
 #define PAIRS_PER_UNIT 4u   /* an artifact that is found for a host */

@@ -1,32 +1,13 @@
 /* The commands of a monitor, and its gate in the plan. */
 #include "fsm/rollout/monitor/monitor.h"
 
-#include <inttypes.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
-#include "fsm/flags/flag.h"
-#include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/monitor/monitor_internal.h"
-#include "fsm/rollout/plan_internal.h"
-
-#define MSGPACK_NIL 0xc0u
-#define NO_SWITCH   "none"
-
-static const struct field monitor_fields[] = {
-    ROW(monitor, plan_id, FIELD_NAME, .required = true),
-    ROW(monitor, number, FIELD_U64),
-    ROW(monitor, stage, FIELD_U64, .max = PLAN_STAGES_MAX),
-    ROW_AS(monitor, clock_ms, "clock_since", FIELD_TIME),
-    ROW(monitor, activated, FIELD_U64),
-    ROW(monitor, watch, FIELD_STRUCT, .schema = &monitor_watch_schema),
-    ROW(monitor, ended_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
-    ROW(monitor, end_reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
-    ROW(monitor, acknowledged, FIELD_BOOL),
-};
-const struct schema monitor_schema = SCHEMA("monitor", struct monitor, monitor_fields);
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define PLAN_ID(type_name) ROW(type_name, plan_id, FIELD_NAME, .required = true)
 
@@ -51,124 +32,6 @@ static const struct field request_fields[] = {
 };
 const struct schema monitor_request_schema =
     SCHEMA("monitor request", struct monitor_request, request_fields);
-
-static struct store_key monitor_key(const char *plan_id)
-{
-    return store_key1('w', span_text(plan_id));
-}
-
-bool monitor_read(struct reader reader, const char *plan_id, struct arena *arena, struct monitor *out)
-{
-    const struct store_key key = monitor_key(plan_id);
-    return reader_get_record(reader, &key, &monitor_schema, arena, out);
-}
-
-static void save_monitor(struct apply *apply, const struct monitor *self)
-{
-    const struct store_key key = monitor_key(self->plan_id);
-    uint64_t *tally = store_meta(apply->store)->tally;
-    struct monitor before;
-    if (monitor_read(apply_reader(apply), self->plan_id, apply->arena, &before))
-        tally[TALLY_MONITORS + before.watch.phase]--;
-    tally[TALLY_MONITORS + self->watch.phase]++;
-    store_put_record(apply->store, &key, &monitor_schema, self);
-}
-
-/* --- what a plan says of it --- */
-
-bool monitor_is_given(struct span value)
-{
-    return value.bytes != 0 && !(value.bytes == 1 && *(const uint8_t *)value.data == MSGPACK_NIL);
-}
-
-bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out)
-{
-    struct monitor_settings settings = {0};
-    struct error error = {0};
-    struct kill_switch named;
-    if (!monitor_is_given(given))
-        return true;
-    if (apply->level < LEVEL_2) {
-        apply_refuse_with(apply, RESULT_MONITOR_UNSUPPORTED, "path", "monitor",
-                          "monitor: health monitors are not served by this version; leave the field out");
-        return false;
-    }
-    enum error_code code = monitor_settings_read(given, apply->arena, &settings, &error);
-    if (code == ERROR_OK) {
-        struct monitor_settings resolved = settings;
-        monitor_settings_resolve(&resolved);
-        code = monitor_settings_check(&resolved, &error);
-    }
-    if (code == ERROR_OK && settings.kill_switch != NULL && strcmp(settings.kill_switch, NO_SWITCH) != 0 &&
-        !kill_switch_read(reader, settings.kill_switch, apply->arena, &named))
-        code =
-            error_set(&error, ERROR_INVALID, "switch: there is no kill switch \"%s\"", settings.kill_switch);
-    if (code != ERROR_OK) {
-        apply_refuse_with(apply, RESULT_INVALID, "path", "monitor", "monitor.%s", error.message);
-        return false;
-    }
-    *out = (struct plan_monitor){.gate = PLAN_WATCHED, .settings = settings};
-    return true;
-}
-
-bool monitor_awaited(const struct plan *plan)
-{
-    return plan->monitor.gate == PLAN_WATCHED;
-}
-
-bool monitor_watches(const struct plan *plan, uint32_t level)
-{
-    return monitor_awaited(plan) || (level >= LEVEL_3 && plan->monitor.gate == PLAN_WATCH_PASSED);
-}
-
-void monitor_stage_opened(struct plan *plan)
-{
-    if (plan->monitor.gate == PLAN_WATCH_PASSED)
-        plan->monitor.gate = PLAN_WATCHED;
-    plan->monitor.until_ms = 0;
-}
-
-void monitor_file(struct apply *apply, const struct plan *plan)
-{
-    const struct store_key key = monitor_plan_key(plan->plan_id);
-    const char *both = NULL;
-    if (plan->monitor.gate == PLAN_UNWATCHED)
-        return;
-    const bool filed = reader_has(apply_reader(apply), &key);
-    const bool watched = monitor_watches(plan, apply->level) && plan->phase == PLAN_ACTIVE &&
-                         plan->stages[plan->current].phase == STAGE_OPEN && plan_hosts_known(plan);
-    if (apply->level >= LEVEL_3)
-        both = arena_printf(apply->arena, "%s/%s", plan->artifact.name, plan->artifact.version);
-    if (watched && !filed)
-        store_put(apply->store, &key, both == NULL ? span_of(NULL, 0) : span_text(both));
-    else if (!watched && filed)
-        store_delete(apply->store, &key);
-    store_meta(apply->store)->tally[TALLY_PLANS_WATCHED] += (uint64_t)watched - filed;
-}
-
-struct store_key monitor_plan_key(const char *plan_id)
-{
-    return store_key1('W', span_text(plan_id));
-}
-
-bool monitor_current(struct reader reader, const struct plan *plan, const struct monitor *self)
-{
-    const struct plan_stage *stage = &plan->stages[plan->current];
-    const uint64_t clock_ms =
-        reader.view == NULL ? self->clock_ms : store_wall_ms(reader_meta(reader), self->clock_ms);
-    return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && stage->clock_running &&
-           self->stage == plan->current && stage->clock_since_ms == clock_ms;
-}
-
-const char *monitor_switch(struct reader reader, const struct monitor_settings *settings,
-                           const char *artifact, struct arena *arena)
-{
-    struct kill_switch named;
-    const char *name = settings->kill_switch == NULL ? artifact : settings->kill_switch;
-    if (settings->kill_switch != NULL && strcmp(name, NO_SWITCH) == 0)
-        return NULL;
-    return kill_switch_read(reader, name, arena, &named) ? named.name : FLAG_DISABLE_NEW;
-}
 
 /* --- beginning --- */
 
@@ -219,7 +82,7 @@ static void start_monitor(struct apply *apply, const void *data)
                             .stage = plan.current,
                             .clock_ms = plan.stages[plan.current].clock_since_ms};
     monitor_watch_begin(&self.watch, &settings, apply->time_ms, earlier ? LEVEL_3 : apply->level);
-    save_monitor(apply, &self);
+    monitor_write(apply, &self);
     plan.monitor.gate = PLAN_WATCHED;
     plan.monitor.until_ms = apply->time_ms + settings.watch_ms;
     plan_record(apply, &plan, request->stage_id, EVENT_MONITOR_STARTED, "watch", NULL, "plan_id",
@@ -241,14 +104,6 @@ const struct command_type monitor_start_command = {
 };
 
 /* --- one check --- */
-
-uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts)
-{
-    const uint64_t own = plan->stages[plan->current].counts.state[NODE_ACTIVATED];
-    const bool whole = plan->current + 1 == plan->stage_count || own == 0;
-    *hosts = whole ? plan_sum(plan, NODE_ACTIVATED) : own;
-    return whole ? PLAN_STAGE_NONE : plan->current;
-}
 
 /* The watch lasts from the latest activation on. */
 static void follow_activations(const struct apply *apply, struct plan *plan, struct monitor *self)
@@ -295,7 +150,7 @@ static void take_check(struct apply *apply, const void *data)
         answer_check(apply, &self, false, NULL);
         return;
     }
-    save_monitor(apply, &self);
+    monitor_write(apply, &self);
     const char *switched = NULL;
     if (monitor_follow(apply, &plan, &self, &before, &request->sums, &switched))
         answer_check(apply, &self, true, switched);
@@ -359,7 +214,7 @@ static void stop_monitor(struct apply *apply, const void *data)
     self.watch.ended_ms = apply->time_ms;
     self.ended_by = apply->principal;
     self.end_reason = request->reason;
-    save_monitor(apply, &self);
+    monitor_write(apply, &self);
     apply_record_attempt(apply, NULL, 0);
     answer_person(
         apply, &self, &plan,
@@ -404,7 +259,7 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
     self.acknowledged = true;
     self.ended_by = apply->principal;
     self.end_reason = request->reason;
-    save_monitor(apply, &self);
+    monitor_write(apply, &self);
     plan.monitor.gate = PLAN_WATCH_PASSED;
     apply_record_attempt(apply, NULL, 0);
     plan_advance(apply, &plan);

@@ -3,8 +3,10 @@
 
 #include "base/check.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/rollout/monitor/monitor_internal.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 
 #define EVIDENCE_CHECKS 5u /* the newest: a record's field stays short */

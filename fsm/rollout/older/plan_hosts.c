@@ -1,4 +1,4 @@
-/* Hosts with an agent of ours: which plan offers them its version, and what they make of it.
+/* Frozen: how level 2 offers versions to hosts with an agent. Since level 3, hosts/ does this.
  *
  * A host gets the version of the artifact's newest plan that has it in a stage which was opened. A plan looks
  * through all hosts when it opens a stage, as many in one entry as its budget allows, and the stage isn't
@@ -9,19 +9,22 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/older/older.h"
+#include "fsm/rollout/progress/progress.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/offers.h"
 #include "fsm/rollout/wanted/wanted.h"
-
-static bool offers(const struct plan *plan)
-{
-    return (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED) && !plan_halted(plan);
-}
 
 static bool live(const struct plan *plan)
 {
-    return offers(plan) || plan->phase == PLAN_ACTIVE || plan->phase == PLAN_PAUSED ||
+    return plan_is_offering(plan) || plan->phase == PLAN_ACTIVE || plan->phase == PLAN_PAUSED ||
            plan->phase == PLAN_COMPLETED;
 }
 
@@ -50,6 +53,19 @@ static bool is_open_to(const struct plan *plan, const struct plan_node *node, co
            (node->state == NODE_FAILED && again);
 }
 
+static void plan_node_offer(struct apply *apply, struct plan *plan, struct plan_node *node)
+{
+    struct host host;
+    const bool is_full = apply->level >= LEVEL_3 &&
+                         host_read(apply_reader(apply), node->node_id, apply->arena, &host) &&
+                         host_is_full(&host, plan->artifact.name);
+    if (is_full)
+        node->detail =
+            arena_printf(apply->arena, "not offered: the host has %u artifacts already, and takes no more",
+                         AGENT_ARTIFACTS_MAX);
+    plan_node_move(apply, plan, node, is_full ? NODE_FAILED : NODE_OFFERED);
+}
+
 /* @param again  also what it has given up
  * @return whether the host belongs to this plan, and older ones needn't be asked */
 static bool offer_to(struct apply *apply, struct plan *plan, const struct host *host, bool again)
@@ -66,7 +82,7 @@ static bool offer_to(struct apply *apply, struct plan *plan, const struct host *
         host_wake(apply, host->host_id); /* the plan may have been paused */
     if (there && !is_open_to(plan, &node, row, runs, again))
         return true;
-    if (!runs && !(offers(plan) && reached(plan, stage)))
+    if (!runs && !(plan_is_offering(plan) && reached(plan, stage)))
         return false;
     if (!plan_node_meet(apply, plan, &who, &node))
         return false;
@@ -127,12 +143,8 @@ static const char *brought_back_by(struct apply *apply, const char *host_id, con
     return row != NULL && row->action == HOST_REVERT ? row->plan_id : NULL;
 }
 
-void plan_host_settle(struct apply *apply, const char *host_id, const char *artifact)
+void level_2_settle_host(struct apply *apply, const char *host_id, const char *artifact)
 {
-    if (apply->errands != NULL) {
-        plan_settle_ask(apply->errands, host_id, artifact);
-        return;
-    }
     struct apply_part part; /* a host may have many artifacts */
     const char *plan_ids[PLAN_STARTED_MAX];
     struct settling settling = {.host_id = host_id};
@@ -146,15 +158,11 @@ void plan_host_settle(struct apply *apply, const char *host_id, const char *arti
     apply_part_end(apply, &part);
 }
 
-void plan_host_settle_all(struct apply *apply, const char *host_id)
+void level_2_settle_host_fully(struct apply *apply, const char *host_id)
 {
     char artifact[NAME_BYTES_MAX + 1] = "";
-    if (apply->errands != NULL) {
-        plan_settle_ask(apply->errands, host_id, NULL);
-        return;
-    }
     while (plan_artifact_after(apply_reader(apply), artifact, artifact))
-        plan_host_settle(apply, host_id, artifact);
+        level_2_settle_host(apply, host_id, artifact);
 }
 
 /* --- a host that was left behind: its newest offer was taken back before it had dealt with it --- */
@@ -225,7 +233,7 @@ static void guide_artifact(struct apply *apply, const char *host_id, const struc
     if (plan_id != NULL)
         plan_with(apply, plan_id, runs_act, (void *)(uintptr_t)host_id);
     if (left)
-        plan_host_settle(apply, host_id, row->told.name);
+        level_2_settle_host(apply, host_id, row->told.name);
 }
 
 void plan_host_guide(struct apply *apply, const char *host_id)
@@ -243,19 +251,8 @@ void plan_host_guide(struct apply *apply, const char *host_id)
 
 /* --- a plan looks through the hosts --- */
 
-bool plan_hosts_ready(const struct plan *plan)
+void level_2_look_again(struct apply *apply, struct plan *plan, bool failed_too)
 {
-    return plan->level >= LEVEL_2 && plan->level < LEVEL_3 && plan->phase == PLAN_ACTIVE &&
-           !plan_halted(plan) && plan->hosts_seen <= plan->current;
-}
-
-void plan_hosts_again(struct apply *apply, struct plan *plan, bool failed_too)
-{
-    if (plan->level >= LEVEL_3) {
-        if (failed_too)
-            plan->retried_ms = plan_moment(apply);
-        return;
-    }
     plan->hosts_after = NULL;
     plan->retrying = failed_too && host_any(apply_reader(apply));
     plan->hosts_seen = host_any(apply_reader(apply)) ? 0 : plan->current + 1;
@@ -324,6 +321,14 @@ void plan_hosts_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 
 /* --- a host has done what a plan offered, or has given up --- */
 
+/* A host that ran the plan's version went back by itself, to node->version. */
+static void plan_node_left(struct apply *apply, struct plan *plan, struct plan_node *node)
+{
+    plan_node_expose(apply, plan, node, false);
+    node->back_on = node->version;
+    plan_owner_leave(apply, plan, node);
+}
+
 static void end_offer(struct apply *apply, struct plan *plan, const struct plan_errand *errand)
 {
     struct host host;
@@ -391,66 +396,21 @@ void plan_host_gone(struct apply *apply, const char *plan_id, const char *host_i
     plan_with(apply, plan_id, gone_act, &leaving);
 }
 
-/* --- reading --- */
+/* --- hosts that wait for their turn --- */
 
-bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena)
+static bool offer_queued(struct apply *apply, struct plan *plan, struct plan_node *node, const void *context)
 {
-    struct plan plan;
-    return plan_read(reader, plan_id, arena, &plan) && offers(&plan);
+    (void)context;
+    if (!node->queued || plan_room(plan, node->stage) == 0)
+        return false;
+    plan_node_offer(apply, plan, node);
+    return true;
 }
 
-uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena)
+void level_2_run_queue(struct apply *apply, struct plan *plan, uint32_t *budget)
 {
-    struct plan plan;
-    struct monitor monitor;
-    if (!plan_read(reader, plan_id, arena, &plan) || plan.phase != PLAN_ACTIVE ||
-        !monitor_watches(&plan, reader_meta(reader)->level))
-        return 0;
-    struct monitor_settings settings = plan.monitor.settings;
-    const bool any = monitor_read(reader, plan_id, arena, &monitor);
-    if (any)
-        settings = monitor.watch.settings;
-    monitor_settings_resolve(&settings);
-    const bool passed = any && plan.monitor.gate == PLAN_WATCH_PASSED;
-    return (passed ? settings.interval_ms : settings.fast_interval_ms) /
-           2; /* each check finds something new */
-}
-
-const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
-                                             const char *artifact, const char *version, struct arena *arena)
-{
-    struct plan *plan = arena_new(arena, sizeof *plan);
-    const struct candidate who = {
-        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
-    const char *plan_id = plan_of_version_for(reader, &who, artifact, version, arena);
-    return plan_id != NULL && plan_read(reader, plan_id, arena, plan) ? &plan->artifact : NULL;
-}
-
-/* What a version's plan brought its nodes back to. NULL: nothing, and the version is good */
-static const char *taken_back(struct reader reader, const struct plan *plan, const char *version,
-                              struct arena *arena)
-{
-    struct arena one;
-    struct plan home;
-    const char *before = NULL;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const char *plan_id = plan_of_version(reader, plan->artifact.name, version, &one);
-    if (plan_id != NULL && strcmp(plan_id, plan->plan_id) != 0 && plan_read(reader, plan_id, &one, &home) &&
-        (home.phase == PLAN_ROLLED_BACK || home.phase == PLAN_CANCELLED) &&
-        home.revert.state != REVERT_KEPT && home.artifact.previous_version != NULL)
-        before = arena_text(arena, home.artifact.previous_version, strlen(home.artifact.previous_version));
-    arena_done(&one);
-    return before;
-}
-
-const char *plan_way_back(struct reader reader, const struct plan *plan, struct arena *arena)
-{
-    const char *version = plan->artifact.previous_version;
-    for (uint32_t i = 0; i < PLAN_WAY_BACK_MAX && version != NULL; i++) {
-        const char *before = taken_back(reader, plan, version, arena);
-        if (before == NULL)
-            return version;
-        version = before;
-    }
-    return plan->artifact.previous_version; /* plans that name each other's versions */
+    uint32_t offered = 0;
+    for (uint64_t i = 0; plan_queue_ready(plan) && i <= plan->current && *budget > 0; i++)
+        if (plan->stages[i].counts.queued > 0 && plan_room(plan, i) > 0)
+            (void)plan_sweep_nodes(apply, plan, i, NODE_PENDING, budget, offer_queued, NULL, &offered);
 }

@@ -5,7 +5,10 @@
 #include <string.h>
 
 #include "fsm/cluster/migration.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/progress/progress.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 static void file_plan(struct apply *apply, struct plan *plan, void *context)
 {

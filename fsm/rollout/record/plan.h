@@ -31,11 +31,7 @@
 #include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/tally.h"
 
-struct apply;
 struct arena;
-struct host;
-struct reader;
-struct view;
 
 #define PLAN_STAGES_MAX 64u
 #define PLAN_GATES_MAX  4u /* of one stage: each kind once */
@@ -332,61 +328,3 @@ struct plan_node {
 };
 
 extern const struct schema plan_schema, plan_node_schema;
-
-/* --- what others call --- */
-
-/** A node's place in a plan's cohort, 0 .. 999,999: the same on every replica, and for ever. A stage of P
- * percent has the nodes below P * 10,000. */
-uint32_t plan_cohort_ppm(const char *plan_id, const char *node_id);
-
-/* Hosts with an agent of ours (fsm/fleet/host.h): what they do about a plan's offer. */
-enum host_end;
-void plan_host_ended(struct apply *apply, const char *plan_id, const char *host_id, enum host_end end);
-/** Offers a host what the artifact's newest plan has for it. */
-void plan_host_settle(struct apply *apply, const char *host_id, const char *artifact);
-void plan_host_settle_all(struct apply *apply, const char *host_id); /* of all artifacts */
-/** The host will be removed, or have other labels: plans that may have it as it stands are to look at it afterwards. */
-void plan_host_leaves(struct apply *apply, const char *host_id);
-/** Since level 3 what happens to plans because of hosts and nodes waits from here on, and is done plan by plan when
- * this is closed (plan_errand.c).
- * @return NULL: it doesn't wait, or waits for an outer one. Closing NULL does nothing */
-struct plan_errands *plan_errands_open(struct apply *apply);
-void plan_errands_close(struct apply *apply, struct plan_errands *self);
-/** Since level 3: the rest of this entry's work waits for another one. */
-bool plan_wrote_enough(const struct apply *apply);
-/** Does a host stand where no plan means it to, so that it has to be guided? */
-struct host_artifact;
-bool plan_host_astray(struct reader reader, const char *host_id, const struct host_artifact *row,
-                      struct arena *arena);
-void plan_host_guide(struct apply *apply, const char *host_id);
-/** The host is no more: the plan waits for it no longer. */
-void plan_host_gone(struct apply *apply, const char *plan_id, const char *host_id);
-/** Does the plan still want its version to be activated? */
-bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena);
-/** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
-struct plan_wish {
-    const char *version; /* NULL: nothing */
-    const char *why;
-    bool leaves_bad; /* what it runs now was taken back */
-};
-bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
-                 struct plan_wish *out);
-/** How often a monitor of the plan wants to hear what hosts count; 0: none does. */
-uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena);
-/** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
-uint64_t host_moment(const struct apply *apply);
-/** The first of two times, where 0 means never. */
-uint64_t plan_earlier(uint64_t a, uint64_t b);
-/** What is on record of an artifact's version; NULL: nothing. */
-const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
-                                             const char *artifact, const char *version, struct arena *arena);
-
-/** Counts all plans, for fsm/tally.h. */
-void plan_count(struct reader reader, uint64_t tally[TALLY_COUNT]);
-
-/** The tick's part: soaks, start_at, revert waves, stalls; at most the PLAN_TICK_*_MAX above, the rest stays
- * due.
- * @param stuck_after_ms  0: looks for no stalls */
-void plan_tick(struct apply *apply, uint64_t stuck_after_ms);
-/** The earliest time at which plan_tick() has something to do; 0: none. It may lie in the past. */
-uint64_t plan_next_deadline_ms(struct view *view, uint64_t stuck_after_ms);

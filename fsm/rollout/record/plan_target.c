@@ -4,7 +4,7 @@
 
 #include "base/hash.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/record.h"
 
 #define PPM 1000000u
 

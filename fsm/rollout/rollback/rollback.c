@@ -10,7 +10,11 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/rollback/targets.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define RESOURCE_BYTES_MAX (2u * NAME_BYTES_MAX + 1u)
 
@@ -100,53 +104,6 @@ enum result_code rollback_allows(const struct plan *plan, const struct rollback_
     if (code != RESULT_OK || resource->stage_id == NULL)
         return code;
     return stage_allows(plan, resource->stage_id, event, why);
-}
-
-struct first_node {
-    size_t head; /* of a key, before the name */
-    char name[NAME_BYTES_MAX + 1];
-};
-
-static bool take_first_node(void *context, struct span key, struct span value)
-{
-    struct first_node *first = context;
-    (void)value;
-    if (key.bytes > first->head)
-        text_print(first->name, sizeof first->name, "%.*s", (int)(key.bytes - first->head),
-                   (const char *)key.data + first->head);
-    return false;
-}
-
-/* The first of them stands for all. */
-static bool exposed_lack_agent(struct reader reader, const struct plan *plan, struct arena *arena)
-{
-    const struct store_key first = plan_exposed_key(plan->plan_id, 0, ""),
-                           last = plan_exposed_key(plan->plan_id, PLAN_STAGE_NONE, ""),
-                           limit = store_key_after(&last);
-    struct first_node node = {.head = first.length};
-    struct host host;
-    reader_scan_range(reader, &first, &limit, take_first_node, &node);
-    return node.name[0] != '\0' && !host_read(reader, node.name, arena, &host);
-}
-
-bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct arena *arena,
-                         char why[PLAN_WHY_BYTES])
-{
-    const char *ids[PLAN_STARTED_MAX];
-    if (plan->level < LEVEL_3 || !plan->started || !plan_phase_terminal(plan->phase) ||
-        (plan->phase == PLAN_CANCELLED && plan_sum(plan, NODE_ACTIVATED) == 0) || !host_any(reader))
-        return false;
-    for (uint32_t i = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, ids); i > 0; i--)
-        if (strcmp(ids[i - 1], plan->plan_id) == 0)
-            return false;
-    if (exposed_lack_agent(reader, plan, arena))
-        return false;
-    text_print(
-        why, PLAN_WHY_BYTES,
-        "plan \"%s\" is too old to be rolled back: hosts follow only the newest %u ended plans of %.64s, so "
-        "none would move; publish a plan for the version that they should run",
-        plan->plan_id, PLAN_SIBLINGS_MAX, plan->artifact.name);
-    return true;
 }
 
 /* --- executing --- */

@@ -47,7 +47,3 @@ void rollback_token(const struct plan *plan, const char *target, const char *res
 /** Whether the strategy may be applied now, as plan_allows(). */
 enum result_code rollback_allows(const struct plan *plan, const struct rollback_resource *resource,
                                  const struct rollback_strategy *strategy, char why[PLAN_WHY_BYTES]);
-/** Would no host move? Those with an agent follow only the newest ended plans of an artifact; those without one hear of any
- * rollback. @param why  one sentence, if so */
-bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct arena *arena,
-                         char why[PLAN_WHY_BYTES]);

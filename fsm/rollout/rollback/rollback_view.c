@@ -4,9 +4,12 @@
 #include <string.h>
 
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/offers.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 

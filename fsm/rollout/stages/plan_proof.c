@@ -4,9 +4,11 @@
  *
  * Key 't' has a stage's unproven nodes by when they count. One that isn't well has no time, and no key, until it
  * is well again. */
-#include <string.h>
 
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 static struct store_key stage_prefix(const struct plan *plan, uint64_t stage)
 {
@@ -23,11 +25,6 @@ static struct store_key proof_key(const struct plan *plan, const struct plan_nod
     store_key_append_u64(&key, node->proven_ms);
     store_key_append(&key, span_text(node->node_id));
     return key;
-}
-
-uint64_t stage_healthy_seconds(const struct plan_stage *stage)
-{
-    return stage->spec.healthy_seconds != 0 ? stage->spec.healthy_seconds : PLAN_HEALTHY_SECONDS_DEFAULT;
 }
 
 static void begin(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t proven_ms)
@@ -94,14 +91,6 @@ void plan_proof_end(struct apply *apply, struct plan *plan, struct plan_node *no
     node->unproven = false;
 }
 
-uint64_t plan_proof_ms(const struct plan *plan)
-{
-    uint64_t first_ms = 0;
-    for (uint64_t i = 0; plan->phase == PLAN_ACTIVE && i <= plan->current; i++)
-        first_ms = plan_earlier(first_ms, plan->stages[i].proven_ms);
-    return first_ms;
-}
-
 struct due {
     struct arena *arena;
     size_t head;
@@ -155,6 +144,4 @@ void plan_proof_run(struct apply *apply, struct plan *plan, uint32_t *budget)
     for (uint64_t i = 0; plan->phase == PLAN_ACTIVE && i <= plan->current; i++)
         if (plan->stages[i].proven_ms != 0 && plan->stages[i].proven_ms <= apply->time_ms)
             run_stage(apply, plan, i, budget);
-    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].deadline_ms != 0) /* it is past */
-        plan_deadline_follow(apply, plan);
 }

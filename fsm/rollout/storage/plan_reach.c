@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define TEXT_BYTES 96u /* of a label's key, and of its value: longer ones that begin alike stand together */
 

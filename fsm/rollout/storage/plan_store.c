@@ -1,93 +1,9 @@
-/* Keys of plans and nodes, loading, saving with their indexes. */
-#include <string.h>
+/* Reads and writes plans and their nodes, and keeps their index keys and the tally in step. */
 
-#include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/commands/plan_share.h"
-#include "fsm/rollout/monitor/monitor_internal.h"
-#include "fsm/rollout/plan_internal.h"
-
-#define UNSETTLED_AGAIN_MS 5000u
-
-struct store_key plan_key(const char *plan_id)
-{
-    return store_key1('p', span_text(plan_id));
-}
-
-struct store_key plan_phase_key(enum plan_phase phase, const char *plan_id)
-{
-    const uint8_t byte = (uint8_t)phase;
-    struct store_key key = store_key1('P', span_of(&byte, 1));
-    store_key_append(&key, span_text(plan_id));
-    return key;
-}
-
-struct store_key plan_node_key(const char *plan_id, const char *node_id)
-{
-    struct store_key key = store_key1('n', span_text(plan_id));
-    store_key_append_u8(&key, 0);
-    store_key_append(&key, span_text(node_id));
-    return key;
-}
-
-struct store_key plan_exposed_key(const char *plan_id, uint64_t stage, const char *node_id)
-{
-    struct store_key key = store_key1('N', span_text(plan_id));
-    store_key_append_u8(&key, 0);
-    store_key_append_u8(&key, (uint8_t)(stage >> 8));
-    store_key_append_u8(&key, (uint8_t)stage);
-    store_key_append(&key, span_text(node_id));
-    return key;
-}
-
-struct store_key plan_state_prefix(const char *plan_id, uint32_t state)
-{
-    struct store_key key = store_key1('s', span_text(plan_id));
-    store_key_append_u8(&key, 0);
-    store_key_append_u8(&key, (uint8_t)state);
-    return key;
-}
-
-struct store_key plan_state_key(const char *plan_id, uint32_t state, uint64_t stage, const char *node_id)
-{
-    struct store_key key = plan_state_prefix(plan_id, state);
-    store_key_append_u8(&key, (uint8_t)(stage >> 8));
-    store_key_append_u8(&key, (uint8_t)stage);
-    store_key_append(&key, span_text(node_id));
-    return key;
-}
-
-struct store_key plan_due_key(uint64_t due_ms, const char *plan_id)
-{
-    struct store_key key = store_key_u64('D', due_ms);
-    store_key_append(&key, span_text(plan_id));
-    return key;
-}
-
-struct store_key plan_start_key(uint64_t start_ms, const char *plan_id)
-{
-    struct store_key key = store_key_u64('S', start_ms);
-    store_key_append(&key, span_text(plan_id));
-    return key;
-}
-
-struct store_key plan_unmoved_key(bool recorded, uint64_t filed_ms, const char *plan_id)
-{
-    const uint8_t byte = recorded ? 1 : 0;
-    struct store_key key = store_key1('u', span_of(&byte, 1));
-    store_key_append_u64(&key, filed_ms);
-    store_key_append(&key, span_text(plan_id));
-    return key;
-}
-
-void plan_time_key_read(struct span key, size_t head, struct arena *arena, uint64_t *time_ms,
-                        const char **plan_id)
-{
-    const uint8_t *data = key.data;
-    CHECK(key.bytes > head + 8, "a time key of %zu bytes", key.bytes);
-    *time_ms = get_u64(data + head);
-    *plan_id = arena_text(arena, (const char *)data + head + 8, key.bytes - head - 8);
-}
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 
 static struct plan_place place_of(const struct plan *plan)
 {
@@ -180,41 +96,6 @@ void plan_count(struct reader reader, uint64_t tally[TALLY_COUNT])
     arena_done(&count.arena);
 }
 
-/* The invariants of fsm/rollout/record/plan.h that concern one stage. @return what is wrong, or NULL */
-static const char *stage_unsound(const struct plan *plan, size_t i)
-{
-    const struct plan_stage *stage = &plan->stages[i];
-    const bool live = plan->phase == PLAN_ACTIVE || plan->phase == PLAN_PAUSED;
-    if (stage->phase == STAGE_OPEN && (!live || i != plan->current))
-        return "(1) a stage is open that isn't current, or in a plan that isn't live";
-    if (i < plan->current && (stage->phase == STAGE_PENDING || stage->phase == STAGE_OPEN))
-        return "(2) a stage is behind and not left";
-    if (i > plan->current && stage->phase != STAGE_PENDING)
-        return "(2) a stage is ahead and not pending";
-    if (stage->clock_running && (stage->phase != STAGE_OPEN || plan->phase != PLAN_ACTIVE))
-        return "(3) a stage soaks that isn't open, or in a plan that isn't active";
-    return NULL;
-}
-
-const char *plan_unsound(const struct plan *plan)
-{
-    uint64_t nodes = 0;
-    if (plan->stage_count < 1 || plan->stage_count > PLAN_STAGES_MAX || plan->current >= plan->stage_count)
-        return "its current stage is none of its stages";
-    for (size_t i = 0; i < plan->stage_count; i++) {
-        const char *why = stage_unsound(plan, i);
-        if (why != NULL)
-            return why;
-        for (size_t state = 0; state < NODE_STATE_COUNT; state++)
-            nodes += plan->stages[i].counts.state[state];
-    }
-    for (size_t state = 0; state < NODE_STATE_COUNT; state++)
-        nodes += plan->outside.state[state];
-    if (nodes != plan->node_count)
-        return "(4) it counts other nodes than it has";
-    return plan->filed_ms > plan_planned_until_ms(plan) ? "(5) it is filed later than it moved" : NULL;
-}
-
 static void show_time(const struct store_meta *meta, uint64_t *time_ms)
 {
     *time_ms = store_wall_ms(meta, *time_ms);
@@ -298,65 +179,12 @@ bool plan_read_alone(struct reader reader, const char *plan_id, struct arena *ar
     return reader_get_record(reader, &key, &plan_schema, arena, out) && plan_take(reader, arena, true, out);
 }
 
-void plan_with(struct apply *apply, const char *plan_id, plan_act *act, void *context)
-{
-    struct plan_errands *errands = plan_errands_open(apply);
-    struct apply_part part;
-    struct plan plan, *open = plan_lineup_find(apply->lineup, plan_id);
-    if (open != NULL) { /* saved with the others; its texts live until then */
-        act(apply, open, context);
-        plan_errands_close(apply, errands);
-        return;
-    }
-    apply_part_begin(apply, &part);
-    if (plan_read(apply_reader(apply), plan_id, apply->arena, &plan)) {
-        act(apply, &plan, context);
-        plan_save(apply, &plan);
-    }
-    apply_part_end(apply, &part);
-    plan_errands_close(apply, errands);
-}
-
 bool plan_load(struct apply *apply, const char *plan_id, struct plan *out)
 {
     if (plan_read(apply_reader(apply), plan_id, apply->arena, out))
         return true;
     apply_refuse(apply, RESULT_PLAN_NOT_FOUND, "there is no plan \"%s\"", plan_id);
     return false;
-}
-
-uint64_t plan_earlier(uint64_t a, uint64_t b)
-{
-    return a == 0 || (b != 0 && b < a) ? b : a;
-}
-
-/* A plan that can do something now is due in the past, so that the leader's next tick comes at once. */
-static uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
-{
-    if (plan->phase == PLAN_PUBLISHED)
-        return 0;        /* its start is no time of the state */
-    if (plan->unsettled) /* it is looked at when its hosts have been; and sometimes, if it isn't among the newest */
-        return plan->stored.due_ms > now_ms ? plan->stored.due_ms : now_ms + UNSETTLED_AGAIN_MS;
-    if (plan_stage_done(plan, now_ms) || plan_wave_ready(plan) || plan_hosts_ready(plan) ||
-        plan_queue_ready(plan) || (plan->leaving != 0 && plan->phase == PLAN_ACTIVE))
-        return FSM_DEADLINE_SWEEP;
-    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].phase == STAGE_OPEN)
-        return plan_earlier(plan_earlier(stage_soak_end_ms(&plan->stages[plan->current], now_ms),
-                                         plan_deadline_ms(plan, now_ms)),
-                            plan_proof_ms(plan));
-    return plan_wave_limit_ms(plan);
-}
-
-/* When the plan wants a tick; 0: nothing of it depends on time. */
-static uint64_t plan_due_ms_level_1(const struct plan *plan, uint64_t now_ms)
-{
-    if (plan->phase == PLAN_PUBLISHED)
-        return plan->start_ms;
-    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].phase == STAGE_OPEN)
-        return stage_soak_end_ms(&plan->stages[plan->current], now_ms);
-    if (plan->phase == PLAN_ROLLED_BACK && plan_wave_ready(plan))
-        return now_ms == 0 ? 1 : now_ms; /* 0 would mean never */
-    return 0;
 }
 
 static void put_key(struct apply *apply, struct store_key key)
@@ -422,20 +250,23 @@ static void move_unmoved_key(struct apply *apply, struct plan *plan)
         put_key(apply, plan_unmoved_key(plan->stuck_recorded, plan->filed_ms, plan->plan_id));
 }
 
-void plan_save(struct apply *apply, struct plan *plan)
+static void move_share_key(struct apply *apply, const struct plan *plan)
 {
-    if (plan->level >= LEVEL_3 && plan->started && plan->revision != plan->stored.revision) {
-        plan_round_begin(apply, plan->artifact.name);
-        plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);
-    }
-    plan->due_ms =
-        plan->level < LEVEL_2 ? plan_due_ms_level_1(plan, apply->time_ms) : plan_due_ms(plan, apply->time_ms);
+    const bool waits = plan_share_waits(plan);
+    if (waits && !plan->stored.uncounted)
+        put_key(apply, plan_share_key(plan->plan_id));
+    else if (!waits && plan->stored.uncounted)
+        delete_key(apply, plan_share_key(plan->plan_id));
+}
+
+void plan_write(struct apply *apply, struct plan *plan)
+{
     move_phase_key(apply, plan);
     move_due_key(apply, plan);
     move_start_key(apply, plan);
     move_unmoved_key(apply, plan);
     monitor_file(apply, plan);
-    plan_share_file(apply, plan);
+    move_share_key(apply, plan);
     if (store_failed(apply->store))
         return; /* nothing of this will be written */
     plan_check(plan);
@@ -447,42 +278,6 @@ void plan_save(struct apply *apply, struct plan *plan)
     plan_uncount(apply, plan);
     plan->stored = place_of(plan);
     count_place(store_meta(apply->store)->tally, &plan->stored);
-}
-
-void plan_check(const struct plan *plan)
-{
-    const char *why = plan_unsound(plan);
-    CHECK(why == NULL, "plan %s: %s", plan->plan_id, why);
-}
-
-struct node_ids {
-    struct arena *arena;
-    size_t head;
-    const char **out;
-    uint32_t count, count_max;
-};
-
-static bool take_node_id(void *context, struct span key, struct span value)
-{
-    struct node_ids *ids = context;
-    (void)value;
-    CHECK(key.bytes > ids->head, "a key of %zu bytes", key.bytes);
-    ids->out[ids->count++] =
-        arena_text(ids->arena, (const char *)key.data + ids->head, key.bytes - ids->head);
-    return ids->count < ids->count_max;
-}
-
-uint32_t plan_node_ids(struct apply *apply, const struct store_key *first, const struct store_key *limit,
-                       size_t head, struct arena *arena, uint32_t count_max, const char **out)
-{
-    struct node_ids ids = {.arena = arena, .head = head, .out = out, .count_max = count_max};
-    store_scan_range(apply->store, first, limit, false, take_node_id, &ids);
-    return ids.count;
-}
-
-bool plan_node_fits(const struct plan *plan, const struct plan_node *node)
-{
-    return node->stage == PLAN_STAGE_NONE || node->stage < plan->stage_count;
 }
 
 static bool plan_node_take(struct reader reader, const struct plan *plan, struct plan_node *node)

@@ -7,9 +7,10 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 #include "fsm/flags/flag.h"
-#include "fsm/rollout/monitor/monitor_internal.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/view.h"
 
 /* --- tasks --- */
 

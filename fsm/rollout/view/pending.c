@@ -4,8 +4,12 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/rollout/wanted/undo.h"
 

@@ -3,8 +3,9 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 
 #define HOST_ARENA_BYTES (1024u * 1024u)
 

@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/view/view.h"
 
 #define HOST_ARENA_BYTES (1024u * 1024u)
 #define VALUES_MAX       64u /* of a label that are told apart */

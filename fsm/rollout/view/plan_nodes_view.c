@@ -5,7 +5,8 @@
 
 #include "base/schema/json_text.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/wanted/wanted.h"

@@ -9,10 +9,13 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)

@@ -4,6 +4,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
 

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
 
 static const char *say_taken_back(const struct wanted_plan *plan, const struct seat *seat,

@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/offers.h"
 #include "fsm/rollout/wanted/seat.h"
 
 #define PLANS_PER_UNIT 4u

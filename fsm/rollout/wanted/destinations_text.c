@@ -1,7 +1,10 @@
 /* The destinations of a rollback, and its progress, in words. */
 #include <inttypes.h>
 
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/offers.h"
 
 #define NAMED_MAX   4u /* destinations in one text: it must fit a field of an audit record */
 #define WAITS_BYTES 1024u

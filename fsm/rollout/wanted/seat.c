@@ -4,6 +4,7 @@
 
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/storage.h"
 
 bool seat_is_late(const struct seat *seat)
 {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 struct seat {

@@ -5,6 +5,9 @@
  * until UNDO_LOOKS_MAX: the answer says when that was only a part of them. */
 #include "fsm/rollout/wanted/undo.h"
 
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/seat.h"
 
 /* In place of a state: the nodes that run the plan's version, and aren't on their way back. */

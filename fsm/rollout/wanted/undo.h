@@ -1,7 +1,8 @@
 /* What the files of `undo` share: what is taken back of an artifact, and where its hosts go then. */
 #pragma once
 
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/view.h"
 
 #define UNDO_LOOKS_MAX 50000u /* hosts, each times the plans: well below a second */
 

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/undo.h"
 #include "fsm/rollout/wanted/wanted.h"
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/storage/storage.h"
 
 /* The plans of one artifact, and the host that they are asked for. */
 struct question {

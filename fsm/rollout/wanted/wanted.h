@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/storage/storage.h"
 
 /** A plan that has started, as it concerns one host. */
 struct wanted_plan {

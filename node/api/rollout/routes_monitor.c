@@ -2,6 +2,7 @@
 #include "fsm/answers.h"
 #include "fsm/rollout/health/monitor_reading.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/view/view.h"
 #include "node/api/routes.h"
 #include "node/http/flow.h"
 #include "node/http/router.h"

@@ -6,6 +6,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/request.h"
+#include "fsm/rollout/storage/storage.h"
 
 static void put(struct fixture *fixture, const struct store_key *key, struct span value)
 {

@@ -2,7 +2,8 @@
 #include "support/access_fixture.h"
 
 #include "fsm/fleet/host.h"
-#include "fsm/rollout/plan_internal.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/offers.h"
 
 static bool covers_rollout(const char *limit, const char *artifact, const char *env, const char *region)
 {

@@ -10,6 +10,8 @@
 #include "support/preview_fixture.h"
 
 #include "chaos/sim/operator.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 
 #define SEEDS     40u
 #define STEPS     60u

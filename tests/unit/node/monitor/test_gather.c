@@ -1,4 +1,5 @@
 /* Which hosts a check is about, and what it says of them: from a state with a watched plan, and what hosts have said. */
+#include "fsm/rollout/view/view.h"
 #include "node/monitor/gather.h"
 #include "support/fleet_fixture.h"
 

@@ -1,7 +1,7 @@
 /* Drafts: trying a plan before it is there, and deleting one. */
 #include "support/fleet_fixture.h"
 
-#include "fsm/rollout/record/plan_draft.h"
+#include "fsm/rollout/view/view.h"
 
 /* What a trial of this body answers, as text: the description, or "code: sentence" of a refusal. Nothing may
  * change by it. */

@@ -4,6 +4,7 @@
 #include "support/plan_fixture.h"
 
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/trail/alert.h"
 
 #define PLAN(monitor)                                                                                        \

@@ -1,4 +1,6 @@
 /* Nodes: which stage has them, what they may report, and what the trail tells of them. */
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "support/plan_fixture.h"
 
 #define ARTIFACT "\"artifact\": {\"name\": \"app\", \"version\": \"2\", \"previous_version\": \"1\"}"

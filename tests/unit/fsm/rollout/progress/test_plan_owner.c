@@ -1,4 +1,5 @@
 /* Plans of one artifact know of each other: which one a node belongs to, and who leaves it alone. */
+#include "fsm/rollout/storage/storage.h"
 #include "support/plan_fixture.h"
 
 #define MANUAL "\"gates\": [{\"kind\": \"manual\"}]"

@@ -1,4 +1,5 @@
 /* Reading plans: lists with pages and phases, one plan whole. */
+#include "fsm/rollout/storage/storage.h"
 #include "support/plan_fixture.h"
 
 #define ARTIFACT "\"artifact\": {\"name\": \"app\", \"version\": \"2\"}"

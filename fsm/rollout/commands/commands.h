@@ -1,0 +1,80 @@
+/* The ways into the plans: the commands of operators, news from hosts, and the tick. */
+#pragma once
+
+#include "fsm/apply.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/view.h"
+
+struct destinations;
+
+/* --- plan_verbs.c --- */
+
+/* Each verb either refuses and returns false, or makes its change and saves the plan. */
+
+struct plan_verdict { /* what the answer says beside the plan */
+    enum plan_phase previous_phase;
+    bool already_halted, approved, promoted;
+    const char *message;
+    const char *stage_id;                    /* of halt, approve */
+    const struct destinations *destinations; /* of a rollback, since level 4 */
+};
+
+/** Refuses when the table forbids it. */
+bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event);
+bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict);
+bool plan_pause(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict);
+bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict);
+bool plan_cancel(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict);
+bool plan_halt_stage(struct apply *apply, struct plan *plan, const char *stage_id, const char *reason,
+                     struct plan_verdict *verdict);
+bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage_id, const char *reason,
+                       struct plan_verdict *verdict);
+bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,
+                       struct plan_verdict *verdict);
+/** The message in the answer to a rollback. */
+const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
+                                  const struct plan_verdict *verdict);
+/** The answer's body: the members that all verbs share; the caller appends `more` pairs. */
+struct bytes *plan_answer(struct apply *apply, const struct plan *plan, const struct plan_verdict *verdict,
+                          uint32_t more);
+
+/* --- plan_create.c --- */
+
+/** Builds and checks a new plan. @return false after apply_refuse() */
+bool plan_make(struct apply *apply, const struct plan_create *request, struct plan *out);
+/** Builds and checks a new plan against what the reader sees: the one code for commands and for trials.
+ * @return false after apply_refuse() */
+bool plan_make_over(struct apply *apply, struct reader reader, const struct plan_create *request,
+                    struct plan *out);
+
+/* --- plan_deadline.c --- */
+
+/** Fails the nodes that haven't answered by the deadline, as many as `budget` allows. */
+void plan_deadline_run(struct apply *apply, struct plan *plan, uint32_t *budget);
+/** Does what the stage wants if its gates fail, once nobody is waited for any more. */
+void plan_deadline_follow(struct apply *apply, struct plan *plan);
+
+/* --- plan_host_news.c --- */
+
+/** Has the plan look at all hosts again. @param failed_too  also offers its version to those that gave it up */
+void plan_hosts_again(struct apply *apply, struct plan *plan, bool failed_too);
+/** Offers a host what the artifact's newest plan has for it. */
+void plan_host_settle(struct apply *apply, const char *host_id, const char *artifact);
+void plan_host_settle_all(struct apply *apply, const char *host_id); /* of all artifacts */
+
+/* --- plan_monitor.c --- */
+
+/** Does this `monitor` of a new plan ask for one? */
+bool monitor_is_given(struct span value);
+/** Reads what rollout.create says of a monitor. @return false after apply_refuse() */
+bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out);
+
+/* --- plan_tick.c --- */
+
+/** The tick's part: soaks, start_at, revert waves, stalls; at most the PLAN_TICK_*_MAX above, the rest stays
+ * due.
+ * @param stuck_after_ms  0: looks for no stalls */
+void plan_tick(struct apply *apply, uint64_t stuck_after_ms);
+/** The earliest time at which plan_tick() has something to do; 0: none. It may lie in the past. */
+uint64_t plan_next_deadline_ms(struct view *view, uint64_t stuck_after_ms);

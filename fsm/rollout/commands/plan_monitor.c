@@ -1,0 +1,44 @@
+/* Reads and checks the `monitor` of a new plan. */
+#include <string.h>
+
+#include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define MSGPACK_NIL 0xc0u
+
+bool monitor_is_given(struct span value)
+{
+    return value.bytes != 0 && !(value.bytes == 1 && *(const uint8_t *)value.data == MSGPACK_NIL);
+}
+
+bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out)
+{
+    struct monitor_settings settings = {0};
+    struct error error = {0};
+    struct kill_switch named;
+    if (!monitor_is_given(given))
+        return true;
+    if (apply->level < LEVEL_2) {
+        apply_refuse_with(apply, RESULT_MONITOR_UNSUPPORTED, "path", "monitor",
+                          "monitor: health monitors are not served by this version; leave the field out");
+        return false;
+    }
+    enum error_code code = monitor_settings_read(given, apply->arena, &settings, &error);
+    if (code == ERROR_OK) {
+        struct monitor_settings resolved = settings;
+        monitor_settings_resolve(&resolved);
+        code = monitor_settings_check(&resolved, &error);
+    }
+    if (code == ERROR_OK && settings.kill_switch != NULL &&
+        strcmp(settings.kill_switch, MONITOR_NO_SWITCH) != 0 &&
+        !kill_switch_read(reader, settings.kill_switch, apply->arena, &named))
+        code =
+            error_set(&error, ERROR_INVALID, "switch: there is no kill switch \"%s\"", settings.kill_switch);
+    if (code != ERROR_OK) {
+        apply_refuse_with(apply, RESULT_INVALID, "path", "monitor", "monitor.%s", error.message);
+        return false;
+    }
+    *out = (struct plan_monitor){.gate = PLAN_WATCHED, .settings = settings};
+    return true;
+}

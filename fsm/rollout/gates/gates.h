@@ -1,0 +1,41 @@
+/* Whether a plan may continue, how fast, and when to ask again. Pure, so commands and views get the same answer. */
+#pragma once
+
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/record.h"
+
+/* --- plan_gate.c --- */
+
+/** @param detail  what a person wants to know; may be NULL */
+bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const struct plan_gate *gate,
+                 uint64_t now_ms, char detail[GATE_DETAIL_BYTES]);
+bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms);
+/** Can the open stage be left behind now? */
+bool plan_stage_done(const struct plan *plan, uint64_t now_ms);
+/** The hosts that a rollback waits for, in a sentence. @param to  their destination; NULL: unknown */
+void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes);
+/** What holds the plan up, in a sentence. For a rollback, use destinations_stuck_reason(). */
+void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes);
+
+/* --- plan_due.c --- */
+
+/** When nodes of the open stage must have answered; 0: it has no deadline, or nobody to wait for. */
+uint64_t plan_deadline_ms(const struct plan *plan, uint64_t now_ms);
+/** When the plan needs a tick; 0: never. If it can continue now, the time is in the past. */
+uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms);
+
+/* --- plan_pace.c --- */
+
+/** How many more hosts of the stage may have an offer. */
+uint64_t plan_room(const struct plan *plan, uint64_t stage);
+/** Is there room for a host that waits for it? */
+bool plan_queue_ready(const struct plan *plan);
+/** Does the wave have something to do now? */
+bool plan_wave_ready(const struct plan *plan);
+/** Has the wave come to the nodes of this stage? */
+bool plan_wave_reaches(const struct plan *plan, uint64_t stage);
+/** The next stage with nodes to offer to; false: none now, since all were offered or a staged wave awaits
+ * answers. */
+bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage);
+/** Has every node of the wave been offered its destination, and answered? */
+bool plan_wave_is_answered(const struct plan *plan);

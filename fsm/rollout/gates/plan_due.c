@@ -1,0 +1,37 @@
+/* When a plan next needs a tick. */
+#include "fsm/fsm.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/record/record.h"
+
+#define UNSETTLED_AGAIN_MS 5000u
+
+uint64_t plan_deadline_ms(const struct plan *plan, uint64_t now_ms)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    const uint64_t first_ms = stage->spec.deadline_seconds * 1000;
+    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || first_ms == 0 ||
+        (stage->deadline_ms != 0 && stage_count_unanswered(stage) == 0))
+        return 0;
+    const uint64_t limit_ms = stage->deadline_ms == 0 ? first_ms : stage->deadline_ms;
+    const uint64_t open_ms = stage_open_ms(stage, now_ms);
+    return open_ms >= limit_ms ? FSM_DEADLINE_SWEEP : now_ms + (limit_ms - open_ms);
+}
+
+uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
+{
+    if (plan->level < LEVEL_2)
+        return level_1_due_ms(plan, plan_wave_ready(plan), now_ms);
+    if (plan->phase == PLAN_PUBLISHED)
+        return 0;        /* its start is no time of the state */
+    if (plan->unsettled) /* it is looked at when its hosts have been; and sometimes, if it isn't among the newest */
+        return plan->stored.due_ms > now_ms ? plan->stored.due_ms : now_ms + UNSETTLED_AGAIN_MS;
+    if (plan_stage_done(plan, now_ms) || plan_wave_ready(plan) || plan_hosts_ready(plan) ||
+        plan_queue_ready(plan) || (plan->leaving != 0 && plan->phase == PLAN_ACTIVE))
+        return FSM_DEADLINE_SWEEP;
+    if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].phase == STAGE_OPEN)
+        return plan_earlier(plan_earlier(stage_soak_end_ms(&plan->stages[plan->current], now_ms),
+                                         plan_deadline_ms(plan, now_ms)),
+                            plan_proof_ms(plan));
+    return plan_wave_limit_ms(plan);
+}

@@ -1,0 +1,66 @@
+/* How many hosts may change now: `max_parallel` of a stage, and the pace of a rollback. */
+#include <inttypes.h>
+
+#include "base/check.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+
+uint64_t plan_room(const struct plan *plan, uint64_t stage)
+{
+    CHECK(stage < plan->stage_count, "stage %" PRIu64 " of %zu: outside of stages nobody is offered anything",
+          stage, plan->stage_count);
+    const uint64_t most = plan->stages[stage].spec.max_parallel;
+    const struct plan_counts *counts = &plan->stages[stage].counts;
+    const bool holds = plan->level < LEVEL_3 || plan->stages[stage].spec.healthy_seconds != 0;
+    const uint64_t offered = counts->state[NODE_OFFERED] + (holds ? counts->unproven : 0);
+    if (plan->phase == PLAN_COMPLETED) /* hosts that come late come one by one */
+        return UINT64_MAX;
+    return most == 0 ? UINT64_MAX : most > offered ? most - offered : 0;
+}
+
+bool plan_queue_ready(const struct plan *plan)
+{
+    if (plan->phase != PLAN_ACTIVE || plan_halted(plan))
+        return false;
+    for (uint64_t i = 0; i <= plan->current; i++)
+        if (plan->stages[i].counts.queued > 0 && plan_room(plan, i) > 0)
+            return true;
+    return false;
+}
+
+bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage)
+{
+    const struct plan_counts *counts;
+    for (size_t i = 0; plan_wave_stage_at(plan, i, stage, &counts); i++) {
+        if (counts->exposed > 0)
+            return true;
+        if (plan->revert.pace == REVERT_STAGED && counts->state[NODE_REVERT_OFFERED] > 0 &&
+            i >= plan->revert.given_up)
+            return false;
+    }
+    return false;
+}
+
+bool plan_wave_reaches(const struct plan *plan, uint64_t stage)
+{
+    uint64_t next;
+    if (plan->revert.pace != REVERT_STAGED || plan->revert.state == REVERT_NO_TARGET)
+        return true; /* without a version of its own it brings nobody back: hosts go where older plans have them */
+    return !plan_wave_next_stage(plan, &next) ? plan_exposed(plan) == 0
+                                              : stage <= next; /* PLAN_STAGE_NONE is the last */
+}
+
+bool plan_wave_is_answered(const struct plan *plan)
+{
+    return plan_exposed(plan) == 0 && plan_sum(plan, NODE_REVERT_OFFERED) == 0;
+}
+
+bool plan_wave_ready(const struct plan *plan)
+{
+    uint64_t stage;
+    if (plan->level >= LEVEL_2 && ((plan->revert.state == REVERT_RUNNING && plan_wave_is_answered(plan)) ||
+                                   (plan->revert.state == REVERT_DONE && plan_exposed(plan) > 0)))
+        return true; /* since a newer plan took nodes away, or left them here */
+    return plan->revert.state == REVERT_RUNNING && plan_wave_next_stage(plan, &stage);
+}

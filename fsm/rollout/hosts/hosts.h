@@ -1,0 +1,81 @@
+/* Compares hosts that have an agent with all plans of an artifact, and corrects their offers. A change of a plan or a host only
+ * asks for the comparison; entries do it within their budget. */
+#pragma once
+
+#include "fsm/apply.h"
+#include "fsm/rollout/record/plan.h"
+
+struct host;
+struct lineup;
+
+/* --- plan_errand.c --- */
+
+typedef void plan_act(struct apply *apply, struct plan *plan, void *context);
+struct plan_errand;
+typedef void plan_errand_act(struct apply *apply, struct plan *plan, const struct plan_errand *errand);
+/** Something that happens to a plan because of a node. */
+struct plan_errand {
+    plan_errand_act *act;
+    const char *plan_id, *node_id;
+    const struct plan_node *from; /* the node as the plan has it that it comes from; NULL: read it there, */
+    const char *from_id;          /* which is this one */
+    uint32_t end;                 /* of a host's offer: enum host_end */
+};
+struct plan_errands {
+    struct arena arena;
+    struct errand *first, **last;
+    struct settler *settlers, **last_settler; /* plan_settle.c */
+    size_t settler_count;
+};
+
+/** Calls `act` with another plan, which it loads into memory of its own and saves afterwards. */
+void plan_with(struct apply *apply, const char *plan_id, plan_act *act, void *context);
+/** Does the errand at once, or with the others of its plan. `plan_id` and its texts are copied. */
+void plan_send(struct apply *apply, const char *plan_id, const struct plan_errand *errand);
+/** Since level 3 what happens to plans because of hosts and nodes waits from here on, and is done plan by plan when
+ * this is closed (plan_errand.c).
+ * @return NULL: it doesn't wait, or waits for an outer one. Closing NULL does nothing */
+struct plan_errands *plan_errands_open(struct apply *apply);
+void plan_errands_close(struct apply *apply, struct plan_errands *self);
+
+/* --- plan_follow.c --- */
+
+/** Compares what the host runs with what it should run, and puts its offer and its seats right: plan_follow.c */
+void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *host_id);
+
+/* --- plan_lineup.c --- */
+
+/** Loads the artifact's started plans. While they are open, plan_with() uses them. */
+struct lineup *plan_lineup_open(struct apply *apply, const char *artifact);
+/** The caller may change the plan. @return NULL: it isn't among them, or `self` is NULL */
+struct plan *plan_lineup_find(struct lineup *self, const char *plan_id);
+/** Loading the plans is work, too: an entry that goes from artifact to artifact counts them. */
+void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uint32_t *budget);
+const char *plan_lineup_artifact(const struct lineup *self);
+struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count);
+/** When the level was raised, if hosts are compared for the first time since; else 0. */
+uint64_t plan_lineup_raised_ms(const struct lineup *self);
+/** May a plan have something for the host? If it has none on record either, comparing it changes nothing. */
+bool plan_lineup_concerns(const struct lineup *self, const struct host *host);
+/** plan_lineup_settle() with memory of its own, as work of an entry that has a budget. */
+void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const char *host_id,
+                            uint32_t *budget);
+/** Hosts will find the artifact, by each of its plans. */
+void plan_lineup_file(struct apply *apply, const struct lineup *self);
+/** Promotes stages whose gates pass, and saves the plans that have changed. */
+void plan_lineup_close(struct apply *apply, struct lineup *self);
+
+/* --- plan_round.c --- */
+
+void plan_rounds_run(struct apply *apply, uint32_t *budget);
+
+/* --- plan_settle.c --- */
+
+/** The host will be compared for this artifact, or for all that may concern it when it is NULL. */
+void plan_settle_ask(struct plan_errands *all, const char *host_id, const char *artifact);
+/** Compares those hosts. The ones beyond the entry's budget wait for ticks. */
+void plan_settle_all(struct apply *apply, struct plan_errands *all);
+/** Sends hosts that waited to the artifacts that may concern them. */
+void plan_settle_spread(struct apply *apply, const char **hosts, size_t count, uint32_t *budget);
+/** The host will be removed, or have other labels: plans that may have it as it stands are to look at it afterwards. */
+void plan_host_leaves(struct apply *apply, const char *host_id);

@@ -1,0 +1,60 @@
+/* The state of a plan's rollback: how it starts, and when it is done. plan_wave.c makes its offers. */
+#include "base/check.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/wanted/offers.h"
+
+void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    const uint32_t policy = request->policy;
+    CHECK(plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED,
+          "plan %s is %s, and brings nodes back", plan->plan_id, plan_phase_names[plan->phase]);
+    plan->revert = (struct plan_revert){
+        .state = policy == REVERT_KEEP                          ? REVERT_KEPT
+                 : !text_given(plan->artifact.previous_version) ? REVERT_NO_TARGET
+                                                                : REVERT_RUNNING,
+        .pace = request->pace,
+        .policy = policy,
+        .started_ms = apply->time_ms,
+        .nodes = plan_exposed(plan),
+    };
+    if (plan->revert.state == REVERT_NO_TARGET)
+        plan->revert.policy = REVERT_KEEP;
+    if (plan->revert.state != REVERT_RUNNING)
+        plan->revert.ended_ms = apply->time_ms;
+    if (plan->level < LEVEL_2 || plan->revert.state != REVERT_RUNNING)
+        return;
+    plan->revert.wave_seconds =
+        request->wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : request->wave_seconds;
+    plan->revert.to = plan_way_back(apply_reader(apply), plan, plan->arena);
+}
+
+void plan_revert_open_wave(struct plan *plan, uint64_t wave_seconds)
+{
+    plan->revert.state = REVERT_RUNNING;
+    plan->revert.policy = REVERT_PREVIOUS;
+    plan->revert.ended_ms = 0;
+    plan->revert.wave_seconds = wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : wave_seconds;
+}
+
+void plan_wave_follow(const struct apply *apply, struct plan *plan)
+{
+    struct plan_revert *revert = &plan->revert;
+    const uint64_t concerned = plan_exposed(plan) + plan_sum(plan, NODE_REVERT_OFFERED) +
+                               plan_sum(plan, NODE_REVERTED) + plan_sum(plan, NODE_REVERT_FAILED);
+    if (plan->level >= LEVEL_4 && revert->state == REVERT_NO_TARGET &&
+        plan_sum(plan, NODE_REVERT_OFFERED) > 0) {
+        revert->pace = REVERT_IMMEDIATE; /* hosts have begun to leave without a wave */
+        plan_revert_open_wave(plan, 0);
+    }
+    if (revert->state != REVERT_RUNNING && revert->state != REVERT_DONE)
+        return;
+    revert->nodes =
+        concerned > revert->nodes ? concerned : revert->nodes; /* some had activated it meanwhile */
+    revert->state = plan_wave_is_answered(plan) ? REVERT_DONE : REVERT_RUNNING;
+    if (revert->state == REVERT_RUNNING)
+        revert->ended_ms = 0;
+    else if (revert->ended_ms == 0)
+        revert->ended_ms = apply->time_ms;
+}

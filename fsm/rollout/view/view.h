@@ -1,0 +1,98 @@
+/* Reads of plans and monitors, for routes and for the leader. They change nothing. */
+#pragma once
+
+#include "fsm/rollout/record/plan.h"
+#include "fsm/view.h"
+
+struct json_t;
+
+/* --- monitor_view.c --- */
+
+#define MONITOR_TASKS_MAX 64u /* plans that are looked at together */
+
+/** One plan whose open stage is watched. Times are the state's. */
+struct monitor_task {
+    const char *plan_id, *stage_id, *artifact, *version, *previous_version;
+    uint64_t stage; /* whose hosts are watched; PLAN_STAGE_NONE: those of all stages */
+    uint64_t hosts; /* that run the version */
+    uint64_t watch; /* 0: none runs, and one has to begin */
+    uint64_t began_ms;
+    bool passed; /* it goes on until the stage is left */
+    bool over;   /* it has ended, and waits for a person */
+    uint64_t next_number, next_ms;
+    struct monitor_settings settings; /* while a watch runs: resolved; before: of the plan, then of flags */
+};
+/** Visits the versions that are watched, one for each plan. */
+typedef void monitor_version_fn(void *context, const char *artifact, const char *version);
+/** Visits the hosts of a task, in order of their names. @return false to stop */
+typedef bool monitor_host_fn(void *context, const char *host);
+
+/** @param after  only plans whose ids are behind this one's; "" for the first
+ * @param out    room for MONITOR_TASKS_MAX; texts are in the arena  @return how many */
+uint32_t view_monitor_tasks(struct view *self, const char *after, struct arena *arena,
+                            struct monitor_task *out);
+void view_monitor_versions(struct view *self, monitor_version_fn *visit, void *context);
+void view_monitor_hosts(struct view *self, const struct monitor_task *task, monitor_host_fn *visit,
+                        void *context);
+/** What the plan rolls out. @return ERROR_NOT_FOUND with a sentence */
+enum error_code view_monitor_artifact(struct view *self, const char *plan_id, struct arena *arena,
+                                      struct plan_artifact *out, struct error *error) MUST_USE;
+/** Since when a host has run the plan's version, by the state's time; 0: it doesn't. */
+uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const char *host);
+/** What a plan's description says of its monitor: {gate, state, decision, reason}; null: it has none. */
+struct json_t *monitor_summary(struct view *self, const struct plan *plan, struct arena *arena);
+/** All monitors, by their plans' ids. */
+enum error_code view_monitors(struct view *self, const struct page *page, struct json_t **out,
+                              struct error *error) MUST_USE;
+/** @return ERROR_NOT_FOUND with a sentence */
+enum error_code view_monitor(struct view *self, const char *plan_id, struct json_t **out,
+                             struct error *error) MUST_USE;
+
+/* --- plan_known.c --- */
+
+#define PLAN_KNOWN_MAX       10000u /* nodes that are looked at */
+#define PLAN_KNOWN_NAMED_MAX 10u
+struct plan_known {
+    uint64_t count;
+    const char *node_ids[PLAN_KNOWN_NAMED_MAX]; /* the first of them */
+};
+
+/** @param stages  one for each stage of the plan, all zero; the texts are in the arena */
+void plan_known(struct reader reader, const struct plan *plan, struct arena *arena,
+                struct plan_known *stages);
+
+/* --- plan_nobody.c --- */
+
+/** Why no host is in the target: "no host has site=Shop; 4 have site=shop". Looks at PLAN_KNOWN_MAX hosts for each label.
+ */
+const char *plan_nobody(struct reader reader, const struct plan_target *target, struct arena *arena);
+
+/* --- plan_trial_view.c --- */
+
+/** What rollout.create would answer where it refuses. */
+struct plan_refusal {
+    uint32_t code;     /* enum result_code; RESULT_OK: it doesn't */
+    struct bytes body; /* a msgpack map; the caller's, from bytes_init() on */
+};
+
+extern const struct schema plan_trial_shape;
+/** Makes the plan that rollout.create would make now, for nothing but its description (plan_trial_shape).
+ *
+ * @param principal  who asks
+ * @param refusal    says why there would be no plan; `out` isn't set then
+ * @param out        a new reference */
+enum error_code view_plan_trial(struct view *self, const struct plan_create *request, const char *principal,
+                                uint64_t now_ms, struct plan_refusal *refusal, struct json_t **out,
+                                struct error *error) MUST_USE;
+
+/* --- wanted_view.c --- */
+
+struct plan_wish {
+    const char *version; /* NULL: nothing */
+    const char *why;
+    bool leaves_bad; /* what it runs now was taken back */
+};
+
+/** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
+bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
+                 struct plan_wish *out);

@@ -1,0 +1,36 @@
+/* Details of offers and rollbacks, read from the plans. wanted.h decides which version a host should run. */
+#pragma once
+
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/view.h"
+
+struct host;
+
+/* --- plan_offer.c --- */
+
+/** Does the plan still want its version to be activated? */
+bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena);
+/** How often a monitor of the plan wants to hear what hosts count; 0: none does. */
+uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena);
+/** What is on record of an artifact's version; NULL: nothing. */
+const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
+                                             const char *artifact, const char *version, struct arena *arena);
+
+/* --- revert_text.c --- */
+
+const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying, struct arena *arena);
+/** @param reverted  the start of the sentence; NULL: no node had the version */
+const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, uint64_t waiting,
+                                 uint64_t staying, struct arena *arena);
+/** The message that levels 1 to 3 store in their answers; it may name the wrong version. Use destinations_message(). */
+const char *plan_revert_message(const struct plan *plan, struct arena *arena);
+
+/* --- way_back.c --- */
+
+/** The version that a rollback brings hosts to at level 2; NULL: it can't. For any level, use destinations.h. */
+const char *plan_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
+/** Would no host move? Those with an agent follow only the newest ended plans of an artifact; those without one hear of any
+ * rollback. @param why  one sentence, if so */
+bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct arena *arena,
+                         char why[PLAN_WHY_BYTES]);

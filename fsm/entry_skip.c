@@ -26,10 +26,6 @@ static const struct field skip_fields[] = {
 };
 static const struct schema skip_schema = SCHEMA("entry.skip", struct entry_skip, skip_fields);
 
-struct entry_skipped {
-    uint64_t index;
-    const char *node, *reason;
-};
 static const struct field skipped_fields[] = {
     ROW(entry_skipped, index, FIELD_U64, .required = true, .min = 1),
     ROW(entry_skipped, node, FIELD_TEXT, .required = true, .max = NAME_BYTES_MAX, .help = "that tells of it"),

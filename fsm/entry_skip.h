@@ -3,6 +3,11 @@
 
 #include "fsm/view.h"
 
+struct entry_skipped { /* entry.skipped */
+    uint64_t index;
+    const char *node, *reason;
+};
+
 /** What an entry of the log is; the texts are in the arena. */
 struct entry_skip_about {
     const char *command, *principal, *request_id;

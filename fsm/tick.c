@@ -7,12 +7,10 @@
 #include "fsm/request.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/time_commands.h"
 #include "fsm/trail/audit_store.h"
 #include "fsm/view.h"
 
-struct tick {
-    uint64_t stuck_after_ms;
-};
 static const struct field tick_fields[] = {
     {.name = "stuck_after_ms",
      .type = FIELD_U64,

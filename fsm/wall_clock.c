@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "fsm/apply.h"
 #include "fsm/commands.h"
+#include "fsm/time_commands.h"
 
 #define YEAR_9999_MS 253402300799999ll
 
@@ -29,10 +30,6 @@ uint64_t apply_wall_ms(const struct apply *apply)
 {
     return store_wall_ms(store_meta(apply->store), apply->time_ms);
 }
-
-struct clock_set {
-    int64_t ahead_ms;
-};
 
 static const struct field clock_set_fields[] = {
     ROW(clock_set, ahead_ms, FIELD_I64, .help = "the state's time less the wall clock's"),

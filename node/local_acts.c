@@ -134,8 +134,8 @@ static void commit(struct local_acts *self, const struct switch_local *act)
         return;
     self->committing = true;
     snprintf(request_id, sizeof request_id, "local-%.100s", act->act_id);
-    change_by_node(self->service, "switch.activate_local", request_id, SYSTEM_PRINCIPAL,
-                   schema_to_json(&switch_local_schema, act), on_committed, self);
+    change_by_node(self->service, OWN_COMMAND(switch_activate_local_command, *act), request_id, on_committed,
+                   self);
 }
 
 /* One after the other, and not at once: a question that looked at the state before the act was there must still find

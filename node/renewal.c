@@ -10,6 +10,7 @@
 #include "base/disk/path.h"
 #include "base/logger.h"
 #include "base/schema/schema.h"
+#include "fsm/access/credential.h"
 #include "node/client/client.h"
 #include "node/node_internal.h"
 #include "node/requests/operation.h"
@@ -155,12 +156,12 @@ static void decide(struct renewal *self)
             "a majority has to have the new authority, and %s can't be reached; the old one holds", missing);
         return;
     }
+    uint8_t pin[DIGEST_BYTES];
+    CHECK(hex_decode(self->pin + strlen("sha256:"), pin, sizeof pin), "%s is no pin", self->pin);
+    const struct authority_renew body = {.pin = span_of(pin, sizeof pin), .reason = reason};
     self->committing = true;
     operation_hold(operation);
-    operation_change(
-        operation, "authority.renew",
-        json_pack("{s:s, s:s}", "pin", self->pin + strlen("sha256:"), "reason", reason ? reason : ""),
-        on_committed);
+    operation_change(operation, OWN_COMMAND(authority_renew_command, body), on_committed);
 }
 
 static void note_obstacle(struct renewal *self, const struct asked *asked, struct span problem)

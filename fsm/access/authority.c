@@ -1,23 +1,20 @@
 /* A new authority of the cluster: who believes whom is the nodes' business; the state says which one holds. */
 #include <string.h>
 
+#include "fsm/access/credential.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
-struct renew {
-    struct span pin;
-    const char *reason;
-};
 static const struct field renew_fields[] = {
-    ROW(renew, pin, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES,
+    ROW(authority_renew, pin, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES,
         .help = "SHA-256 of its public key"),
-    ROW(renew, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    ROW(authority_renew, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
 };
-static const struct schema renew_schema = SCHEMA("authority.renew", struct renew, renew_fields);
+static const struct schema renew_schema = SCHEMA("authority.renew", struct authority_renew, renew_fields);
 
 static void renew_authority(struct apply *apply, const void *data)
 {
-    const struct renew *body = data;
+    const struct authority_renew *body = data;
     char pin[2 * DIGEST_BYTES + 1];
     hex_encode(body->pin.data, DIGEST_BYTES, pin);
     apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_AUTHORITY_RENEWED, "renew", "authority", pin, body->reason);

@@ -98,3 +98,8 @@ struct proof {
 };
 /** Whose token or certificate that is. @param why  ERROR_DENIED with a sentence, when nobody's */
 bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES], struct proof *out, struct error *why);
+
+struct authority_renew { /* authority.renew */
+    struct span pin;
+    const char *reason;
+};

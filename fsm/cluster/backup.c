@@ -27,19 +27,12 @@ static const struct field backup_fields[] = {
 };
 const struct schema backup_schema = SCHEMA("backup", struct backup, backup_fields);
 
-struct backup_removed {
-    const char *backup_id, *reason;
-};
 static const struct field removed_fields[] = {
     ROW(backup_removed, backup_id, FIELD_NAME, .required = true),
     ROW(backup_removed, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
 };
 static const struct schema removed_schema = SCHEMA("backup.removed", struct backup_removed, removed_fields);
 
-struct backup_checked {
-    const char *backup_id, *detail;
-    bool damaged;
-};
 static const struct field checked_fields[] = {
     ROW(backup_checked, backup_id, FIELD_NAME, .required = true),
     ROW(backup_checked, damaged, FIELD_BOOL),
@@ -47,10 +40,6 @@ static const struct field checked_fields[] = {
 };
 static const struct schema checked_schema = SCHEMA("backup.checked", struct backup_checked, checked_fields);
 
-struct backup_restored {
-    const char *backup_id, *from_cluster, *checksum, *reason;
-    uint64_t index;
-};
 static const struct field restored_fields[] = {
     ROW(backup_restored, backup_id, FIELD_NAME, .required = true),
     ROW(backup_restored, from_cluster, FIELD_TEXT, .required = true, .max = CLUSTER_ID_BYTES - 1),

@@ -18,6 +18,18 @@ struct backup { /* key 'B' backup_id; the body of backup.created */
 };
 extern const struct schema backup_schema;
 
+struct backup_removed { /* backup.removed */
+    const char *backup_id, *reason;
+};
+struct backup_restored { /* backup.restored */
+    const char *backup_id, *from_cluster, *checksum, *reason;
+    uint64_t index;
+};
+struct backup_checked { /* backup.checked */
+    const char *backup_id, *detail;
+    bool damaged;
+};
+
 struct reader;
 /** The newest on record that is whole and of this cluster; false: there is none. */
 bool backup_newest(struct reader reader, struct arena *arena, struct backup *out);

@@ -63,3 +63,12 @@ struct rehearsing { /* all zero at first */
  * then a look at each record. Call until `done`.
  * @return ERROR_CORRUPT when a record didn't come into its new form; what fsm_apply() may answer */
 enum error_code rehearse_step(struct fsm *copy, struct rehearsing *self, struct error *error) MUST_USE;
+
+struct rehearsal { /* key 'm' "rehearsal": the last receipt; the body of migration.rehearsed */
+    uint64_t from, to, index;
+    const char *digest;
+    uint64_t records, duration_ms;
+    const char *node, *version;
+    uint64_t time_ms;
+    const char *reason;
+};

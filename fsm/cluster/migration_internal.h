@@ -10,14 +10,6 @@ struct migration_run { /* key 'm' "migration": the one under way */
     uint64_t records, started_ms;
     const char *actor, *reason;
 };
-struct rehearsal { /* key 'm' "rehearsal": the last receipt; the body of migration.rehearsed */
-    uint64_t from, to, index;
-    const char *digest;
-    uint64_t records, duration_ms;
-    const char *node, *version;
-    uint64_t time_ms;
-    const char *reason;
-};
 extern const struct schema migration_run_schema, rehearsal_schema;
 
 bool migration_run_get(struct reader reader, struct arena *arena, struct migration_run *out);

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "fsm/cluster/leadership.h"
+#include "fsm/cluster/recovery.h"
 #include "fsm/commands.h"
 #include "fsm/view.h"
 
@@ -17,14 +18,8 @@
 
 /* --- a strategy that acts --- */
 
-enum { STRATEGY_PROMOTE_LEADER, STRATEGY_RESYNC_NODE, STRATEGY_COUNT };
 static const char *const strategy_names[STRATEGY_COUNT] = {"promote-leader", "resync-node"};
 
-struct recovery_request {
-    uint32_t strategy;
-    const char *reason, *node;
-    bool force;
-};
 static const struct field recovery_request_fields[] = {
     ROW(recovery_request, strategy, FIELD_ENUM, .required = true, .names = strategy_names,
         .names_count = STRATEGY_COUNT),
@@ -35,11 +30,6 @@ static const struct field recovery_request_fields[] = {
 static const struct schema recovery_request_schema =
     SCHEMA("split_brain.recover", struct recovery_request, recovery_request_fields);
 
-struct recovery_outcome {
-    uint64_t request_index;
-    bool success;
-    const char *detail;
-};
 static const struct field recovery_outcome_fields[] = {
     ROW(recovery_outcome, request_index, FIELD_U64, .required = true, .min = 1),
     ROW(recovery_outcome, success, FIELD_BOOL),
@@ -137,10 +127,6 @@ const struct command_type split_brain_outcome_command = {
 
 /* --- a forced quorum --- */
 
-struct quorum_force {
-    uint64_t node_id, generation, term, last_index, last_term;
-    const char *lost, *reason;
-};
 static const struct field quorum_force_fields[] = {
     ROW(quorum_force, node_id, FIELD_U64, .required = true, .min = 1, .help = "the only voter from now on"),
     ROW(quorum_force, generation, FIELD_U64, .required = true, .min = 1, .help = "that begins with it"),

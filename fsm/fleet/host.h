@@ -114,6 +114,11 @@ struct host_report {
     struct host_relay relay;
     const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
 };
+struct host_silent { /* host.silent */
+    const char **hosts;
+    size_t host_count;
+};
+
 struct host_reports { /* host.report */
     struct host_report *hosts;
     size_t host_count;

@@ -383,10 +383,6 @@ const struct command_type host_remove_command = {
     .safety = COMMAND_REVERSIBLE,
 };
 
-struct host_silent { /* host.silent */
-    const char **hosts;
-    size_t host_count;
-};
 static const struct field silent_fields[] = {
     ROW(host_silent, hosts, FIELD_TEXTS, .count_offset = offsetof(struct host_silent, host_count),
         .required = true, .min = 1, .max = HOST_REPORTS_MAX),

@@ -97,12 +97,12 @@ static void on_committed(void *context, const struct outcome *outcome)
     free(proposal);
 }
 
-static void commit(void *context, json_t *body)
+static void commit(void *context, const struct alert_progresses *body)
 {
     struct alerts *self = context;
     struct proposal *proposal = memory_zero(1, sizeof *proposal);
     *proposal = (struct proposal){self, self->term};
-    change_by_node(self->service, "alert.progress", "", SYSTEM_PRINCIPAL, body, on_committed, proposal);
+    change_by_node(self->service, OWN_COMMAND(alert_progress_command, *body), "", on_committed, proposal);
 }
 
 /* --- a test --- */

@@ -1,7 +1,6 @@
 #include "node/alerts/delivery.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -261,24 +260,24 @@ static void propose(struct delivery *self, uint64_t now_ms)
 {
     if (self->committing || now_ms < self->commit_ms)
         return;
-    json_t *targets = json_array();
+    struct alert_progress targets[ALERT_TARGETS_MAX];
+    struct alert_progresses body = {.targets = targets};
     for (uint32_t i = 0; i < ALERT_TARGETS_MAX; i++) {
         struct courier *courier = &self->couriers[i];
         if (!has_news(courier))
             continue;
         courier->proposed = courier->handed;
-        json_array_append_new(targets,
-                              json_pack("{s:s, s:I, s:I, s:I, s:b, s:s}", "name", courier->name, "number",
-                                        (json_int_t)courier->number, "delivered", (json_int_t)courier->handed,
-                                        "refused", (json_int_t)courier->given_up, "gone", courier->gone,
-                                        "detail", courier->detail));
+        targets[body.count++] = (struct alert_progress){.name = courier->name,
+                                                        .number = courier->number,
+                                                        .delivered = courier->handed,
+                                                        .refused = courier->given_up,
+                                                        .gone = courier->gone,
+                                                        .detail = courier->detail};
     }
-    if (json_array_size(targets) == 0) {
-        json_decref(targets);
+    if (body.count == 0)
         return;
-    }
     self->committing = true;
-    self->ports.commit(self->ports.context, json_pack("{s:o}", "targets", targets));
+    self->ports.commit(self->ports.context, &body);
 }
 
 void delivery_committed(struct delivery *self, bool done, uint64_t now_ms)

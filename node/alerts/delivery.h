@@ -45,8 +45,8 @@ struct delivery_ports {
     bool (*post)(void *context, uint32_t courier, const struct delivery_letter *letter);
     /** Nobody waits for its answer any more. */
     void (*forget)(void *context, uint32_t courier);
-    /** Proposes alert.progress; delivery_committed() says how that ended. @param body  taken over */
-    void (*commit)(void *context, struct json_t *body);
+    /** Proposes alert.progress; delivery_committed() says how that ended. */
+    void (*commit)(void *context, const struct alert_progresses *body);
     void *context;
 };
 

@@ -15,6 +15,7 @@
 #include "base/logger.h"
 #include "fsm/access/credential.h"
 #include "fsm/result.h"
+#include "fsm/rollout/record/plan.h"
 #include "fsm/trail/alert.h"
 #include "node/alerts/alerts.h"
 #include "node/requests/change.h"
@@ -186,12 +187,12 @@ static void halt_next(struct operation *operation)
     if (strcmp(origin.principal, PRINCIPAL_ANONYMOUS) == 0)
         origin.principal = OWN_PRINCIPAL;
     origin.request_id = json_string_value(json_object_get(halt, "request_id"));
+    const struct plan_halt body = {.plan_id = json_string_value(json_object_get(halt, "plan_id")),
+                                   .reason = json_string_value(json_object_get(halt, "reason"))};
+    const struct command_type *type =
+        operation->service->level >= LEVEL_3 ? &rollout_halt_by_alert_command : &rollout_halt_command;
     operation_hold(operation);
-    change_from(operation->service,
-                operation->service->level >= LEVEL_3 ? "rollout.halt_by_alert" : "rollout.halt", &origin,
-                json_pack("{s:O, s:O}", "plan_id", json_object_get(halt, "plan_id"), "reason",
-                          json_object_get(halt, "reason")),
-                on_halted, operation);
+    change_from(operation->service, OWN_COMMAND(*type, body), &origin, on_halted, operation);
 }
 
 /* --- the whole --- */

@@ -16,6 +16,7 @@
 #include "fsm/result.h"
 #include "node/backup/access_today.h"
 #include "node/backup/files.h"
+#include "node/backup/records.h"
 #include "node/backup/restore.h"
 #include "node/requests/change.h"
 #include "node/requests/operation.h"
@@ -27,7 +28,6 @@
 #define TRY_AGAIN_MS    60000u  /* after a scheduled one failed */
 #define KEEP_VERDICT_MS 600000u /* for whoever asked, and asks again */
 #define BUSY_MS         200u    /* between two looks of an operation that waits for the one before */
-#define NOTE_COMMAND    "backup.restored"
 #define REMOVED_REASON  "more than backup.keep"
 #define LOST_REASON     "its folder doesn't exist any more"
 
@@ -91,13 +91,13 @@ static bool on_told(struct outbox_item *item, const struct outcome *outcome)
     struct error error = {0};
     if (outcome && outcome->error != ERROR_OK)
         log_error("backup", "not recorded: the cluster can't take it", "command=%s error=\"%s\"",
-                  item->command, outcome->message);
+                  item->command->name, outcome->message);
     if (outcome && !answer_told(told, outcome)) {
         told->renamed = true;
-        own_request_id(item->request_id, json_string_value(json_object_get(item->body, "backup_id")));
+        own_request_id(item->request_id, json_string_value(json_object_get(told->answer, "backup_id")));
         return false;
     }
-    if (outcome && strcmp(item->command, NOTE_COMMAND) == 0 &&
+    if (outcome && item->command == &backup_restored_command &&
         restore_note_remove(self->service->config->data_dir, &error) != ERROR_OK)
         log_warn("backup", "can't remove the note", "error=\"%s\"",
                  error.message); /* told again, once, by its id */
@@ -107,16 +107,14 @@ static bool on_told(struct outbox_item *item, const struct outcome *outcome)
     return true;
 }
 
-/** @param body  taken over */
-static struct telling *tell(struct backup_jobs *self, const char *command, const char *request_id,
-                            json_t *body)
+static struct telling *tell(struct backup_jobs *self, struct own_command command, const char *request_id)
 {
     struct telling *telling = memory_zero(1, sizeof *telling);
     struct outbox_item *item = &telling->item;
-    *item = (struct outbox_item){.command = command, .body = body, .done = on_told, .context = self};
+    *item = (struct outbox_item){.done = on_told, .context = self};
     snprintf(item->request_id, sizeof item->request_id, "%s", request_id);
     snprintf(item->principal, sizeof item->principal, "%s", SYSTEM_PRINCIPAL);
-    outbox_put(self->outbox, item);
+    outbox_put(self->outbox, item, command);
     return telling;
 }
 
@@ -132,7 +130,7 @@ struct job {
     uint32_t members; /* that keep a restore from being finished */
     json_t *manifest;
     json_t *removed; /* ids */
-    json_t *found;   /* bodies of what isn't on record */
+    json_t *found;   /* manifests of backups that aren't on record */
     json_t *note;    /* of a restored data folder */
     struct error error;
 };
@@ -194,21 +192,6 @@ static void refuse(struct operation *operation, const struct error *error)
 
 /* --- making one --- */
 
-/** What is put on record of a backup. */
-static json_t *record_of(const json_t *manifest, const char *folder, const char *request_id, bool found)
-{
-    char path[PATH_TEXT_BYTES];
-    path_join(path, folder, json_string_value(json_object_get(manifest, "backup_id")));
-    return json_pack("{s:O, s:O, s:s, s:O, s:O, s:O, s:O, s:I, s:O, s:b, s:b, s:s}", "backup_id",
-                     json_object_get(manifest, "backup_id"), "node", json_object_get(manifest, "node"),
-                     "path", path, "checksum", json_object_get(manifest, "checksum"), "cluster_id",
-                     json_object_get(manifest, "cluster_id"), "index", json_object_get(manifest, "index"),
-                     "term", json_object_get(manifest, "term"), "bytes", (json_int_t)manifest_bytes(manifest),
-                     "created_at", json_object_get(manifest, "created_at"), "scheduled",
-                     json_is_true(json_object_get(manifest, "scheduled")), "found", (int)found, "request_id",
-                     request_id);
-}
-
 /** A checkpoint of links, then copies of its own: what damages the store later doesn't reach them. */
 static enum error_code copy_state(struct job *job, struct error *error)
 {
@@ -260,7 +243,8 @@ static void tell_removed(struct backup_jobs *self, const json_t *ids, const char
     json_t *id;
     json_array_foreach(ids, i, id)
     {
-        (void)tell(self, "backup.removed", "", json_pack("{s:O, s:s}", "backup_id", id, "reason", reason));
+        const struct backup_removed body = {.backup_id = json_string_value(id), .reason = reason};
+        (void)tell(self, OWN_COMMAND(backup_removed_command, body), "");
     }
 }
 
@@ -268,25 +252,20 @@ static void made(struct job *job)
 {
     struct backup_jobs *self = job->owner;
     struct operation *operation = job->operation;
-    char request_id[REQUEST_ID_BYTES_MAX + 1];
-    const char *backup_id = json_string_value(json_object_get(job->manifest, "backup_id"));
-    own_request_id(request_id, backup_id);
-    if (operation)
-        snprintf(request_id, sizeof request_id, "%s", operation->request_id);
-    json_t *record = record_of(job->manifest, self->folder, request_id, false);
-    if (operation)
-        json_object_set_new(record, "principal", json_string(operation->principal));
+    char request_id[REQUEST_ID_BYTES_MAX + 1], path[PATH_TEXT_BYTES];
+    struct backup backup = backup_from_manifest(job->manifest, self->folder, path);
+    own_request_id(request_id, backup.backup_id);
+    backup.request_id = operation ? operation->request_id : request_id;
+    backup.principal = operation ? operation->principal : NULL;
     log_info("backup", "made and verified", "backup=%s index=%" PRIu64 " bytes=%" PRIu64 " path=%s",
-             backup_id, manifest_u64(job->manifest, "index"), manifest_bytes(job->manifest),
-             json_string_value(json_object_get(record, "path")));
-    struct telling *telling = tell(self, "backup.created", request_id, record);
+             backup.backup_id, backup.index, backup.bytes, path);
+    struct telling *telling = tell(self, OWN_COMMAND(backup_created_command, backup), backup.request_id);
     if (operation) {
         snprintf(telling->item.principal, sizeof telling->item.principal, "%s", operation->principal);
         telling->item.source = operation->source;
         telling->operation = operation;
         operation_hold(operation);
-        telling->answer = json_copy(record);
-        json_object_set_new(telling->answer, "status", json_string("verified"));
+        telling->answer = backup_answer(&backup);
     }
     tell_removed(self, job->removed, REMOVED_REASON);
     outbox_turn(self->outbox);
@@ -410,12 +389,13 @@ static void tell_checked(struct backup_jobs *self, const struct operation *opera
 {
     json_t *row = row_of(operation), *status = json_object_get(verdict, "status");
     const char *detail = json_string_value(json_object_get(verdict, "detail"));
-    json_t *body = json_pack("{s:O, s:b, s:s*}", "backup_id", json_object_get(verdict, "backup_id"),
-                             "damaged", detail != NULL, "detail", detail);
+    const struct backup_checked body = {.backup_id = json_string_value(json_object_get(verdict, "backup_id")),
+                                        .detail = detail,
+                                        .damaged = detail != NULL};
+    const struct own_command command = OWN_COMMAND(backup_checked_command, body);
     bool news = row && !json_equal(json_object_get(row, "status"), status);
-    if (news && !outbox_has(self->outbox, body))
-        (void)tell(self, "backup.checked", "", json_incref(body));
-    json_decref(body);
+    if (news && !outbox_has(self->outbox, command))
+        (void)tell(self, command, "");
     json_decref(row);
 }
 
@@ -618,19 +598,18 @@ static void look_at(void *context, const char *backup_id)
 {
     struct looking *looking = context;
     struct backup_jobs *self = looking->job->owner;
-    char path[PATH_TEXT_BYTES], request_id[REQUEST_ID_BYTES_MAX + 1];
+    char path[PATH_TEXT_BYTES];
     struct error error = {0};
     json_t *manifest = NULL;
     if (row_with(looking->rows, backup_id))
         return;
     path_join(path, self->folder, backup_id);
-    own_request_id(request_id, backup_id);
     if (backup_read(path, &manifest, &error) != ERROR_OK)
         log_warn("backup", "not recorded, and damaged", "path=%s error=\"%s\"", path, error.message);
     else if (backup_is_renamed(manifest, backup_id))
         log_info("backup", "renamed, and not put on record", "path=%s", path);
     else if (strcmp(json_string_value(json_object_get(manifest, "node")), self->service->config->name) == 0)
-        json_array_append_new(looking->job->found, record_of(manifest, self->folder, request_id, true));
+        json_array_append(looking->job->found, manifest);
     json_decref(manifest);
 }
 
@@ -678,18 +657,26 @@ static void look_work(struct worker_job *base)
     json_decref(rows);
 }
 
-static void tell_note(struct backup_jobs *self, json_t *note)
+static void tell_note(struct backup_jobs *self, const json_t *note)
 {
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     const char *asked = json_string_value(json_object_get(note, "request_id"));
     restore_repeat_request_id(request_id, asked && asked[0] ? asked : self->service->now.cluster_id);
     const char *principal = json_string_value(json_object_get(note, "principal"));
-    struct telling *telling = tell(self, NOTE_COMMAND, request_id, json_incref(note));
+    const struct backup_restored body = backup_restored_from_note(note);
+    struct telling *telling = tell(self, OWN_COMMAND(backup_restored_command, body), request_id);
     if (principal && principal[0])
         snprintf(telling->item.principal, sizeof telling->item.principal, "%s", principal);
-    (void)json_object_del(note, "principal");
-    (void)json_object_del(note, "request_id");
-    (void)json_object_del(note, ACCESS_MEMBER);
+}
+
+static void tell_found(struct backup_jobs *self, const json_t *manifest)
+{
+    char request_id[REQUEST_ID_BYTES_MAX + 1], path[PATH_TEXT_BYTES];
+    struct backup backup = backup_from_manifest(manifest, self->folder, path);
+    own_request_id(request_id, backup.backup_id);
+    backup.request_id = request_id;
+    backup.found = true;
+    (void)tell(self, OWN_COMMAND(backup_created_command, backup), request_id);
 }
 
 static void look_done(struct worker_job *base)
@@ -697,7 +684,7 @@ static void look_done(struct worker_job *base)
     struct job *job = (struct job *)base;
     struct backup_jobs *self = job->owner;
     size_t i;
-    json_t *record;
+    json_t *manifest;
     if (job->error.code != ERROR_OK) {
         log_warn("backup", "can't look into the folder; this is tried again", "folder=%s error=\"%s\"",
                  self->folder, job->error.message);
@@ -705,11 +692,7 @@ static void look_done(struct worker_job *base)
     }
     if (job->note && !self->service->copy)
         tell_note(self, job->note);
-    json_array_foreach(job->found, i, record)
-    {
-        (void)tell(self, "backup.created", json_string_value(json_object_get(record, "request_id")),
-                   json_incref(record));
-    }
+    json_array_foreach(job->found, i, manifest) tell_found(self, manifest);
     tell_removed(self, job->removed, LOST_REASON);
     job_end(job);
 }

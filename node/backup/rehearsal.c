@@ -107,11 +107,20 @@ static void cleaned(struct worker_job *base)
     struct operation *operation = job->operation;
     job->took_ms = clock_now_ms(&job->service->clock) - job->began_ms; /* answered as it is recorded */
     if (job->error.code == ERROR_OK && job->rehearsing.done && job->rehearsing.from < job->rehearsing.to) {
-        json_t *record = receipt(job);
-        json_object_set(record, "reason", json_object_get(operation->body, "reason"));
+        const struct rehearsing *done = &job->rehearsing;
+        const struct rehearsal body = {.from = done->from,
+                                       .to = done->to,
+                                       .index = done->index,
+                                       .digest = done->digest,
+                                       .records = done->records,
+                                       .duration_ms = job->took_ms,
+                                       .node = job->service->config->name,
+                                       .version = NODE_VERSION,
+                                       .reason =
+                                           json_string_value(json_object_get(operation->body, "reason"))};
         /* also when nobody waits for the answer any more */
         const struct command_origin origin = operation_origin(operation);
-        change_from(job->service, "migration.rehearsed", &origin, record, on_recorded, job);
+        change_from(job->service, OWN_COMMAND(migration_rehearsed_command, body), &origin, on_recorded, job);
         return;
     }
     if (job->error.code != ERROR_OK) {

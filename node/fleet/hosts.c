@@ -18,7 +18,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
-#define BUCKETS            65536u /* 100,000 hosts: one or two in each */
+#define BATCH_ARENA        (16u << 20) /* the reports of one command, unpacked */
+#define BUCKETS            65536u      /* 100,000 hosts: one or two in each */
 #define REPORT_AGAIN_MS    1000u
 #define EXPIRE_AGAIN_MS    100u   /* between two walks over all waiting hosts */
 #define GONE_MS            45000u /* a host that asks waits 30 s, and pauses up to 10 */
@@ -35,11 +36,11 @@ struct heard {
     struct link waiting; /* in hosts.waiting, while `call` waits */
     struct service_call call;
     struct link reporting; /* in hosts.reporting */
-    json_t *report;        /* that the log has yet to take; NULL: none */
-    size_t report_bytes;   /* packed */
-    bool sent;             /* it is in the command on its way */
-    bool missed;           /* the host has said something newer since */
-    bool faulty;           /* the log didn't take its last one, which goes by itself from then on */
+    uint8_t *report;       /* packed, and not in the log yet; NULL: none */
+    size_t report_bytes;
+    bool sent;   /* it is in the command on its way */
+    bool missed; /* the host has said something newer since */
+    bool faulty; /* the log didn't take its last one, which goes by itself from then on */
     bool wants_flags;
     uint64_t flags_change; /* it has all flags up to this one; 0: it never had */
 };
@@ -160,7 +161,7 @@ void hosts_answer_all(struct hosts *self)
 static void report_drop(struct heard *host)
 {
     link_remove(&host->reporting);
-    json_decref(host->report);
+    free(host->report);
     host->report = NULL;
     host->sent = false;
 }
@@ -202,13 +203,33 @@ static void on_reported(void *context, const struct outcome *outcome)
         hosts_turn(self);
 }
 
+/** The batch has the first reports of the queue. */
+static void propose_batch(struct hosts *self)
+{
+    struct error error = {0};
+    struct arena arena;
+    enum error_code code = ERROR_OK;
+    arena_init(&arena, BATCH_ARENA);
+    struct host_reports body = {.hosts = arena_new(&arena, self->batch.count * sizeof *body.hosts)};
+    for (struct link *link = self->reporting.next; code == ERROR_OK && body.host_count < self->batch.count;
+         link = link->next) {
+        const struct heard *host = OF_LINK(link, reporting);
+        code = schema_unpack(&host_report_schema, span_of(host->report, host->report_bytes), &arena,
+                             &body.hosts[body.host_count++], &error);
+    }
+    if (code == ERROR_OK)
+        change_by_node(self->service, OWN_COMMAND(host_report_command, body), "", on_reported, self);
+    else
+        change_fail_unsent(ERROR_INVALID, error.message, on_reported, self);
+    arena_done(&arena);
+}
+
 static void send_reports(struct hosts *self)
 {
     struct service *service = self->service;
     if (self->sending || link_is_empty(&self->reporting) || service->stopping || !service->joined ||
         clock_now_ms(&service->clock) < self->again_ms || !leader_is_ready(service))
         return;
-    json_t *hosts = json_array();
     bool full = false;
     batch_begin(&self->batch);
     for (struct link *link = self->reporting.next; link != &self->reporting && !full; link = link->next) {
@@ -216,12 +237,10 @@ static void send_reports(struct hosts *self)
         if ((host->faulty && self->batch.count > 0) || !batch_add(&self->batch, host->report_bytes))
             break;
         host->sent = true;
-        json_array_append(hosts, host->report);
         full = host->faulty;
     }
     self->sending = true;
-    change_by_node(service, "host.report", "", SYSTEM_PRINCIPAL, json_pack("{s:o}", "hosts", hosts),
-                   on_reported, self);
+    propose_batch(self);
 }
 
 /* A newer report takes an older one's place; while that is on its way, the host says it again afterwards. */
@@ -235,7 +254,7 @@ static void take_report(struct hosts *self, struct heard *host, const struct hos
         report_drop(host);
     bytes_init(&packed, 0);
     schema_pack(&host_report_schema, report, &packed);
-    host->report = schema_to_json(&host_report_schema, report);
+    host->report = memcpy(memory_new(packed.length), packed.data, packed.length);
     host->report_bytes = packed.length;
     link_append(&self->reporting, &host->reporting);
     bytes_done(&packed);
@@ -368,7 +387,7 @@ void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms)
 
 static void forget(struct heard *host)
 {
-    json_decref(host->report);
+    free(host->report);
     free(host->host_id);
     free(host);
 }

@@ -77,7 +77,7 @@ static uint64_t count_unheard(const struct reach *self, uint64_t heard)
     return total > heard + silent ? total - heard : silent;
 }
 
-static json_t *sum_up(struct reach *self)
+static struct switch_reach sum_up(struct reach *self)
 {
     struct switch_reach sum = {
         .name = self->known.name, .activated_ms = self->known.activated_ms, .found_ms = self->known.found_ms};
@@ -89,7 +89,7 @@ static json_t *sum_up(struct reach *self)
             add_name(&self->arena, &sum.no_answer, self->questions[i].node);
     }
     sum.unheard = count_unheard(self, sum.hosts);
-    return schema_to_json(&switch_reach_schema, &sum);
+    return sum;
 }
 
 /* --- a round --- */
@@ -111,11 +111,12 @@ static void on_proposed(void *context, const struct outcome *outcome)
 
 static void end_round(struct reach *self)
 {
-    json_t *found = sum_up(self), *known = schema_to_json(&switch_reach_schema, &self->known);
+    const struct switch_reach sum = sum_up(self);
+    json_t *found = schema_to_json(&switch_reach_schema, &sum),
+           *known = schema_to_json(&switch_reach_schema, &self->known);
     if (self->known.found_ms == 0 || !json_equal(found, known)) {
         self->proposing = true;
-        change_by_node(self->service, "incident.reach", "", SYSTEM_PRINCIPAL, json_incref(found), on_proposed,
-                       self);
+        change_by_node(self->service, OWN_COMMAND(incident_reach_command, sum), "", on_proposed, self);
     }
     json_decref(found);
     json_decref(known);

@@ -1,6 +1,5 @@
 #include "node/fleet/shares.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -42,8 +41,7 @@ void shares_turn(struct shares *self)
     self->is_proposing = view_share_count(view, &self->count, HOSTS_A_TURN, &arena, &share);
     state_view_close(service->state, view);
     if (self->is_proposing)
-        change_by_node(service, "rollout.share", "", SYSTEM_PRINCIPAL,
-                       schema_to_json(&plan_share_schema, &share), on_proposed, self);
+        change_by_node(service, OWN_COMMAND(rollout_share_command, share), "", on_proposed, self);
     else if (self->count.plan_id[0] != '\0')
         agenda_add(&service->agenda, AGENDA_NOW);
     arena_done(&arena);

@@ -233,9 +233,13 @@ static void look(struct silence *self, uint64_t now_ms)
     hosts_each(self->hosts, add_silent, self);
     if (json_array_size(self->silent) == 0)
         return;
+    struct host_silent body = {.host_count = json_array_size(self->silent)};
+    body.hosts = (const char **)memory_zero(body.host_count, sizeof *body.hosts);
+    for (size_t i = 0; i < body.host_count; i++)
+        body.hosts[i] = json_string_value(json_array_get(self->silent, i));
     self->proposing = true;
-    change_by_node(self->service, "host.silent", "", SYSTEM_PRINCIPAL,
-                   json_pack("{s:O}", "hosts", self->silent), on_proposed, self);
+    change_by_node(self->service, OWN_COMMAND(host_silent_command, body), "", on_proposed, self);
+    free((void *)body.hosts);
 }
 
 /* --- life --- */

@@ -153,60 +153,57 @@ static struct census count_voters(struct away *self, uint64_t after_ms)
     return census;
 }
 
-/* By id: its name may belong to another node by the time that this is applied. */
-static json_t *id_json(uint64_t node_id)
-{
-    return json_sprintf("%016" PRIx64, node_id);
-}
-
-static json_t *wish_replacement(struct away *self)
+static bool wish_replacement(struct away *self, struct away_wish *out)
 {
     const struct service *service = self->service;
     const struct absentee *dead = count_voters(self, service->config->replace_dead_after_ms).longest;
     for (uint32_t i = 0; dead && i < service->now.member_count; i++) {
         const struct consensus_member *standby = &service->now.members[i];
         if (standby->role == MEMBER_STANDBY && is_recorded(service, standby->node_id) &&
-            is_well(service, standby))
-            return json_pack(
-                "{s:s, s:o, s:o, s:o}", "kind", member_change_kinds[MEMBER_CHANGE_REPLACE], "member",
-                id_json(dead->node_id), "replacement", id_json(standby->node_id), "reason",
-                json_sprintf("out of contact for %" PRIu64 " s (replace_dead_after)", dead->away_ms / 1000));
+            is_well(service, standby)) {
+            *out = (struct away_wish){.kind = MEMBER_CHANGE_REPLACE};
+            snprintf(out->member, sizeof out->member, "%016" PRIx64, dead->node_id);
+            snprintf(out->replacement, sizeof out->replacement, "%016" PRIx64, standby->node_id);
+            snprintf(out->reason, sizeof out->reason, "out of contact for %" PRIu64 " s (replace_dead_after)",
+                     dead->away_ms / 1000);
+            return true;
+        }
     }
-    return NULL;
+    return false;
 }
 
-/** @param reason  taken over */
-static json_t *wish_removal(uint64_t node_id, json_t *reason, const char *kind,
-                            char request_id[AWAY_REQUEST_ID_BYTES])
+static void wish_removal(uint64_t node_id, const char *id_prefix, struct away_wish *out)
 {
     char random[33];
     random_id(random);
-    snprintf(request_id, AWAY_REQUEST_ID_BYTES, "%s%s", kind, random);
-    return json_pack("{s:s, s:o, s:o}", "kind", member_change_kinds[MEMBER_CHANGE_REMOVE], "member",
-                     id_json(node_id), "reason", reason);
+    *out = (struct away_wish){.kind = MEMBER_CHANGE_REMOVE};
+    snprintf(out->member, sizeof out->member, "%016" PRIx64, node_id);
+    snprintf(out->request_id, sizeof out->request_id, "%s%s", id_prefix, random);
 }
 
-json_t *away_wish(struct away *self, char request_id[AWAY_REQUEST_ID_BYTES])
+bool away_wish(struct away *self, struct away_wish *out)
 {
     const struct service *service = self->service;
     const struct census census = count_voters(self, service->config->remove_dead_after_ms);
-    json_t *replacement = wish_replacement(self);
-    request_id[0] = '\0';
-    if (replacement || census.well * 2 <= census.voters)
-        return replacement;
-    for (const struct absentee *row = self->rows; row < self->rows + NODES_MAX; row++)
-        if (clock_now_ms(&service->clock) < row->empty_until_ms && is_recorded(service, row->node_id))
-            return wish_removal(
-                row->node_id,
-                json_string("its data is lost: a node of its name answers at its URL from an empty "
-                            "folder (remove_dead_after)"),
-                REMOVE_LOST_ID, request_id);
+    if (wish_replacement(self, out))
+        return true;
+    if (census.well * 2 <= census.voters)
+        return false;
+    for (const struct absentee *row = self->rows; row < self->rows + NODES_MAX; row++) {
+        if (clock_now_ms(&service->clock) < row->empty_until_ms && is_recorded(service, row->node_id)) {
+            wish_removal(row->node_id, REMOVE_LOST_ID, out);
+            snprintf(out->reason, sizeof out->reason,
+                     "its data is lost: a node of its name answers at its URL from an empty folder "
+                     "(remove_dead_after)");
+            return true;
+        }
+    }
     if (!census.longest || census.well < VOTERS_MIN || census.well + census.dead < census.voters)
-        return NULL;
-    return wish_removal(
-        census.longest->node_id,
-        json_sprintf("out of contact for %" PRIu64 " s (remove_dead_after)", census.longest->away_ms / 1000),
-        REMOVE_DEAD_ID, request_id);
+        return false;
+    wish_removal(census.longest->node_id, REMOVE_DEAD_ID, out);
+    snprintf(out->reason, sizeof out->reason, "out of contact for %" PRIu64 " s (remove_dead_after)",
+             census.longest->away_ms / 1000);
+    return true;
 }
 
 static bool was_asked_as(const struct member_change *change, const char *kind)

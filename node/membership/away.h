@@ -12,11 +12,11 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/error.h"
 
 struct away;
-struct json_t;
 struct member_change;
 struct service;
 
@@ -25,8 +25,16 @@ struct service;
 struct away *away_open(struct service *service);
 /** Counts. In every turn of a ready leader; service->now is fresh. */
 void away_watch(struct away *self);
-/** While no change is open. @return the body of a member.change, a new reference; NULL: nothing is due */
-struct json_t *away_wish(struct away *self, char request_id[AWAY_REQUEST_ID_BYTES]);
+/** A change of members that is due. */
+struct away_wish {
+    uint32_t kind; /* MEMBER_CHANGE_REMOVE or MEMBER_CHANGE_REPLACE */
+    char member[17],
+        replacement[17]; /* ids, because a name may belong to another node by the time this is applied */
+    char reason[128], request_id[AWAY_REQUEST_ID_BYTES];
+};
+/** Call it while no change is open. @return false: nothing is due */
+bool away_wish(struct away *self, struct away_wish *out);
+
 /** Is an open change still right? It may have waited for another leader. What people asked for always is.
  * @return ERROR_CONFLICT and why not */
 enum error_code away_check(const struct service *service, const struct member_change *change,

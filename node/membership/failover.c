@@ -18,6 +18,7 @@
 #include "base/logger.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/result.h"
+#include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/rollback/targets.h"
 #include "node/membership/leader.h"
 #include "node/membership/open_action.h"
@@ -254,14 +255,14 @@ static void on_requested(void *context, const struct outcome *outcome)
 
 void failover_run(struct operation *operation)
 {
-    bool by_rollback = json_is_true(json_object_get(operation->body, "rollback"));
-    json_t *reason = json_object_get(operation->body, "reason"),
-           *target = json_object_get(operation->body, "target_node");
-    json_t *body =
-        by_rollback ? json_pack("{s:s, s:s}", "target", RESIGN_TARGET, "resource", "current") : json_object();
-    json_object_set(body, "reason", reason ? reason : json_null());
-    if (target && !by_rollback)
-        json_object_set(body, "target_node", target);
+    const char *reason = json_string_value(json_object_get(operation->body, "reason"));
+    const struct rollback_execute rollback = {
+        .target = RESIGN_TARGET, .resource = "current", .reason = reason};
+    const struct failover_request request = {
+        .reason = reason, .target_node = json_string_value(json_object_get(operation->body, "target_node"))};
     operation_hold(operation);
-    operation_change(operation, by_rollback ? "rollback.execute" : "failover.request", body, on_requested);
+    if (json_is_true(json_object_get(operation->body, "rollback")))
+        operation_change(operation, OWN_COMMAND(rollback_execute_command, rollback), on_requested);
+    else
+        operation_change(operation, OWN_COMMAND(failover_request_command, request), on_requested);
 }

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/logger.h"
 #include "base/version.h"
+#include "fsm/cluster/leadership.h"
 #include "fsm/result.h"
 #include "node/client/client.h"
 #include "node/requests/change.h"
@@ -44,26 +45,39 @@ struct join {
     uint64_t announce_at_ms, announce_failures;
 };
 
-static json_t *own_record(const struct service *service)
+/** @param key  gets the node's key, and the result points to it */
+static struct member_add describe_self(const struct service *service, uint8_t key[DIGEST_BYTES])
 {
     const struct config *config = service->config;
-    json_t *record = json_pack("{s:I, s:s, s:s, s:s, s:s, s:i}", "node_id",
-                               (json_int_t)consensus_node_id(service->consensus), "name", config->name,
-                               "address", config->wire_advertise, "url", config->api_advertise_url, "version",
-                               NODE_VERSION, "level", (int)FSM_LEVEL);
-    if (service->own_key[0])
-        json_object_set_new(record, "key", json_string(service->own_key));
-    return record;
+    struct member_add self = {.node_id = consensus_node_id(service->consensus),
+                              .name = config->name,
+                              .address = config->wire_advertise,
+                              .url = config->api_advertise_url,
+                              .version = NODE_VERSION,
+                              .level = FSM_LEVEL,
+                              .browser_url = config->tls_advertise_url};
+    if (service->own_key[0] && hex_decode(service->own_key, key, DIGEST_BYTES))
+        self.key = span_of(key, DIGEST_BYTES);
+    return self;
+}
+
+/** An older node may have to read it, and refuses fields that it doesn't know. */
+static json_t *make_join_request(const struct service *service)
+{
+    uint8_t key[DIGEST_BYTES];
+    const struct member_add self = describe_self(service, key);
+    return json_pack("{s:I, s:s, s:s, s:s, s:s, s:I, s:s*}", "node_id", (json_int_t)self.node_id, "name",
+                     self.name, "address", self.address, "url", self.url, "version", self.version, "level",
+                     (json_int_t)self.level, "key", service->own_key[0] ? service->own_key : NULL);
 }
 
 /** A cluster of level 1 has no place for a key, and one below 3 none for a browser's URL. */
-static json_t *without_key(const struct service *service, json_t *record)
+static void fit_to_level(const struct service *service, struct member_add *body)
 {
     if (service->level < LEVEL_2)
-        json_object_del(record, "key");
+        body->key = span_of(NULL, 0);
     if (service->level < LEVEL_3)
-        json_object_del(record, "browser_url");
-    return record;
+        body->browser_url = NULL;
 }
 
 static bool key_is_recorded(const struct service *service, const struct member_row *row)
@@ -152,7 +166,7 @@ static void ask(struct join *self)
 {
     struct service *service = self->service;
     struct error error = {0};
-    json_t *record = own_record(service);
+    json_t *record = make_join_request(service);
     if (service->config->stay_standby)
         json_object_set_new(record, "stays_standby", json_true());
     const struct client_request request = {.base = service->config->join[self->next],
@@ -205,14 +219,12 @@ static void announce(struct join *self)
     char random[33];
     random_id(random);
     snprintf(request_id, sizeof request_id, "announce/%s", random);
-    json_t *record = own_record(service);
-    if (service->config
-            ->tls_advertise_url) /* not in a request to join, which an older node may have to read */
-        json_object_set_new(record, "browser_url", json_string(service->config->tls_advertise_url));
+    uint8_t key[DIGEST_BYTES];
+    struct member_add body = describe_self(service, key);
+    fit_to_level(service, &body);
     self->announcing = true;
     self->announce_at_ms = now + backoff_ms(ANNOUNCE_MIN_MS, ANNOUNCE_MAX_MS, self->announce_failures);
-    change_by_node(service, "member.add", request_id, SYSTEM_PRINCIPAL, without_key(service, record),
-                   on_announced, self);
+    change_by_node(service, OWN_COMMAND(member_add_command, body), request_id, on_announced, self);
 }
 
 struct join *join_open(struct service *service, void (*joined)(void *context), void *context)
@@ -289,6 +301,21 @@ static void on_recorded(void *context, const struct outcome *outcome)
     operation_drop(operation);
 }
 
+static void record_member(struct operation *operation)
+{
+    struct member_add body = {0};
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, COMMAND_BYTES_MAX);
+    if (schema_from_json(&member_add_schema, operation->body, &arena, &body, &error) == ERROR_OK) {
+        fit_to_level(operation->service, &body);
+        operation_change(operation, OWN_COMMAND(member_add_command, body), on_recorded);
+    } else {
+        change_fail_unsent(error.code, error.message, on_recorded, operation);
+    }
+    arena_done(&arena);
+}
+
 static void on_added(void *context, const struct result *result, const struct error *error)
 {
     struct operation *operation = context;
@@ -303,8 +330,7 @@ static void on_added(void *context, const struct result *result, const struct er
         operation_drop(operation);
         return;
     }
-    operation_change(operation, "member.add", without_key(operation->service, json_incref(operation->body)),
-                     on_recorded);
+    record_member(operation);
 }
 
 /** Refuses what the state machine would refuse, before Raft's configuration is touched.

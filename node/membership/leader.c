@@ -10,6 +10,7 @@
 #include "base/logger.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/result.h"
+#include "fsm/time_commands.h"
 #include "node/membership/membership.h"
 #include "node/membership/open_action.h"
 #include "node/requests/change.h"
@@ -55,16 +56,15 @@ static void on_clock_set(void *context, const struct outcome *outcome)
 static void keep_clock(struct leader *self)
 {
     const uint64_t now = clock_now_ms(&self->service->clock);
-    int64_t ahead_ms = 0;
-    if (self->setting_clock || !consensus_clock_parted(self->service->consensus, &ahead_ms))
+    struct clock_set body = {0};
+    if (self->setting_clock || !consensus_clock_parted(self->service->consensus, &body.ahead_ms))
         self->parted_ms = 0;
     else if (self->parted_ms == 0)
         self->parted_ms = now;
     if (self->parted_ms == 0 || now < self->parted_ms + CLOCK_PARTED_MS)
         return;
     self->setting_clock = true;
-    change_by_node(self->service, "clock.set", "", SYSTEM_PRINCIPAL,
-                   json_pack("{s:I}", "ahead_ms", (json_int_t)ahead_ms), on_clock_set, self);
+    change_by_node(self->service, OWN_COMMAND(clock_set_command, body), "", on_clock_set, self);
 }
 
 static void on_ticked(void *context, const struct outcome *outcome)
@@ -117,8 +117,8 @@ static void tick(struct leader *self)
         self->tick_again_ms = now + TICK_AGAIN_MS;
     self->ticked_ms = now;
     self->ticking = true;
-    json_t *body = json_pack("{s:I}", "stuck_after_ms", (json_int_t)service->config->rollout_stuck_after_ms);
-    change_by_node(service, "tick", "", SYSTEM_PRINCIPAL, body, on_ticked, self);
+    const struct tick body = {.stuck_after_ms = service->config->rollout_stuck_after_ms};
+    change_by_node(service, OWN_COMMAND(tick_command, body), "", on_ticked, self);
 }
 
 /* --- what predecessors left open --- */

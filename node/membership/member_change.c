@@ -185,9 +185,5 @@ void member_change_run(struct operation *operation)
         return;
     }
     operation_hold(operation);
-    operation_change(operation, "member.change",
-                     json_pack("{s:s, s:s, s:s*, s:s, s:b}", "kind", member_change_kinds[body.kind], "member",
-                               body.member, "replacement", body.replacement, "reason", body.reason, "force",
-                               (int)body.force),
-                     on_requested);
+    operation_change(operation, OWN_COMMAND(member_change_command, body), on_requested);
 }

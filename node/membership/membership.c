@@ -1,13 +1,13 @@
 #include "node/membership/membership.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "fsm/cluster/leadership.h"
 #include "fsm/result.h"
 #include "node/membership/away.h"
 #include "node/requests/change.h"
@@ -32,8 +32,6 @@ struct membership {
     uint32_t returned;                  /* so many removed members in Raft's configuration are in the log */
     bool unrecorded;                    /* the last record failed, which is in the log */
 };
-
-static const char *const role_names[] = {"standby", "voter", "spare"};
 
 static void later(struct membership *self)
 {
@@ -81,9 +79,9 @@ static bool record(struct membership *self)
         if (member ? row->role == (uint32_t)member->role : row->removed)
             continue;
         self->busy = true;
-        json_t *body = json_pack("{s:I, s:s}", "node_id", (json_int_t)row->node_id, "role",
-                                 member ? role_names[member->role] : "removed");
-        change_by_node(service, "member.sync", "", SYSTEM_PRINCIPAL, body, on_recorded, self);
+        const struct member_sync body = {.node_id = row->node_id,
+                                         .role = member ? (uint32_t)member->role : MEMBER_ROLE_REMOVED};
+        change_by_node(service, OWN_COMMAND(member_sync_command, body), "", on_recorded, self);
         return true;
     }
     return false;
@@ -164,8 +162,8 @@ static void refuse(struct membership *self, const struct member_change *change, 
     log_warn("membership", "change refused", "change=%s member=%s why=\"%s\"",
              member_change_kinds[change->kind], change->member, detail);
     self->busy = true;
-    json_t *body = json_pack("{s:I, s:s}", "change_index", (json_int_t)change->index, "detail", detail);
-    change_by_node(self->service, "member.change.outcome", request_id, SYSTEM_PRINCIPAL, body, on_ended,
+    const struct member_change_outcome body = {.change_index = change->index, .detail = detail};
+    change_by_node(self->service, OWN_COMMAND(member_change_outcome_command, body), request_id, on_ended,
                    self);
 }
 
@@ -297,12 +295,15 @@ static void on_asked(void *context, const struct outcome *outcome)
 /** Asks for what an operator would ask for. */
 static void ask_about_absent(struct membership *self)
 {
-    char request_id[AWAY_REQUEST_ID_BYTES];
-    json_t *body = away_wish(self->away, request_id);
-    if (!body)
+    struct away_wish wish;
+    if (!away_wish(self->away, &wish))
         return;
+    const struct member_change_request body = {.kind = wish.kind,
+                                               .member = wish.member,
+                                               .replacement = wish.replacement[0] ? wish.replacement : NULL,
+                                               .reason = wish.reason};
     self->busy = true;
-    change_by_node(self->service, "member.change", request_id, SYSTEM_PRINCIPAL, body, on_asked, self);
+    change_by_node(self->service, OWN_COMMAND(member_change_command, body), wish.request_id, on_asked, self);
 }
 
 /** Takes out a standby that was let in by a leader that died before it recorded that, if the standby lost

@@ -1,11 +1,11 @@
 #include "node/membership/open_action.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "fsm/cluster/leadership.h"
+#include "fsm/cluster/recovery.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
@@ -19,12 +19,14 @@ void open_action_end(struct service *self, const char *kind, uint64_t index, boo
 {
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     name_outcome(request_id, kind, index);
-    json_t *body = json_pack("{s:I, s:b, s:s}", "request_index", (json_int_t)index, "success", (int)success,
-                             "detail", detail);
-    if (write_gap_ms > 0)
-        json_object_set_new(body, "write_gap_ms", json_integer((json_int_t)write_gap_ms));
-    change_by_node(self, strcmp(kind, ACTION_FAILOVER) == 0 ? "failover.outcome" : "split_brain.outcome",
-                   request_id, SYSTEM_PRINCIPAL, body, done, context);
+    if (strcmp(kind, ACTION_FAILOVER) == 0) {
+        const struct failover_outcome body = {
+            .request_index = index, .success = success, .detail = detail, .write_gap_ms = write_gap_ms};
+        change_by_node(self, OWN_COMMAND(failover_outcome_command, body), request_id, done, context);
+    } else {
+        const struct recovery_outcome body = {.request_index = index, .success = success, .detail = detail};
+        change_by_node(self, OWN_COMMAND(split_brain_outcome_command, body), request_id, done, context);
+    }
 }
 
 enum error_code open_action_outcome(struct view *view, const char *kind, uint64_t index, struct arena *arena,

@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/logger.h"
 #include "base/process/worker.h"
+#include "fsm/cluster/leadership.h"
 #include "node/requests/outbox.h"
 #include "node/requests/status.h"
 
@@ -148,35 +149,36 @@ static void loss_drop(struct quorum *self, uint64_t number)
     }
 }
 
+struct loss_report {
+    struct outbox_item item;
+    uint64_t number;
+};
+
 static bool on_reported(struct outbox_item *item, const struct outcome *outcome)
 {
     if (outcome)
-        loss_drop(item->context, json_u64(item->body, "number"));
+        loss_drop(item->context, ((const struct loss_report *)item)->number);
     return true;
-}
-
-static json_t *time_json(uint64_t wall_ms)
-{
-    char text[TIME_TEXT_BYTES];
-    time_format(wall_ms, text);
-    return json_string(text);
 }
 
 static void report(struct quorum *self, const struct loss *loss)
 {
     struct service *service = self->service;
-    struct outbox_item *item = memory_zero(1, sizeof *item);
-    item->command = "quorum.report";
+    struct loss_report *waiting = memory_zero(1, sizeof *waiting);
+    struct outbox_item *item = &waiting->item;
+    waiting->number = loss->number;
     snprintf(item->request_id, sizeof item->request_id, "quorum/%" PRIu64 "/%" PRIu64 "/%" PRIu64,
              service->now.node_id, self->incarnation, loss->number);
     snprintf(item->principal, sizeof item->principal, "%s", SYSTEM_PRINCIPAL);
-    item->body = json_pack("{s:I, s:I, s:I, s:o, s:o, s:s}", "node_id", (json_int_t)service->now.node_id,
-                           "incarnation", (json_int_t)self->incarnation, "number", (json_int_t)loss->number,
-                           "lost_at", time_json(loss->lost_ms), "restored_at", time_json(loss->restored_ms),
-                           "reason", "no contact with a majority of voters");
+    const struct quorum_report body = {.node_id = service->now.node_id,
+                                       .incarnation = self->incarnation,
+                                       .number = loss->number,
+                                       .lost_ms = loss->lost_ms,
+                                       .restored_ms = loss->restored_ms,
+                                       .reason = "no contact with a majority of voters"};
     item->done = on_reported;
     item->context = self;
-    outbox_put(self->outbox, item);
+    outbox_put(self->outbox, item, OWN_COMMAND(quorum_report_command, body));
 }
 
 /* --- who is there --- */

@@ -1,7 +1,6 @@
 #include "node/membership/retention.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -86,10 +85,8 @@ static void propose_prune(struct retention *self)
     snprintf(reason, sizeof reason, "audit.keep is %" PRIu64 "d on %s", keep_days(self),
              self->service->config->name);
     self->busy = true;
-    change_by_node(
-        self->service, "audit.prune", "", SYSTEM_PRINCIPAL,
-        json_pack("{s:I, s:s}", "before_seq", (json_int_t)self->look.expiry.before_seq, "reason", reason),
-        on_pruned, self);
+    const struct audit_prune body = {.before_seq = self->look.expiry.before_seq, .reason = reason};
+    change_by_node(self->service, OWN_COMMAND(audit_prune_command, body), "", on_pruned, self);
 }
 
 static void look_work(struct worker_job *job)

@@ -96,12 +96,12 @@ static void on_started(void *context, const struct outcome *outcome)
         self->look_ms = clock_now_ms(&self->service->clock) + 4 * (uint64_t)LOOK_AGAIN_MS;
 }
 
-static void propose(struct monitors *self, const struct monitor_task *task, const char *name, json_t *body,
+static void propose(struct monitors *self, const struct monitor_task *task, struct own_command command,
                     service_done_fn *done)
 {
     self->proposing = true;
     snprintf(self->plan_id, sizeof self->plan_id, "%s", task->plan_id);
-    change_by_node(self->service, name, "", SYSTEM_PRINCIPAL, body, done, self);
+    change_by_node(self->service, command, "", done, self);
 }
 
 static void start(struct monitors *self, const struct monitor_task *task)
@@ -110,7 +110,7 @@ static void start(struct monitors *self, const struct monitor_task *task)
         .plan_id = task->plan_id, .stage_id = task->stage_id, .settings = task->settings};
     monitor_settings_fill(&body.settings, &self->configured);
     monitor_settings_resolve(&body.settings);
-    propose(self, task, "monitor.start", schema_to_json(&monitor_start_schema, &body), on_started);
+    propose(self, task, OWN_COMMAND(monitor_start_command, body), on_started);
 }
 
 /* @return false: there is nothing to say yet */
@@ -129,7 +129,7 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
     }
     const struct monitor_report body = {
         .plan_id = task->plan_id, .watch = task->watch, .number = task->next_number, .sums = found.sums};
-    propose(self, task, "monitor.check", schema_to_json(&monitor_report_schema, &body), on_checked);
+    propose(self, task, OWN_COMMAND(monitor_check_command, body), on_checked);
     return true;
 }
 

@@ -1,11 +1,11 @@
 #include <inttypes.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/process/exit_code.h"
+#include "fsm/cluster/recovery.h"
 #include "node/backup/restore.h"
 #include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"
@@ -13,6 +13,7 @@
 #include "node/requests/internal.h"
 #include "node/split_brain/fence.h"
 #include "node/state/applying.h"
+#include "node/state/own_command.h"
 
 static const char usage[] =
     "autonomyd recover force-quorum: one node goes on alone when the majority of the voters is lost for "
@@ -128,16 +129,18 @@ static enum error_code make_record(const struct service *service, const struct r
     const uint64_t node_id = consensus_node_id(service->consensus);
     snprintf(request_id, sizeof request_id, "force-quorum/%016" PRIx64 "/%" PRIu64, node_id,
              survey->forced_generation);
-    json_t *body =
-        json_pack("{s:I, s:I, s:I, s:I, s:I, s:s, s:s}", "node_id", (json_int_t)node_id, "generation",
-                  (json_int_t)survey->forced_generation, "term", (json_int_t)survey->forced_term,
-                  "last_index", (json_int_t)survey->last_index, "last_term", (json_int_t)survey->last_term,
-                  "lost", lost, "reason", arguments->reason);
-    if (!body)
+    const struct quorum_force body = {.node_id = node_id,
+                                      .generation = survey->forced_generation,
+                                      .term = survey->forced_term,
+                                      .last_index = survey->last_index,
+                                      .last_term = survey->last_term,
+                                      .lost = lost,
+                                      .reason = arguments->reason};
+    if (!utf8_valid(body.reason, strlen(body.reason)))
         return error_set(error, ERROR_INVALID, "the reason is not UTF-8");
     const struct command_origin origin = {
         .source = AUDIT_CLI, .request_id = request_id, .principal = arguments->operator_name};
-    enum error_code code = command_make("quorum.force", &origin, body, out, error);
+    enum error_code code = own_command_encode(OWN_COMMAND(quorum_force_command, body), &origin, out, error);
     if (code == ERROR_OK)
         command_stamp(out->data, out->length, consensus_time_ms(service->consensus), service->level);
     return code;

@@ -125,17 +125,17 @@ static bool on_told(struct outbox_item *item, const struct outcome *outcome)
 static void tell(struct skip_report *self, uint64_t index, const json_t *entry)
 {
     struct outbox_item *item = memory_zero(1, sizeof *item);
-    item->command = "entry.skipped";
     item->source = AUDIT_CLI;
     snprintf(item->request_id, sizeof item->request_id, "skip-entry/%" PRIu64 "/%s", index,
              self->service->config->name);
     snprintf(item->principal, sizeof item->principal, "%s",
              json_string_value(json_object_get(entry, "operator")));
-    item->body = json_pack("{s:I, s:s, s:O}", "index", (json_int_t)index, "node", self->service->config->name,
-                           "reason", json_object_get(entry, "reason"));
+    const struct entry_skipped body = {.index = index,
+                                       .node = self->service->config->name,
+                                       .reason = json_string_value(json_object_get(entry, "reason"))};
     item->done = on_told;
     item->context = self;
-    outbox_put(self->outbox, item);
+    outbox_put(self->outbox, item, OWN_COMMAND(entry_skipped_command, body));
 }
 
 void skip_report_turn(struct skip_report *self)

@@ -16,7 +16,6 @@
  *   (4) While an earlier attempt may be in a log, the only certain refusal is one that the state machine remembers. */
 #include "node/requests/change.h"
 
-#include <jansson.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -468,21 +467,28 @@ void changes_sweep(struct service *self, bool all)
     waiters_sweep(&self->changes->waiters, all);
 }
 
-void change_by_node(struct service *self, const char *name, const char *request_id, const char *principal,
-                    struct json_t *body, service_done_fn *done, void *context)
+void change_fail_unsent(enum error_code code, const char *why, service_done_fn *done, void *context)
 {
-    const struct command_origin origin = {
-        .source = AUDIT_ORCHESTRATOR, .request_id = request_id, .principal = principal};
-    change_from(self, name, &origin, body, done, context);
+    struct outcome outcome = {.error = code};
+    snprintf(outcome.message, sizeof outcome.message, "%s", why);
+    done(context, &outcome);
 }
 
-void change_from(struct service *self, const char *name, const struct command_origin *origin,
-                 struct json_t *body, service_done_fn *done, void *context)
+void change_by_node(struct service *self, struct own_command command, const char *request_id,
+                    service_done_fn *done, void *context)
+{
+    const struct command_origin origin = {
+        .source = AUDIT_ORCHESTRATOR, .request_id = request_id, .principal = SYSTEM_PRINCIPAL};
+    change_from(self, command, &origin, done, context);
+}
+
+void change_from(struct service *self, struct own_command own, const struct command_origin *origin,
+                 service_done_fn *done, void *context)
 {
     struct bytes command;
     struct error error = {0};
     bytes_init(&command, COMMAND_BYTES_MAX);
-    enum error_code code = command_make(name, origin, body, &command, &error);
+    enum error_code code = own_command_encode(own, origin, &command, &error);
     if (code == ERROR_OK) {
         change_begin(self,
                      &(struct service_call){.command = bytes_span(&command),
@@ -491,9 +497,7 @@ void change_from(struct service *self, const char *name, const struct command_or
                                             .context = context},
                      true);
     } else {
-        struct outcome outcome = {.error = code};
-        snprintf(outcome.message, sizeof outcome.message, "%s", error.message);
-        done(context, &outcome);
+        change_fail_unsent(code, error.message, done, context);
     }
     bytes_done(&command);
 }

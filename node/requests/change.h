@@ -7,6 +7,7 @@
 
 #include "fsm/fsm.h"
 #include "node/requests/service.h"
+#include "node/state/own_command.h"
 
 struct changes;
 struct json_t;
@@ -29,10 +30,12 @@ bool change_is_too_old(struct service *self, uint64_t date_ms);
 
 /** `call` is free again as soon as it returns. */
 void change_start(struct service *self, const struct service_call *call);
-/** Commits a command of the node's own: made from JSON, and given up after SYSTEM_DEADLINE_MS.
- * @param body  taken over */
-void change_by_node(struct service *self, const char *name, const char *request_id, const char *principal,
-                    struct json_t *body, service_done_fn *done, void *context);
+/** Calls `done` for a command that couldn't be made. */
+void change_fail_unsent(enum error_code code, const char *why, service_done_fn *done, void *context);
+
+/** Commits a command of the node's own as SYSTEM_PRINCIPAL, and gives up after SYSTEM_DEADLINE_MS. */
+void change_by_node(struct service *self, struct own_command command, const char *request_id,
+                    service_done_fn *done, void *context);
 /** The same on behalf of somebody. */
-void change_from(struct service *self, const char *name, const struct command_origin *origin,
-                 struct json_t *body, service_done_fn *done, void *context);
+void change_from(struct service *self, struct own_command own, const struct command_origin *origin,
+                 service_done_fn *done, void *context);

@@ -133,11 +133,10 @@ struct command_origin operation_origin(const struct operation *operation)
                                    .credential = operation->credential};
 }
 
-void operation_change(struct operation *operation, const char *name, struct json_t *body,
-                      service_done_fn *done)
+void operation_change(struct operation *operation, struct own_command command, service_done_fn *done)
 {
     const struct command_origin origin = operation_origin(operation);
-    change_from(operation->service, name, &origin, body, done, operation);
+    change_from(operation->service, command, &origin, done, operation);
 }
 
 void operation_retry(struct operation *operation, const char *why)

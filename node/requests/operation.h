@@ -20,6 +20,7 @@
 #include "base/crypto/credential_id.h"
 #include "node/requests/internal.h"
 #include "node/requests/waiter.h"
+#include "node/state/own_command.h"
 
 struct operation;
 
@@ -84,9 +85,8 @@ void operation_refuse(struct operation *operation, uint32_t status, const char *
 bool operation_refuse_outcome(struct operation *operation, const struct outcome *outcome);
 /** Whose its commands are. It points into the operation. */
 struct command_origin operation_origin(const struct operation *operation);
-/** Proposes one of its commands, in the name of whoever asked for the operation. @param body  taken over */
-void operation_change(struct operation *operation, const char *name, struct json_t *body,
-                      service_done_fn *done);
+/** Proposes one of its commands, in the name of the operation's client. */
+void operation_change(struct operation *operation, struct own_command command, service_done_fn *done);
 /** It can't go on now: it runs, or looks for a leader, again after RETRY_MS, until the deadline. */
 void operation_retry(struct operation *operation, const char *why);
 void operation_hold(struct operation *operation);

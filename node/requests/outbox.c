@@ -1,13 +1,13 @@
 #include "node/requests/outbox.h"
 
-#include <jansson.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
-#define AGAIN_MS 1000u /* between two attempts */
+#define AGAIN_MS   1000u /* between two attempts */
+#define BODY_ARENA (1u << 20)
 
 struct outbox {
     struct service *service;
@@ -20,7 +20,7 @@ static void drop_first(struct outbox *self)
 {
     struct outbox_item *item = self->first;
     self->first = item->next;
-    json_decref(item->body);
+    bytes_done(&item->body);
     free(item);
 }
 
@@ -46,13 +46,26 @@ void outbox_turn(struct outbox *self)
     self->sending = true;
     const struct command_origin origin = {
         .source = item->source, .request_id = item->request_id, .principal = item->principal};
-    change_from(self->service, item->command, &origin, json_incref(item->body), on_sent, self);
+    const struct schema *schema = item->command->schema;
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, BODY_ARENA);
+    void *body = arena_new(&arena, schema->bytes);
+    if (schema_unpack(schema, bytes_span(&item->body), &arena, body, &error) == ERROR_OK)
+        change_from(self->service, (struct own_command){item->command, body, schema->bytes}, &origin, on_sent,
+                    self);
+    else
+        change_fail_unsent(ERROR_INVALID, error.message, on_sent, self);
+    arena_done(&arena);
 }
 
-void outbox_put(struct outbox *self, struct outbox_item *item)
+void outbox_put(struct outbox *self, struct outbox_item *item, struct own_command command)
 {
     struct outbox_item **link = &self->first;
-    CHECK(item->command && item->body && item->done, "an item is whole");
+    CHECK(item->done != NULL, "an item needs `done`");
+    item->command = command.type;
+    bytes_init(&item->body, 0);
+    own_command_pack(command, &item->body);
     while (*link)
         link = &(*link)->next;
     *link = item;
@@ -63,11 +76,15 @@ bool outbox_is_empty(const struct outbox *self)
     return self->first == NULL;
 }
 
-bool outbox_has(const struct outbox *self, const struct json_t *body)
+bool outbox_has(const struct outbox *self, struct own_command command)
 {
     const struct outbox_item *item = self->first;
-    while (item && !json_equal(item->body, body))
+    struct bytes body;
+    bytes_init(&body, 0);
+    own_command_pack(command, &body);
+    while (item && (item->command != command.type || !span_equal(bytes_span(&item->body), bytes_span(&body))))
         item = item->next;
+    bytes_done(&body);
     return item != NULL;
 }
 

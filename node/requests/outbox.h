@@ -14,17 +14,17 @@
 
 #include "base/limits.h"
 #include "node/requests/service.h"
+#include "node/state/own_command.h"
 
 struct outbox;
-struct json_t;
 
 /** The owner makes one with memory_zero(), as the first member of what it wants to keep with it. */
 struct outbox_item {
-    struct outbox_item *next; /* the outbox's */
-    const char *command;
+    struct outbox_item *next; /* the outbox sets this and the next two */
+    const struct command_type *command;
+    struct bytes body; /* packed */
     enum audit_source source;
     char request_id[REQUEST_ID_BYTES_MAX + 1], principal[PRINCIPAL_BYTES_MAX + 1];
-    struct json_t *body; /* the outbox releases it, and frees the item */
     /** It is in the log, or never will be, since the cluster can't take it (outcome->error is set).
      * @param outcome  NULL: the outbox closes, and nothing is known
      * @return false: send it again at once, as it is now */
@@ -33,11 +33,11 @@ struct outbox_item {
 };
 
 struct outbox *outbox_open(struct service *service);
-/** Takes an item over. */
-void outbox_put(struct outbox *self, struct outbox_item *item);
+/** Takes the item over, and copies the command into it. */
+void outbox_put(struct outbox *self, struct outbox_item *item, struct own_command command);
 /** Sends the first one, if it is time: call it after outbox_put(), and in each background pass. */
 void outbox_turn(struct outbox *self);
 bool outbox_is_empty(const struct outbox *self);
-/** Does an item with an equal body wait? */
-bool outbox_has(const struct outbox *self, const struct json_t *body);
+/** Does an equal command wait? */
+bool outbox_has(const struct outbox *self, struct own_command command);
 void outbox_close(struct outbox *self);

@@ -212,8 +212,7 @@ static void commit_or_finish(struct operation *operation)
     } else {
         self->commit_until_ms = clock_now_ms(&service->clock) + COMMIT_MS;
         operation_hold(operation);
-        operation_change(operation, "split_brain.detected",
-                         schema_to_json(&split_brain_report_schema, &found), on_committed);
+        operation_change(operation, OWN_COMMAND(split_brain_detected_command, found), on_committed);
     }
 }
 

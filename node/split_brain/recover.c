@@ -23,6 +23,7 @@
 #include "base/logger.h"
 #include "base/net/refusal.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/cluster/recovery.h"
 #include "node/client/client.h"
 #include "node/membership/leader.h"
 #include "node/membership/open_action.h"
@@ -59,6 +60,11 @@ static const char *text_of(const json_t *json, const char *key)
 {
     const char *text = json_string_value(json_object_get(json, key));
     return text ? text : "";
+}
+
+static bool is_resync(const struct operation *operation)
+{
+    return strcmp(text_of(operation->body, "strategy"), "resync-node") == 0;
 }
 
 /** The first piece of evidence of this class, about the node of this id. NULL: any */
@@ -165,7 +171,7 @@ static void on_requested(void *context, const struct outcome *outcome)
     } else {
         leader_own_action(operation_room(operation), own(operation)->index);
         operation->end = let_go;
-        if (strcmp(text_of(operation->body, "strategy"), "resync-node") == 0)
+        if (is_resync(operation))
             resync_begin(operation);
         else
             promote_begin(operation);
@@ -175,9 +181,13 @@ static void on_requested(void *context, const struct outcome *outcome)
 
 static void request(struct operation *operation)
 {
-    json_t *body = json_copy(operation->body);
+    const struct recovery_request body = {.strategy = is_resync(operation) ? STRATEGY_RESYNC_NODE
+                                                                           : STRATEGY_PROMOTE_LEADER,
+                                          .reason = text_of(operation->body, "reason"),
+                                          .node = json_string_value(json_object_get(operation->body, "node")),
+                                          .force = json_is_true(json_object_get(operation->body, "force"))};
     operation_hold(operation);
-    operation_change(operation, "split_brain.recover", body, on_requested);
+    operation_change(operation, OWN_COMMAND(split_brain_recover_command, body), on_requested);
 }
 
 /* --- resync-node --- */
@@ -541,7 +551,7 @@ static void on_looked_before(void *context, const struct act_answer *answer)
         operation_retry(operation, "leadership moved");
     else if (answer->status != 200) /* it wasn't looked: that isn't "nothing found" */
         operation_answer(operation, answer->status, json_deep_copy(answer->json));
-    else if (strcmp(text_of(operation->body, "strategy"), "resync-node") == 0)
+    else if (is_resync(operation))
         resync_run(operation, answer->json);
     else
         promote_run(operation, answer->json);

@@ -1,6 +1,5 @@
 #include "node/state/state.h"
 
-#include <jansson.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,13 +11,15 @@
 #include "base/kv/kv.h"
 #include "base/logger.h"
 #include "base/version.h"
+#include "fsm/cluster/leadership.h"
 #include "node/state/heap.h"
+#include "node/state/own_command.h"
 #include "node/state/transfer.h"
 
+#define COMMAND_ARENA_BYTES (1024u * 1024u)
 #define CORRUPT             ".corrupt-" /* in the name of a store that was set aside, before the time */
 #define CONDEMNED           "DAMAGED"   /* a file in the folder of a store that is to be set aside: why */
 #define DAY_MS              86400000u
-#define COMMAND_ARENA_BYTES (1024u * 1024u)
 #define REMOVED_MAX         1024u /* ids remembered between two looks; past it every look reads the store */
 #define REMOVED_REFRESH_MS  200u  /* handshakes ask often, members leave seldom */
 #define PATH_BYTES          1200u
@@ -246,12 +247,14 @@ static void machine_elected(void *context, uint64_t node_id, uint64_t term, cons
     struct error error = {0};
     size_t start = command->length;
     struct state *self = context;
-    json_t *body =
-        json_pack("{s:I, s:I, s:s, s:s, s:i}", "node_id", (json_int_t)node_id, "term", (json_int_t)term,
-                  "cause", cause, "version", NODE_VERSION, "level", (int)FSM_LEVEL);
+    struct leader_elected body = {
+        .node_id = node_id, .term = term, .version = NODE_VERSION, .level = FSM_LEVEL};
+    while (body.cause < LEADER_CAUSE_COUNT && strcmp(leader_cause_names[body.cause], cause) != 0)
+        body.cause++;
     const struct command_origin origin = {
         .source = AUDIT_ORCHESTRATOR, .request_id = "", .principal = SYSTEM_PRINCIPAL};
-    CHECK(command_make("leader.elected", &origin, body, command, &error) == ERROR_OK, "%s", error.message);
+    CHECK(own_command_encode(OWN_COMMAND(leader_elected_command, body), &origin, command, &error) == ERROR_OK,
+          "%s", error.message);
     command_stamp(command->data + start, command->length - start, time_ms, self->now.level);
 }
 
@@ -532,23 +535,4 @@ void state_close(struct state *self)
         log_warn("state", "flush failed", "error=\"%s\"", error.message); /* the log has it all */
     state_release(self, self->current);
     self->current = NULL;
-}
-
-/* --- commands of the node itself --- */
-
-enum error_code command_make(const char *name, const struct command_origin *origin, struct json_t *body,
-                             struct bytes *out, struct error *error)
-{
-    const struct command_type *type = command_by_name(name);
-    CHECK(type != NULL, "\"%s\" is a command", name);
-    CHECK(body != NULL, "\"%s\" has a body", name);
-    struct arena arena;
-    arena_init(&arena, COMMAND_ARENA_BYTES);
-    void *record = arena_new(&arena, type->schema->bytes);
-    enum error_code code = schema_from_json(type->schema, body, &arena, record, error);
-    if (code == ERROR_OK)
-        code = command_encode_from(type, origin, 0, record, out, error);
-    arena_done(&arena);
-    json_decref(body);
-    return code;
 }

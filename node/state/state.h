@@ -99,7 +99,4 @@ struct state_hold *state_hold(struct state *self);
 struct fsm *state_held(struct state_hold *hold);
 void state_release(struct state *self, struct state_hold *hold);
 
-/** One command, from JSON as HTTP would send it; what the node itself proposes. @param body  taken over */
-enum error_code command_make(const char *name, const struct command_origin *origin, struct json_t *body,
-                             struct bytes *out, struct error *error) MUST_USE;
 #define SYSTEM_PRINCIPAL "system"

@@ -13,6 +13,8 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/disk/disk.h"
+#include "fsm/cluster/leadership.h"
+#include "node/state/own_command.h"
 #include "node/state/state.h"
 #include "support/nodes.h"
 
@@ -401,10 +403,10 @@ static void commit_orphan(const struct test_node *leader)
     struct bytes command;
     struct error error = {0};
     bytes_init(&command, 0);
-    json_t *body = json_pack("{s:s}", "reason", "orphan");
-    assert_int_equal(command_make("failover.request",
-                                  &(struct command_origin){AUDIT_CLI, "orphan", "ann", NULL, NULL}, body,
-                                  &command, &error),
+    const struct failover_request body = {.reason = "orphan"};
+    assert_int_equal(own_command_encode(OWN_COMMAND(failover_request_command, body),
+                                        &(struct command_origin){AUDIT_CLI, "orphan", "ann", NULL, NULL},
+                                        &command, &error),
                      ERROR_OK);
     assert_int_equal(test_post_bytes(leader->url, "/v1/internal/change", command.data, command.length), 200);
     bytes_done(&command);

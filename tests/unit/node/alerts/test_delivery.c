@@ -61,11 +61,11 @@ static void forget(void *context, uint32_t courier)
     ((struct world *)context)->carrying[courier] = NULL;
 }
 
-static void commit(void *context, json_t *body)
+static void commit(void *context, const struct alert_progresses *body)
 {
     struct world *world = context;
     assert_null(world->proposed);
-    world->proposed = body;
+    world->proposed = schema_to_json(alert_progress_command.schema, body);
 }
 
 /* --- time --- */

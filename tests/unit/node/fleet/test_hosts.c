@@ -16,6 +16,7 @@
 #include "node/fleet/hosts.h"
 #include "node/requests/change.h"
 #include "node/requests/internal.h"
+#include "node/state/own_command.h"
 
 static uint64_t time_ms;
 static uint32_t answers, replaced; /* that hosts got; because they had asked again */
@@ -156,16 +157,16 @@ static struct {
 static char recorded[64];
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker looks for this name */
-void __wrap_change_by_node(struct service *self, const char *name, const char *request_id,
-                           const char *principal, struct json_t *body, service_done_fn *done, void *context);
-void __wrap_change_by_node(struct service *self, const char *name, const char *request_id,
-                           const char *principal, struct json_t *body, service_done_fn *done, void *context)
+void __wrap_change_by_node(struct service *self, struct own_command command, const char *request_id,
+                           service_done_fn *done, void *context);
+void __wrap_change_by_node(struct service *self, struct own_command command, const char *request_id,
+                           service_done_fn *done, void *context)
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 {
-    (void)self, (void)request_id, (void)principal;
-    assert_string_equal(name, "host.report");
+    (void)self, (void)request_id;
+    assert_ptr_equal(command.type, &host_report_command);
     assert_null(sent.body);
-    sent.body = body;
+    sent.body = schema_to_json(command.type->schema, command.body);
     sent.done = done;
     sent.context = context;
 }

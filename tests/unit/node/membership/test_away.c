@@ -20,7 +20,7 @@ static struct {
     struct service service;
     struct config config;
     struct away *away;
-    char request_id[AWAY_REQUEST_ID_BYTES];
+    struct away_wish wish;
 } played;
 
 static uint64_t played_ms(void *context)
@@ -78,12 +78,8 @@ static uint64_t removed_within(uint64_t ms)
 {
     for (const uint64_t end = played.now_ms + ms; played.now_ms < end; played.now_ms += 100) {
         away_watch(played.away);
-        json_t *wish = away_wish(played.away, played.request_id);
-        if (!wish)
-            continue;
-        const uint64_t node_id = strtoull(json_string_value(json_object_get(wish, "member")), NULL, 16);
-        json_decref(wish);
-        return node_id;
+        if (away_wish(played.away, &played.wish))
+            return strtoull(played.wish.member, NULL, 16);
     }
     return 0;
 }
@@ -187,7 +183,7 @@ static void a_wish_that_has_waited_is_judged_again(void **state)
                                    .node_id = 4,
                                    .member = "n4",
                                    .principal = SYSTEM_PRINCIPAL,
-                                   .request_id = played.request_id};
+                                   .request_id = played.wish.request_id};
     (void)state;
     lead(4);
     node(4)->connected = false;

@@ -32,13 +32,12 @@ uint64_t played_time_ms(struct consensus *self)
     return time_ms;
 }
 
-void played_change(struct service *self, const char *name, const char *request_id, const char *principal,
-                   json_t *body, service_done_fn *done, void *context)
+void played_change(struct service *self, struct own_command command, const char *request_id,
+                   service_done_fn *done, void *context)
 {
-    (void)self, (void)request_id, (void)principal;
-    assert_string_equal(name, "tick");
+    (void)self, (void)request_id;
+    assert_ptr_equal(command.type, &tick_command);
     ticks++;
-    json_decref(body);
     done(context, &(struct outcome){.code = RESULT_OK, .index = ++cluster.applied_index});
 }
 

@@ -60,18 +60,18 @@ enum error_code played_remove(struct consensus *self, uint64_t node_id, consensu
     return ERROR_OK;
 }
 
-void played_change(struct service *self, const char *name, const char *request_id, const char *principal,
-                   json_t *body, service_done_fn *done, void *context)
+void played_change(struct service *self, struct own_command command, const char *request_id,
+                   service_done_fn *done, void *context)
 {
-    const char *detail = json_string_value(json_object_get(body, "detail"));
+    const struct member_change_outcome *ended =
+        command.type == &member_change_outcome_command ? command.body : NULL;
     struct outcome outcome = {.code = played.refuses ? RESULT_INVALID : RESULT_OK};
-    (void)self, (void)request_id, (void)principal;
+    (void)self, (void)request_id;
     played.changes++;
-    snprintf(played.command, sizeof played.command, "%s", name);
-    snprintf(played.detail, sizeof played.detail, "%s", detail ? detail : "");
-    if (strcmp(name, "member.change.outcome") == 0)
+    snprintf(played.command, sizeof played.command, "%s", command.type->name);
+    snprintf(played.detail, sizeof played.detail, "%s", ended ? ended->detail : "");
+    if (ended)
         played.open.index = 0;
-    json_decref(body);
     done(context, &outcome);
 }
 

@@ -9,7 +9,7 @@
 #include "base/logger.h"
 #include "base/process/worker.h"
 #include "fsm/result.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/flags/local_switches.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
@@ -25,11 +25,10 @@ struct local_acts {
     struct service *service;
     struct local_switches *switches;
     struct told {
-        struct local_acts *owner;
-        struct client_call *call;
         uint64_t node_id, version, next_ms; /* what it has heard of; when it is asked again */
     } told[NODES_MAX];
     uint32_t told_count;
+    struct canvass canvass; /* with the places of `told` */
     bool committing;
     uint64_t commit_ms;
     char leaving[NAME_BYTES_MAX + 1]; /* on record, or without a switch; "": none */
@@ -38,14 +37,13 @@ struct local_acts {
 
 /* --- the other nodes --- */
 
-static void on_told(void *context, const struct client_answer *answer)
+static void on_told(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct told *told = context;
-    told->call = NULL;
-    if (answer->error == ERROR_OK && answer->status == 200)
+    struct local_acts *self = context;
+    if (answer->is_ok)
         return;
-    told->version = 0;
-    told->next_ms = clock_now_ms(&told->owner->service->clock) + TELL_AGAIN_MS;
+    self->told[place].version = 0;
+    self->told[place].next_ms = clock_now_ms(&self->service->clock) + TELL_AGAIN_MS;
 }
 
 static struct told *told_of(struct local_acts *self, uint64_t node_id)
@@ -54,13 +52,14 @@ static struct told *told_of(struct local_acts *self, uint64_t node_id)
         if (self->told[i].node_id == node_id)
             return &self->told[i];
     for (uint32_t i = 0; i < self->told_count; i++) /* members come and go */
-        if (self->told[i].call == NULL && member_configured(self->service, self->told[i].node_id) == NULL) {
-            self->told[i] = (struct told){.owner = self, .node_id = node_id};
+        if (!canvass_is_open(&self->canvass, i) &&
+            member_configured(self->service, self->told[i].node_id) == NULL) {
+            self->told[i] = (struct told){.node_id = node_id};
             return &self->told[i];
         }
     if (self->told_count == NODES_MAX)
         return NULL;
-    self->told[self->told_count] = (struct told){.owner = self, .node_id = node_id};
+    self->told[self->told_count] = (struct told){.node_id = node_id};
     return &self->told[self->told_count++];
 }
 
@@ -82,16 +81,17 @@ static void tell(struct local_acts *self, const struct switch_local *acts, uint3
         struct told *told =
             row->node_id != service->now.node_id && row->url[0] != '\0' ? told_of(self, row->node_id) : NULL;
         struct error error;
-        if (told == NULL || told->call != NULL || told->version == version || now_ms < told->next_ms)
+        if (told == NULL)
+            continue;
+        const uint32_t place = (uint32_t)(told - self->told);
+        if (canvass_is_open(&self->canvass, place) || told->version == version || now_ms < told->next_ms)
             continue;
         const struct client_request request = {.base = row->url,
                                                .path = "/v1/internal/local-switches",
                                                .json = body,
-                                               .timeout_ms = TELL_WAIT_MS,
-                                               .done = on_told,
-                                               .context = told};
+                                               .timeout_ms = TELL_WAIT_MS};
         told->version = version;
-        if (client_send(service->client, &request, &told->call, &error) != ERROR_OK) {
+        if (canvass_ask(&self->canvass, service->client, place, &request, &error) != ERROR_OK) {
             told->version = 0;
             told->next_ms = now_ms + TELL_AGAIN_MS;
         }
@@ -196,6 +196,7 @@ struct local_acts *local_acts_open(struct service *service, struct local_switche
     struct local_acts *self = memory_zero(1, sizeof *self);
     self->service = service;
     self->switches = switches;
+    canvass_init(&self->canvass, on_told, self);
     return self;
 }
 

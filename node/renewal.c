@@ -11,6 +11,7 @@
 #include "base/logger.h"
 #include "base/schema/schema.h"
 #include "fsm/access/credential.h"
+#include "node/client/canvass.h"
 #include "node/client/client.h"
 #include "node/node_internal.h"
 #include "node/requests/operation.h"
@@ -57,27 +58,28 @@ static bool has_pin(const struct authority *authority, const uint8_t wanted[DIGE
 
 /* --- the leader makes one --- */
 
+enum step {
+    OFFERING,   /* makes a new authority, and gives it to every member */
+    COMMITTING, /* a majority has it */
+};
+
 struct asked {
-    struct renewal *renewal;
-    struct client_call *call;
     char name[NAME_BYTES_MAX + 1];
     bool votes, has_it;
 };
 struct renewal { /* operation_own() */
     struct operation *operation;
     char pin[AUTHORITY_PIN_BYTES]; /* of what is offered */
-    bool committing;
+    struct canvass canvass;
     struct asked asked[NODES_MAX];
-    uint32_t count, waiting;
+    uint32_t count;
     char obstacle[ERROR_MESSAGE_BYTES]; /* why a member can never keep it; "": none has said so */
 };
 
 static void cancel(struct operation *operation)
 {
     struct renewal *self = operation_own(operation, sizeof *self);
-    for (uint32_t i = 0; i < self->count; i++)
-        if (self->asked[i].call)
-            client_cancel(self->asked[i].call);
+    canvass_cancel(&self->canvass);
     self->count = 0;
 }
 
@@ -85,9 +87,8 @@ static void cancel(struct operation *operation)
 static void end(struct operation *operation)
 {
     struct node *node = operation_room(operation);
-    struct renewal *self = operation_own(operation, sizeof *self);
     cancel(operation);
-    if (!self->committing)
+    if (operation->step != COMMITTING)
         node->renewing = NULL;
 }
 
@@ -106,7 +107,6 @@ static void on_committed(void *context, const struct outcome *outcome)
     struct operation *operation = context;
     struct node *node = operation_room(operation);
     struct renewal *self = operation_own(operation, sizeof *self);
-    self->committing = false;
     node->renewing = NULL;
     if (!operation->waiter.ended && !operation_refuse_outcome(operation, outcome))
         operation_answer(operation, 200, answer(self));
@@ -135,7 +135,6 @@ static enum error_code check_folder(const struct node *self, struct error *error
 static void decide(struct renewal *self)
 {
     struct operation *operation = self->operation;
-    const char *reason = json_string_value(json_object_get(operation->body, "reason"));
     char missing[512] = "";
     uint32_t voters = 1, have_it = 1; /* this node */
     for (uint32_t i = 0; i < self->count; i++) {
@@ -156,36 +155,36 @@ static void decide(struct renewal *self)
             "a majority has to have the new authority, and %s can't be reached; the old one holds", missing);
         return;
     }
+    operation_move(operation, COMMITTING);
+}
+
+static void commit_pin(struct operation *operation)
+{
+    const struct renewal *self = operation->own;
+    const char *reason = json_string_value(json_object_get(operation->body, "reason"));
     uint8_t pin[DIGEST_BYTES];
     CHECK(hex_decode(self->pin + strlen("sha256:"), pin, sizeof pin), "%s is no pin", self->pin);
     const struct authority_renew body = {.pin = span_of(pin, sizeof pin), .reason = reason};
-    self->committing = true;
     operation_hold(operation);
     operation_change(operation, OWN_COMMAND(authority_renew_command, body), on_committed);
 }
 
-static void note_obstacle(struct renewal *self, const struct asked *asked, struct span problem)
+static void note_obstacle(struct renewal *self, const struct asked *asked, const json_t *json)
 {
-    json_t *json = NULL;
-    struct error error = {0};
-    (void)!json_parse(problem, &json, &error);
     const char *detail = json_string_value(json_object_get(json, "detail"));
     if (detail && detail[0])
         snprintf(self->obstacle, sizeof self->obstacle, "%s", detail);
     else
         snprintf(self->obstacle, sizeof self->obstacle, "%s takes no authority", asked->name);
-    json_decref(json);
 }
 
-static void on_offered(void *context, const struct client_answer *answered)
+static void on_offered(void *context, uint32_t place, const struct canvass_answer *answered)
 {
-    struct asked *asked = context;
-    struct renewal *self = asked->renewal;
-    asked->call = NULL;
-    asked->has_it = answered->error == ERROR_OK && answered->status == 200;
-    if (answered->error == ERROR_OK && answered->status == 409)
-        note_obstacle(self, asked, answered->body);
-    if (--self->waiting == 0)
+    struct renewal *self = context;
+    self->asked[place].has_it = answered->is_ok;
+    if (answered->http->error == ERROR_OK && answered->http->status == 409)
+        note_obstacle(self, &self->asked[place], answered->json);
+    if (canvass_is_over(&self->canvass))
         decide(self);
 }
 
@@ -251,7 +250,7 @@ enum error_code renewal_open(struct node *self, struct error *error)
     return code;
 }
 
-void renewal_run(struct operation *operation)
+static void offer_authority(struct operation *operation)
 {
     struct node *node = operation_room(operation);
     struct service *service = operation->service;
@@ -284,12 +283,12 @@ void renewal_run(struct operation *operation)
                          "the new authority can't be kept here, and the old one holds: %s", error.message);
         return;
     }
-    self->waiting = 1; /* until all are asked */
+    canvass_init(&self->canvass, on_offered, self);
     for (const struct member_row *row = NULL; (row = members_next(&service->members, row));) {
         if (row->node_id == service->now.node_id)
             continue;
         struct asked *asked = &self->asked[self->count++];
-        *asked = (struct asked){.renewal = self, .votes = row->role == MEMBER_VOTER};
+        *asked = (struct asked){.votes = row->role == MEMBER_VOTER};
         snprintf(asked->name, sizeof asked->name, "%s", row->name);
         if (strncmp(row->url, "https://", strlen("https://")) != 0)
             continue; /* everybody could read it on the way */
@@ -297,14 +296,24 @@ void renewal_run(struct operation *operation)
                                                .path = PATH,
                                                .json = json,
                                                .principal = service->config->name,
-                                               .timeout_ms = ASK_MS,
-                                               .done = on_offered,
-                                               .context = asked};
-        self->waiting += client_send(service->client, &request, &asked->call, &error) == ERROR_OK;
+                                               .timeout_ms = ASK_MS};
+        (void)!canvass_ask(&self->canvass, service->client, self->count - 1, &request, &error);
     }
     json_decref(json);
-    if (--self->waiting == 0)
+    if (canvass_is_over(&self->canvass))
         decide(self);
+}
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [OFFERING]   = {"offering",   offer_authority, NULL, TO(COMMITTING)},
+    [COMMITTING] = {"committing", commit_pin,      NULL, 0},
+};
+/* clang-format on */
+
+void renewal_run(struct operation *operation)
+{
+    operation_begin(operation, steps);
 }
 
 void renewal_offer_run(struct operation *operation)

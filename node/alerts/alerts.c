@@ -179,6 +179,8 @@ static void answer_tested(struct operation *operation)
         operation_answer(operation, 200, json_incref(test->answer));
 }
 
+static const struct operation_step test_steps[] = {{.name = "waiting for the target", .poll = answer_tested}};
+
 static void send_test(struct operation *operation, const struct alert_target *target, struct view *view,
                       struct arena *arena)
 {
@@ -207,7 +209,7 @@ static void send_test(struct operation *operation, const struct alert_target *ta
         snprintf(test->request_id, sizeof test->request_id, "%s", operation->request_id);
         snprintf(test->name, sizeof test->name, "%s", target->name);
         snprintf(test->hidden, sizeof test->hidden, "%s", host + strcspn(host, "/?"));
-        operation->poll = answer_tested;
+        operation_begin(operation, test_steps);
     }
     bytes_done(&body);
 }
@@ -220,7 +222,7 @@ void alert_test_run(struct operation *operation)
         return;
     }
     if (test_of(operation)) { /* it was asked for again, and is sent once */
-        operation->poll = answer_tested;
+        operation_begin(operation, test_steps);
         return;
     }
     const char *name = name_of(operation);

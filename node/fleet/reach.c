@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/incident/incident.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
@@ -15,7 +15,6 @@
 #define ASK_MS   2000u
 
 struct question {
-    struct reach *owner;
     char node[NAME_BYTES_MAX + 1];
     json_t *answer; /* NULL: there is none */
 };
@@ -26,7 +25,8 @@ struct reach {
     char after[NAME_BYTES_MAX + 1]; /* the switch of the last one */
     struct switch_reach known;      /* what the state has of it */
     struct question questions[NODES_MAX];
-    uint32_t count, waiting;
+    struct canvass canvass;
+    uint32_t count;
     bool proposing;
     uint64_t next_ms;
     uint64_t idle_index; /* at which there was nothing to ask */
@@ -122,37 +122,30 @@ static void end_round(struct reach *self)
     json_decref(known);
 }
 
-static void on_answer(void *context, const struct client_answer *answer)
+static void on_answer(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct question *question = context;
-    struct error error = {0};
-    json_t *json = NULL;
-    if (--question->owner->waiting == 0)
-        agenda_note_news(&question->owner->service->agenda);
-    if (answer->error != ERROR_OK || answer->status != 200 ||
-        json_parse(answer->body, &json, &error) != ERROR_OK)
-        return;
-    const char *node = json_string_value(json_object_get(json, "node"));
-    if (node != NULL && strcmp(node, question->node) == 0) /* another one may answer at its address */
-        question->answer = json;
-    else
-        json_decref(json);
+    struct reach *self = context;
+    struct question *question = &self->questions[place];
+    const char *node = json_string_value(json_object_get(answer->json, "node"));
+    if (answer->is_ok && node != NULL &&
+        strcmp(node, question->node) == 0) /* another one may answer at its address */
+        question->answer = json_incref(answer->json);
+    if (canvass_is_over(&self->canvass))
+        agenda_note_news(&self->service->agenda);
 }
 
 static void ask_node(struct reach *self, const struct member_row *row)
 {
-    struct question *question = &self->questions[self->count++];
-    struct client_call *call = NULL;
+    const uint32_t place = self->count++;
+    struct question *question = &self->questions[place];
     struct error error = {0};
-    *question = (struct question){.owner = self};
+    question->answer = NULL;
     memcpy(question->node, row->name, sizeof question->node);
     const struct client_request request = {
         .base = row->url,
         .path = arena_printf(&self->arena, "/v1/kill-switches/%s/reach", self->known.name),
-        .timeout_ms = ASK_MS,
-        .done = on_answer,
-        .context = question};
-    self->waiting += client_send(self->service->client, &request, &call, &error) == ERROR_OK;
+        .timeout_ms = ASK_MS};
+    (void)!canvass_ask(&self->canvass, self->service->client, place, &request, &error);
 }
 
 static void begin_round(struct reach *self)
@@ -176,7 +169,7 @@ void reach_turn(struct reach *self)
 {
     const struct service *service = self->service;
     const uint64_t now_ms = clock_now_ms(&service->clock);
-    if (self->waiting > 0 || self->proposing || (self->count == 0 && now_ms < self->next_ms))
+    if (self->proposing || (self->count == 0 && now_ms < self->next_ms) || !canvass_is_over(&self->canvass))
         return;
     const bool is_due = service->joined && !service->stopping && !service->copy &&
                         service->level >= LEVEL_3 && leads(service);
@@ -193,6 +186,7 @@ struct reach *reach_open(struct service *service)
 {
     struct reach *self = memory_zero(1, sizeof *self);
     self->service = service;
+    canvass_init(&self->canvass, on_answer, self);
     arena_init(&self->arena, INCIDENT_ARENA_BYTES);
     return self;
 }

@@ -248,6 +248,8 @@ static void end_key_wait(struct operation *operation)
     wait->published->room->waiting_for_keys--;
 }
 
+static const struct operation_step key_steps[] = {{.name = "waiting for keys", .poll = poll_keys}};
+
 void issuer_keys_run(struct operation *operation)
 {
     struct issuers *self = operation_room(operation);
@@ -273,8 +275,8 @@ void issuer_keys_run(struct operation *operation)
         wait->published = published;
         published->waiting++;
         self->waiting_for_keys++;
-        operation->poll = poll_keys;
         operation->end = end_key_wait;
+        operation_begin(operation, key_steps);
     }
 }
 

@@ -13,7 +13,7 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 #include "base/logger.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
@@ -32,7 +32,6 @@ enum reply {
 struct question {
     struct bootstrap_check *founding;
     const char *url;
-    struct client_call *call; /* NULL: over */
     enum reply reply;
 };
 
@@ -42,7 +41,8 @@ struct bootstrap_check {
     void *context;
     char id[17];
     struct question questions[CONFIG_JOIN_MAX];
-    uint32_t count, open;
+    struct canvass canvass;
+    uint32_t count;
     bool over;
     uint64_t next_ms, tell_ms;
 };
@@ -70,32 +70,11 @@ static enum reply read_status(const struct question *question, const json_t *jso
     return strcmp(founding, own_id) < 0 ? REPLY_GOES_FIRST : REPLY_GIVES_WAY;
 }
 
-static enum reply read_answer(const struct question *question, const struct client_answer *answer)
-{
-    struct error error = {0};
-    json_t *json = NULL;
-    if (answer->error != ERROR_OK || answer->status != 200 ||
-        json_parse(answer->body, &json, &error) != ERROR_OK)
-        return REPLY_NONE;
-    const enum reply reply = read_status(question, json);
-    json_decref(json);
-    return reply;
-}
-
 /* --- the decision --- */
-
-static void cancel_all(struct bootstrap_check *self)
-{
-    for (uint32_t i = 0; i < self->count; i++) {
-        client_cancel(self->questions[i].call);
-        self->questions[i].call = NULL;
-    }
-    self->open = 0;
-}
 
 static void decide(struct bootstrap_check *self, bool elsewhere)
 {
-    cancel_all(self);
+    canvass_cancel(&self->canvass);
     self->over = true;
     self->service->founding = false;
     if (elsewhere) /* what somebody confirmed isn't so */
@@ -147,46 +126,41 @@ static void end_round(struct bootstrap_check *self)
     decide(self, false);
 }
 
-static void on_status(void *context, const struct client_answer *answer)
+static void on_status(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct question *question = context;
-    struct bootstrap_check *self = question->founding;
-    question->call = NULL;
-    question->reply = read_answer(question, answer);
-    self->open--;
+    struct bootstrap_check *self = context;
+    struct question *question = &self->questions[place];
+    question->reply = answer->is_ok && answer->json ? read_status(question, answer->json) : REPLY_NONE;
     if (question->reply == REPLY_GOES_FIRST)
         log_info("join", "another node creates the cluster: asking to join it", "url=%s", question->url);
     if (question->reply == REPLY_GOES_FIRST || question->reply == REPLY_CLUSTER)
         decide(self, true);
-    else if (self->open == 0)
+    else if (canvass_is_over(&self->canvass))
         end_round(self);
 }
 
 /* --- the questions --- */
 
-static void ask(struct bootstrap_check *self, struct question *question)
+static void ask(struct bootstrap_check *self, uint32_t place)
 {
+    struct question *question = &self->questions[place];
     struct error error = {0};
-    const struct client_request request = {.base = question->url,
-                                           .path = "/v1/ha/status",
-                                           .timeout_ms = BOOTSTRAP_CHECK_ROUND_MS,
-                                           .done = on_status,
-                                           .context = question};
+    const struct client_request request = {
+        .base = question->url, .path = "/v1/ha/status", .timeout_ms = BOOTSTRAP_CHECK_ROUND_MS};
     question->reply = REPLY_NONE;
-    if (client_send(self->service->client, &request, &question->call, &error) == ERROR_OK)
-        self->open++;
-    else
+    if (canvass_ask(&self->canvass, self->service->client, place, &request, &error) != ERROR_OK)
         log_warn("join", "can't ask this node", "url=%s error=\"%s\"", question->url, error.message);
 }
 
 void bootstrap_check_turn(struct bootstrap_check *self)
 {
-    if (!bootstrap_check_asks(self) || self->open > 0 || clock_now_ms(&self->service->clock) < self->next_ms)
+    if (!bootstrap_check_asks(self) || !canvass_is_over(&self->canvass) ||
+        clock_now_ms(&self->service->clock) < self->next_ms)
         return;
     self->next_ms =
         clock_now_ms(&self->service->clock) + PAUSE_MS; /* for the case that nobody can be asked */
     for (uint32_t i = 0; i < self->count; i++)
-        ask(self, &self->questions[i]);
+        ask(self, i);
 }
 
 struct bootstrap_check *bootstrap_check_open(struct service *service,
@@ -198,6 +172,7 @@ struct bootstrap_check *bootstrap_check_open(struct service *service,
     self->service = service;
     self->decided = decided;
     self->context = context;
+    canvass_init(&self->canvass, on_status, self);
     self->tell_ms = clock_now_ms(&service->clock) + TELL_FIRST_MS;
     self->count = service->config->join_count;
     for (uint32_t i = 0; i < self->count; i++)
@@ -217,7 +192,7 @@ void bootstrap_check_close(struct bootstrap_check *self)
 {
     if (!self)
         return;
-    cancel_all(self);
+    canvass_cancel(&self->canvass);
     free(self);
 }
 

@@ -1,7 +1,4 @@
-/* A failover takes three committed steps: the request, the handover, its outcome.
- *
- *   request committed -> consensus_transfer() -> successor's first command applied here
- *   -> outcome committed -> answer
+/* Hands leadership over on request. Both the request and its outcome are committed.
  *
  * The answer is built from what was recorded, by this node or by the next one that is asked under the same
  * request id, so a repeat reads the same. When this process dies in between, the successor finds the request
@@ -30,6 +27,12 @@
 #define EPOCHS_LOOKED_AT 1000u
 #define RESIGN_TARGET    "ha_leader_resign"
 #define REFUSED          "refused: " /* begins the detail of a handover that was not even tried */
+
+enum step {
+    REQUESTING,   /* commits the request */
+    HANDING_OVER, /* until the successor's first command is applied here */
+    ANSWERING,    /* until this leader or the next has recorded the outcome */
+};
 
 /** What a failover remembers while it runs. */
 struct failover {
@@ -156,7 +159,7 @@ static void on_outcome(void *context, const struct outcome *outcome)
 
 static void commit_outcome(struct operation *operation, bool success, const char *detail)
 {
-    operation->poll = failover_poll;
+    operation_move(operation, ANSWERING);
     operation_hold(operation);
     open_action_end(operation->service, ACTION_FAILOVER, own(operation)->index, success, detail,
                     own(operation)->gap_ms, on_outcome, operation);
@@ -176,7 +179,8 @@ static void on_transfer(void *context, uint64_t new_leader, uint64_t new_term, c
                  member_name(self, new_leader), new_term, own(operation)->gap_ms);
         commit_outcome(operation, true, detail);
     } else if (error->code == ERROR_UNKNOWN || error->code == ERROR_CLOSED) {
-        operation->poll = failover_poll; /* nobody is known to lead: who comes next records the outcome */
+        operation_move(operation,
+                       ANSWERING); /* nobody is known to lead: who comes next records the outcome */
         leader_own_action(operation_room(operation), 0);
         snprintf(operation->waiter.last, sizeof operation->waiter.last, "%s", error->message);
     } else {
@@ -247,13 +251,13 @@ static void on_requested(void *context, const struct outcome *outcome)
     own(operation)->index = outcome->index;
     status_refresh(self);
     if (outcome->repeated || !leads(self) || outcome->term != self->now.term)
-        operation->poll = failover_poll; /* under way, over, or left to the leader of now */
+        operation_move(operation, ANSWERING); /* under way, over, or left to the leader of now */
     else
-        hand_over(operation);
+        operation_move(operation, HANDING_OVER);
     operation_drop(operation);
 }
 
-void failover_run(struct operation *operation)
+static void commit_request(struct operation *operation)
 {
     const char *reason = json_string_value(json_object_get(operation->body, "reason"));
     const struct rollback_execute rollback = {
@@ -265,4 +269,17 @@ void failover_run(struct operation *operation)
         operation_change(operation, OWN_COMMAND(rollback_execute_command, rollback), on_requested);
     else
         operation_change(operation, OWN_COMMAND(failover_request_command, request), on_requested);
+}
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [REQUESTING]   = {"requesting",   commit_request, NULL,          TO(HANDING_OVER) | TO(ANSWERING)},
+    [HANDING_OVER] = {"handing over", hand_over,      NULL,          TO(ANSWERING)},
+    [ANSWERING]    = {"answering",    NULL,           failover_poll, 0},
+};
+/* clang-format on */
+
+void failover_run(struct operation *operation)
+{
+    operation_begin(operation, steps);
 }

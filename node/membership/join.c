@@ -286,6 +286,11 @@ static json_t *member_rows(const struct service *service)
     return rows;
 }
 
+enum step {
+    ADDING,    /* checks the new node, and adds it to Raft's configuration */
+    RECORDING, /* commits member.add */
+};
+
 static void on_recorded(void *context, const struct outcome *outcome)
 {
     struct operation *operation = context;
@@ -330,7 +335,7 @@ static void on_added(void *context, const struct result *result, const struct er
         operation_drop(operation);
         return;
     }
-    record_member(operation);
+    operation_move(operation, RECORDING);
 }
 
 /** Refuses what the state machine would refuse, before Raft's configuration is touched.
@@ -370,7 +375,7 @@ static bool join_check(struct operation *operation, uint64_t node_id, const char
     return true;
 }
 
-void join_run(struct operation *operation)
+static void add_to_raft(struct operation *operation)
 {
     struct service *service = operation->service;
     struct error error = {0};
@@ -400,4 +405,16 @@ void join_run(struct operation *operation)
         operation_refuse(operation, code == ERROR_CONFLICT ? 409 : 503, error_name(code), "%s",
                          error.message);
     operation_drop(operation);
+}
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [ADDING]    = {"adding",    add_to_raft,   NULL, TO(RECORDING)},
+    [RECORDING] = {"recording", record_member, NULL, 0},
+};
+/* clang-format on */
+
+void join_run(struct operation *operation)
+{
+    operation_begin(operation, steps);
 }

@@ -19,6 +19,11 @@
 
 #define CHANGE_ARENA (1u << 20)
 
+enum step {
+    REQUESTING, /* commits the request; a dry run ends here */
+    WAITING,    /* until membership.c has carried it out, or refused it */
+};
+
 /** Of the wish in the log: what this operation remembers while it runs. */
 static uint64_t *index_of(struct operation *operation)
 {
@@ -145,7 +150,7 @@ static void on_requested(void *context, const struct outcome *outcome)
     struct operation *operation = context;
     if (!operation->waiter.ended && !operation_refuse_outcome(operation, outcome)) {
         *index_of(operation) = outcome->index;
-        operation->poll = member_change_poll;
+        operation_move(operation, WAITING);
         status_refresh(operation->service);
         if (leads(operation->service))
             leader_turn(operation_room(operation)); /* not only in the next round */
@@ -167,7 +172,7 @@ static bool is_settled(const struct service *service)
     return !service->now.membership_pending;
 }
 
-void member_change_run(struct operation *operation)
+static void commit_request(struct operation *operation)
 {
     struct member_change_request body = {.kind = kind_of(operation),
                                          .member = text_of(operation, "member"),
@@ -186,4 +191,16 @@ void member_change_run(struct operation *operation)
     }
     operation_hold(operation);
     operation_change(operation, OWN_COMMAND(member_change_command, body), on_requested);
+}
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [REQUESTING] = {"requesting", commit_request, NULL,               TO(WAITING)},
+    [WAITING]    = {"waiting",    NULL,           member_change_poll, 0},
+};
+/* clang-format on */
+
+void member_change_run(struct operation *operation)
+{
+    operation_begin(operation, steps);
 }

@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/logger.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/requests/internal.h"
 #include "node/requests/status.h"
 
@@ -19,21 +19,9 @@
 
 struct moved {
     struct service *service;
-    struct question {
-        struct moved *search;
-        struct client_call *call; /* NULL: nothing is asked */
-    } questions[URLS_MAX];
+    struct canvass canvass;
     uint64_t next_ms;
 };
-
-struct moved *moved_open(struct service *service)
-{
-    struct moved *self = memory_zero(1, sizeof *self);
-    self->service = service;
-    for (uint32_t i = 0; i < URLS_MAX; i++)
-        self->questions[i].search = self;
-    return self;
-}
 
 static void dial_member(struct service *service, const json_t *row)
 {
@@ -56,35 +44,27 @@ static bool is_ours(const struct service *service, const json_t *answer)
            generation == (json_int_t)service->now.generation;
 }
 
-static void on_answer(void *context, const struct client_answer *answer)
+/* An older build has no such route. A silent node is asked again. */
+static void on_answer(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct question *question = context;
-    struct service *service = question->search->service;
-    struct error error = {0};
-    json_t *json = NULL, *row;
+    struct service *service = context;
+    const json_t *row;
     size_t i;
-    question->call = NULL;
-    /* An older build has no such route; whoever is silent is asked again. */
-    if (!service->joined || answer->error != ERROR_OK || answer->status != 200 ||
-        json_parse(answer->body, &json, &error) != ERROR_OK)
-        return;
-    if (is_ours(service, json) && !service->now.quorum)
-        json_array_foreach(json_object_get(json, "members"), i, row) dial_member(service, row);
-    json_decref(json);
+    (void)place;
+    if (service->joined && answer->is_ok && is_ours(service, answer->json) && !service->now.quorum)
+        json_array_foreach(json_object_get(answer->json, "members"), i, row) dial_member(service, row);
 }
 
-static void ask(struct question *question, const char *url)
+static void ask(struct moved *self, uint32_t place, const char *url)
 {
-    struct service *service = question->search->service;
+    const struct service *service = self->service;
     struct error error = {0};
-    const struct client_request request = {.base = url,
-                                           .path = "/v1/internal/addresses",
-                                           .timeout_ms = ASK_MS,
-                                           .done = on_answer,
-                                           .context = question};
-    if (url[0] == '\0' || strcmp(url, service->config->api_advertise_url) == 0 || question->call != NULL)
+    const struct client_request request = {
+        .base = url, .path = "/v1/internal/addresses", .timeout_ms = ASK_MS};
+    if (url[0] == '\0' || strcmp(url, service->config->api_advertise_url) == 0 ||
+        canvass_is_open(&self->canvass, place))
         return;
-    if (client_send(service->client, &request, &question->call, &error) != ERROR_OK)
+    if (canvass_ask(&self->canvass, service->client, place, &request, &error) != ERROR_OK)
         log_debug("members", "can't ask where members are", "url=%s error=\"%s\"", url, error.message);
 }
 
@@ -99,10 +79,18 @@ void moved_turn(struct moved *self)
         return;
     self->next_ms = now_ms + EVERY_MS;
     for (uint32_t i = 0; i < service->config->join_count; i++)
-        ask(&self->questions[count++], service->config->join[i]);
+        ask(self, count++, service->config->join[i]);
     for (const struct member_row *row = NULL;
          (row = members_next(&service->members, row)) && count < URLS_MAX;)
-        ask(&self->questions[count++], row->url);
+        ask(self, count++, row->url);
+}
+
+struct moved *moved_open(struct service *service)
+{
+    struct moved *self = memory_zero(1, sizeof *self);
+    self->service = service;
+    canvass_init(&self->canvass, on_answer, service);
+    return self;
 }
 
 void moved_close(struct moved *self)

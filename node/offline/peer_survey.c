@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "base/check.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/requests/internal.h"
 #include "node/security/identity.h"
 
@@ -102,52 +102,45 @@ void peer_survey_add_configured(const struct config *config, struct peer_survey 
 
 /* --- asking --- */
 
-struct question {
-    struct peer *member;
+struct asking {
+    struct peer *members;
     const char *cluster_id;
-    bool wire;
-    bool open;
 };
 
-static void note(struct question *question, uint64_t generation)
+/* The wire doesn't speak HTTP. It is enough that something accepted the connection. */
+static void on_wire_answer(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct peer *member = question->member;
+    const struct asking *asking = context;
+    struct peer *member = &asking->members[place];
+    if (answer->http->error != ERROR_OK && !answer->http->sent)
+        return;
+    member->answers = true;
+    snprintf(member->how, sizeof member->how, "its wire port is open, %s", member->address);
+}
+
+static void on_status(void *context, uint32_t place, const struct canvass_answer *answer)
+{
+    const struct asking *asking = context;
+    struct peer *member = &asking->members[place];
+    const char *cluster_id = json_string_value(json_object_get(answer->json, "cluster_id"));
+    const uint64_t generation = (uint64_t)json_integer_value(json_object_get(answer->json, "generation"));
+    if (!cluster_id || strcmp(cluster_id, asking->cluster_id) != 0)
+        return;
     member->answers = true;
     if (generation > member->generation)
         member->generation = generation;
-    snprintf(member->how, sizeof member->how, "%s%s", question->wire ? "its wire port is open, " : "",
-             question->wire ? member->address : member->url);
+    snprintf(member->how, sizeof member->how, "%s", member->url);
 }
 
-static void on_answer(void *context, const struct client_answer *answer)
+static void ask_status(struct canvass *canvass, struct client *client, uint32_t place, const char *scheme,
+                       const char *address)
 {
-    struct question *question = context;
-    struct error error = {0};
-    json_t *json = NULL;
-    question->open = false;
-    if (question->wire) { /* it doesn't speak HTTP: what counts is that somebody took it */
-        if (answer->error == ERROR_OK || answer->sent)
-            note(question, 0);
-        return;
-    }
-    if (answer->error != ERROR_OK || json_parse(answer->body, &json, &error) != ERROR_OK)
-        return;
-    const char *cluster_id = json_string_value(json_object_get(json, "cluster_id"));
-    if (cluster_id && strcmp(cluster_id, question->cluster_id) == 0)
-        note(question, (uint64_t)json_integer_value(json_object_get(json, "generation")));
-    json_decref(json);
-}
-
-static void ask(struct client *client, struct question *question)
-{
-    struct client_call *call = NULL;
     struct error error = {0};
     char base[ADDRESS_BYTES_MAX + 8];
-    snprintf(base, sizeof base, "%s%s", question->wire ? "http://" : "",
-             question->wire ? question->member->address : question->member->url);
-    const struct client_request request = {
-        .base = base, .path = "/v1/ha/status", .timeout_ms = ASK_MS, .done = on_answer, .context = question};
-    question->open = client_send(client, &request, &call, &error) == ERROR_OK;
+    snprintf(base, sizeof base, "%s%s", scheme, address);
+    const struct client_request request = {.base = base, .path = "/v1/ha/status", .timeout_ms = ASK_MS};
+    if (address[0])
+        (void)!canvass_ask(canvass, client, place, &request, &error);
 }
 
 enum error_code peer_survey_ask(struct uv_loop_s *loop, const struct config *config, const char *cluster_id,
@@ -156,24 +149,22 @@ enum error_code peer_survey_ask(struct uv_loop_s *loop, const struct config *con
     struct identity *identity = NULL;
     if (identity_open(config, &identity, error) != ERROR_OK)
         return error->code;
-    struct question *questions = memory_zero(2 * (size_t)self->count + 1, sizeof *questions);
+    struct asking asking = {.members = self->members, .cluster_id = cluster_id};
+    struct canvass wires, statuses;
+    canvass_init(&wires, on_wire_answer, &asking);
+    canvass_init(&statuses, on_status, &asking);
     struct client *client = client_open(loop, identity_tls(identity));
     /* The wire's port in the clear, whatever it speaks: that somebody takes the connection is enough, and a node
      * that hangs takes it, too. */
     struct client *plain = client_open(loop, NULL);
-    for (uint32_t i = 0; i < 2 * self->count; i++) {
-        struct question *question = &questions[i];
-        *question =
-            (struct question){.member = &self->members[i / 2], .cluster_id = cluster_id, .wire = i % 2 == 0};
-        if (question->wire ? question->member->address[0] : question->member->url[0])
-            ask(question->wire ? plain : client, question);
+    for (uint32_t i = 0; i < self->count; i++) {
+        ask_status(&wires, plain, i, "http://", self->members[i].address);
+        ask_status(&statuses, client, i, "", self->members[i].url);
     }
-    for (uint32_t i = 0; i < 2 * self->count; i++)
-        while (questions[i].open)
-            uv_run(loop, UV_RUN_ONCE);
+    while (!canvass_is_over(&wires) || !canvass_is_over(&statuses))
+        uv_run(loop, UV_RUN_ONCE);
     client_close(client);
     client_close(plain);
-    free(questions);
     identity_close(identity);
     return ERROR_OK;
 }

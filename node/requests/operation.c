@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/logger.h"
 #include "base/net/refusal.h"
 #include "fsm/request.h"
 #include "fsm/result.h"
@@ -39,6 +40,52 @@ void *operation_own(struct operation *operation, size_t bytes)
     if (!operation->own)
         operation->own = memory_zero(1, bytes);
     return operation->own;
+}
+
+/* --- steps --- */
+
+static void enter_step(struct operation *operation)
+{
+    const struct operation_step *step = &operation->steps[operation->step];
+    operation->enter_ms = 0;
+    log_debug("operation", "next step", "request=%s step=\"%s\"", operation->request_id, step->name);
+    if (step->enter)
+        step->enter(operation);
+}
+
+static void poll_step(struct operation *operation)
+{
+    const struct operation_step *step = &operation->steps[operation->step];
+    if (operation->enter_ms == 0 && step->poll)
+        step->poll(operation);
+    else if (operation->enter_ms != 0 && clock_now_ms(&operation->service->clock) >= operation->enter_ms)
+        enter_step(operation);
+}
+
+static void set_step(struct operation *operation, uint32_t step)
+{
+    const struct operation_step *from = &operation->steps[operation->step];
+    CHECK(from->next & TO(step), "(4) \"%s\" can't follow \"%s\"", operation->steps[step].name, from->name);
+    operation->step = step;
+}
+
+void operation_begin(struct operation *operation, const struct operation_step *steps)
+{
+    operation->steps = steps;
+    operation->step = 0;
+    enter_step(operation);
+}
+
+void operation_move(struct operation *operation, uint32_t step)
+{
+    set_step(operation, step);
+    enter_step(operation);
+}
+
+void operation_move_after(struct operation *operation, uint32_t step, uint64_t pause_ms)
+{
+    set_step(operation, step);
+    operation->enter_ms = clock_now_ms(&operation->service->clock) + pause_ms;
 }
 
 /* --- ending --- */
@@ -79,7 +126,6 @@ void operation_answer(struct operation *operation, uint32_t status, struct json_
     }
     status_mark_outdated(operation->service);
     waiter_end(&operation->waiter);
-    operation->poll = NULL;
     if (operation->call)
         client_cancel(operation->call);
     operation->call = NULL;
@@ -142,7 +188,7 @@ void operation_change(struct operation *operation, struct own_command command, s
 void operation_retry(struct operation *operation, const char *why)
 {
     operation->running = false;
-    operation->poll = NULL;
+    operation->steps = NULL;
     waiter_retry(&operation->waiter, why);
 }
 
@@ -338,8 +384,8 @@ static void operation_turn(struct waiter *waiter)
     else if (operation->call && operation->moved_ms != 0 &&
              clock_now_ms(&self->clock) >= operation->moved_ms + MOVED_MS)
         operation_ask_elsewhere(operation); /* it hangs, and perhaps that is why it was asked to go */
-    else if (operation->poll)
-        operation->poll(operation);
+    else if (operation->steps)
+        poll_step(operation);
     else
         operation_advance(operation);
 }

@@ -6,10 +6,13 @@
  * operation does is written in the room that it belongs to. node/startup.c puts all of them into one table,
  * so this file knows none of them.
  *
+ * An operation with several steps has a table of them, `steps`, at the end of its file: see split_brain/recover.c.
+ *
  * Invariants:
  *   (1) An operation is answered once.
  *   (2) Whoever keeps a pointer to it for a callback (consensus, a change, a worker) holds a reference.
  *   (3) What a running operation commits is keyed by its request id, so running it again finds what was done.
+ *   (4) It moves only to a step that its current step lists in `next`.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -37,6 +40,15 @@ struct operation_kind {
     void *room; /* what the functions of this kind need of their room */
 };
 
+/** One named state of a running operation. Any step may also answer it, or have it retried from the start. */
+struct operation_step {
+    const char *name;
+    void (*enter)(struct operation *operation); /* starts the step's work; may be NULL */
+    void (*poll)(struct operation *operation);  /* called in every sweep afterwards; may be NULL */
+    uint32_t next;                              /* TO(A) | TO(B): the steps that may follow */
+};
+#define TO(step) (1u << (step))
+
 struct operation {
     struct waiter waiter; /* its deadline leaves time for the answer to arrive */
     struct service *service;
@@ -52,9 +64,11 @@ struct operation {
     struct client_call *call;
     service_act_fn *done;
     void *context;
-    void (*poll)(struct operation *operation); /* while it runs: called in every sweep; may be NULL */
-    void (*end)(struct operation *operation);  /* it is answered: what it has under way ends; may be NULL */
-    void *own;                                 /* see operation_own() */
+    const struct operation_step *steps;       /* NULL: it has none, or hasn't begun them */
+    uint32_t step;                            /* the current one */
+    uint64_t enter_ms;                        /* when its `enter` is due; 0: it has been called */
+    void (*end)(struct operation *operation); /* it is answered: what it has under way ends; may be NULL */
+    void *own;                                /* see operation_own() */
 };
 
 struct operations *operations_open(const struct clock *clock);
@@ -75,6 +89,12 @@ void operation_start(struct service *self, struct operation *operation);
 void *operation_room(const struct operation *operation);
 /** Memory of the operation's own: zeros at the first call, the same afterwards, also when it runs again. */
 void *operation_own(struct operation *operation, size_t bytes);
+/** Enters the first step of the table. Like the next function, it may end the operation before it returns. */
+void operation_begin(struct operation *operation, const struct operation_step *steps);
+void operation_move(struct operation *operation, uint32_t step);
+/** Moves at once, but calls `enter` only after a pause, which must not be 0. */
+void operation_move_after(struct operation *operation, uint32_t step, uint64_t pause_ms);
+
 /** Ends it. @param json  taken over */
 void operation_answer(struct operation *operation, uint32_t status, struct json_t *json);
 /** Ends it with {code, detail}. */

@@ -15,7 +15,7 @@
 #include "base/logger.h"
 #include "fsm/cluster/split_brain.h"
 #include "fsm/result.h"
-#include "node/client/client.h"
+#include "node/client/canvass.h"
 #include "node/membership/join.h"
 #include "node/requests/change.h"
 #include "node/requests/operation.h"
@@ -39,10 +39,9 @@ struct detector {
     uint32_t count;   /* of searches that somebody waits for, this node included */
 };
 
-struct asked {
-    struct operation *operation;
-    struct client_call *call;
-    struct detect_statement *out;
+enum step {
+    ASKING,    /* one round over all addresses */
+    RECORDING, /* commits a new finding, if there is a quorum */
 };
 
 struct detection {
@@ -51,13 +50,12 @@ struct detection {
     uint32_t url_count;
     struct detect_statement said[DETECT_STATEMENTS_MAX];
     uint32_t said_count;
-    struct asked asked[ADDRESSES_MAX];
-    uint32_t open; /* questions without an answer */
+    struct detect_statement *round; /* in `said`: one for each URL */
+    struct canvass canvass;
     uint32_t rounds;
-    uint64_t next_ms; /* of the next round; 0: one is under way, or none will be */
     uint64_t digest_from, digest_to;
     struct detect_report report;
-    uint64_t commit_until_ms; /* 0: nothing is being committed */
+    uint64_t commit_until_ms;
 };
 
 static struct detection *own(struct operation *operation)
@@ -232,63 +230,56 @@ static void judge(struct operation *operation)
     self->digest_to = report->digest_to;
     if (!report->again || asked_that || !in_time || self->rounds == ROUNDS_MAX ||
         self->said_count + self->url_count > DETECT_STATEMENTS_MAX)
-        commit_or_finish(operation);
+        operation_move(operation, RECORDING);
     else
-        self->next_ms = now + report->wait_ms + 1;
+        operation_move_after(operation, ASKING, report->wait_ms + 1);
 }
 
-static const char *take(struct detection *self, const struct client_answer *answer,
-                        struct detect_statement *out)
+/** @return why the node counts as silent; NULL: `out` is its statement */
+static const char *read_statement(struct detection *self, const struct canvass_answer *answer,
+                                  struct detect_statement *out)
 {
     struct error error = {0};
-    json_t *json = NULL;
-    if (answer->error != ERROR_OK)
-        return arena_printf(&self->arena, "%s", answer->message);
-    if (answer->status != 200)
+    if (answer->http->error != ERROR_OK)
+        return arena_printf(&self->arena, "%s", answer->why);
+    if (!answer->is_ok)
         return arena_printf(&self->arena, "it answers %u, so it isn't a node of this version",
-                            answer->status);
-    enum error_code code = json_parse(answer->body, &json, &error);
-    if (code == ERROR_OK)
-        code = schema_from_json(&detect_statement_schema, json, &self->arena, out, &error);
-    json_decref(json);
-    return code == ERROR_OK ? NULL
-                            : arena_printf(&self->arena, "its answer can't be read: %s", error.message);
+                            answer->http->status);
+    if (answer->json &&
+        schema_from_json(&detect_statement_schema, answer->json, &self->arena, out, &error) == ERROR_OK)
+        return NULL;
+    return arena_printf(&self->arena, "its answer can't be read: %s",
+                        answer->json ? error.message : answer->why);
 }
 
-static void on_answer(void *context, const struct client_answer *answer)
+static void on_answer(void *context, uint32_t place, const struct canvass_answer *answer)
 {
-    struct asked *asked = context;
-    struct operation *operation = asked->operation;
+    struct operation *operation = context;
     struct detection *self = own(operation);
     struct detect_statement said = {0};
-    asked->call = NULL;
-    said.silent = take(self, answer, &said); /* it fills in all of it */
-    said.url = asked->out->url;
-    said.asked_ms = asked->out->asked_ms;
+    said.silent = read_statement(self, answer, &said);
+    said.url = self->round[place].url;
+    said.asked_ms = self->round[place].asked_ms;
     said.answered_ms = clock_now_ms(&operation->service->clock);
-    *asked->out = said;
-    if (--self->open == 0)
+    self->round[place] = said;
+    if (canvass_is_over(&self->canvass))
         judge(operation);
 }
 
 static void ask(struct operation *operation, uint32_t place, const char *path)
 {
     struct detection *self = own(operation);
-    struct asked *asked = &self->asked[place];
+    struct detect_statement *said = &self->said[self->said_count++];
     struct error error = {0};
-    struct client_request request = {
-        .base = self->urls[place], .path = path, .timeout_ms = ASK_MS, .done = on_answer, .context = asked};
+    struct client_request request = {.base = self->urls[place], .path = path, .timeout_ms = ASK_MS};
     const uint64_t now = clock_now_ms(&operation->service->clock);
     if (now + ASK_MS + SPARE_MS > operation->waiter.deadline_ms)
         request.timeout_ms = now + 2 * SPARE_MS < operation->waiter.deadline_ms
                                  ? operation->waiter.deadline_ms - now - SPARE_MS
                                  : SPARE_MS;
-    *asked = (struct asked){.operation = operation, .out = &self->said[self->said_count++]};
-    *asked->out = (struct detect_statement){.url = self->urls[place], .asked_ms = now, .answered_ms = now};
-    if (client_send(operation->service->client, &request, &asked->call, &error) == ERROR_OK)
-        self->open++;
-    else
-        asked->out->silent = arena_printf(&self->arena, "%s", error.message);
+    *said = (struct detect_statement){.url = self->urls[place], .asked_ms = now, .answered_ms = now};
+    if (canvass_ask(&self->canvass, operation->service->client, place, &request, &error) != ERROR_OK)
+        said->silent = arena_printf(&self->arena, "%s", error.message);
 }
 
 static void ask_all(struct operation *operation)
@@ -297,36 +288,39 @@ static void ask_all(struct operation *operation)
     char path[128];
     snprintf(path, sizeof path, "/v1/internal/statement?digest_from=%" PRIu64 "&digest_to=%" PRIu64,
              self->digest_from, self->digest_to);
-    self->next_ms = 0;
+    self->round = &self->said[self->said_count];
     self->rounds++;
     for (uint32_t i = 0; i < self->url_count; i++)
         ask(operation, i, path);
-    if (self->open == 0) /* no address can be used */
+    if (canvass_is_over(&self->canvass)) /* no address can be used */
         judge(operation);
 }
 
 /* --- its life --- */
 
-static void detection_poll(struct operation *operation)
+static void finish_if_late(struct operation *operation)
 {
     struct detection *self = own(operation);
     const uint64_t now = clock_now_ms(&operation->service->clock);
-    if (self->commit_until_ms != 0 &&
-        (now >= self->commit_until_ms || now + SPARE_MS >= operation->waiter.deadline_ms))
-        finish(operation, false); /* it may still be; who asks again finds out */
-    else if (self->next_ms != 0 && now >= self->next_ms)
-        ask_all(operation);
+    if (now >= self->commit_until_ms || now + SPARE_MS >= operation->waiter.deadline_ms)
+        finish(operation, false); /* it may still be recorded; the next search finds out */
 }
 
 static void detection_end(struct operation *operation)
 {
     struct detector *detector = operation_room(operation);
     struct detection *self = own(operation);
-    for (uint32_t i = 0; i < self->url_count; i++)
-        client_cancel(self->asked[i].call);
+    canvass_cancel(&self->canvass);
     arena_done(&self->arena);
     detector->count--;
 }
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [ASKING]    = {"asking",    ask_all,          NULL,           TO(ASKING) | TO(RECORDING)},
+    [RECORDING] = {"recording", commit_or_finish, finish_if_late, 0},
+};
+/* clang-format on */
 
 void detect_run(struct operation *operation)
 {
@@ -340,11 +334,11 @@ void detect_run(struct operation *operation)
     struct detection *self = own(operation);
     arena_init(&self->arena, ARENA_BYTES);
     operation->running = true;
-    operation->poll = detection_poll;
+    canvass_init(&self->canvass, on_answer, operation);
     operation->end = detection_end;
     status_refresh(operation->service);
     find_urls(self, detector);
-    ask_all(operation);
+    operation_begin(operation, steps);
 }
 
 /** @param body  taken over */

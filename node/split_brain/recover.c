@@ -1,14 +1,6 @@
-/* Runs on the leader of the surviving side. Histories are never merged: that of the losing side is archived.
- *
- *   promote-leader   request committed, which only the newer leader's quorum can
- *                 -> who leads in an older term hears of it and steps down
- *                 -> outcome committed
- *   resync-node      the node is asked who it is
- *                 -> request committed
- *                 -> out of the membership
- *                 -> told to archive its data and to join anew
- *                 -> there under a new id
- *                 -> outcome committed
+/* Ends a split brain, on the leader of the surviving side. Histories are never merged: that of the losing side is archived.
+ * `enum step` describes the steps, and the table at the end has the moves between them. Nothing changes before
+ * REQUESTING has committed.
  *
  * The answer is built from what was recorded, so a repeat under the same request id reads the same. When
  * this process dies in between, its successor records that (leader.c). */
@@ -39,16 +31,29 @@
 #define LOOK_AGAIN_MS 300u
 #define RECORDS_ARENA (1u << 20)
 
+enum step {
+    SEARCHING,        /* for evidence of a split brain */
+    IDENTIFYING,      /* resync-node: is the node really on the losing side? */
+    REQUESTING,       /* commits the request, which only the newer leader's quorum can */
+    DEPOSING,         /* promote-leader: until the old leader says that it has stepped down */
+    REMOVING,         /* resync-node, from here to WAITING_UNSURE: takes the node out of the membership */
+    ORDERING,         /* tells it to archive its data and join again */
+    REPEATING,        /* the node was away, and certainly didn't get the order */
+    REPEATING_UNSURE, /* it may have got the order */
+    WAITING,          /* it took the order; until it is back under a new id */
+    WAITING_UNSURE,   /* the same, though it never answered */
+    ANSWERING,        /* until this leader or the next has recorded the outcome */
+    UNFINISHED,       /* the same, but time ran out and the node may still come back */
+};
+
 /** What a recovery remembers while it runs. */
 struct recovery {
     uint64_t index; /* of its request */
-    uint64_t started_ms, again_ms;
+    uint64_t started_ms;
     uint64_t node_id; /* of the node that is dealt with, like what follows */
     char name[NAME_BYTES_MAX + 1], url[ADDRESS_BYTES_MAX];
-    bool accused;    /* something speaks against it */
+    bool accused;    /* the search found evidence against it */
     bool name_taken; /* by another member */
-    bool unanswered; /* an order to join anew went out, and it may or may not have taken it */
-    bool continues;  /* without this request: what is told is no failure */
 };
 
 static struct recovery *own(struct operation *operation)
@@ -68,7 +73,7 @@ static bool is_resync(const struct operation *operation)
 }
 
 /** The first piece of evidence of this class, about the node of this id. NULL: any */
-static const json_t *find(const json_t *report, const char *class, const char *node_id)
+static const json_t *find_evidence(const json_t *report, const char *class, const char *node_id)
 {
     size_t i;
     const json_t *finding;
@@ -90,8 +95,9 @@ static const char *said_of(const struct audit_record *record, const char *key)
 }
 
 /** Answers when the outcome of the request is recorded and applied here. */
-static void outcome_poll(struct operation *operation)
+static void answer_if_recorded(struct operation *operation)
 {
+    const bool is_unfinished = operation->step == UNFINISHED;
     struct service *self = operation->service;
     struct audit_record record;
     struct error error = {0};
@@ -106,9 +112,8 @@ static void outcome_poll(struct operation *operation)
     if (code != ERROR_OK && code != ERROR_NOT_FOUND)
         operation_refuse(operation, 503, "unavailable", "%s", error.message);
     else if (code == ERROR_OK && record.outcome != AUDIT_SUCCESS)
-        operation_refuse(operation, own(operation)->continues ? 504 : 409,
-                         own(operation)->continues ? "unknown" : "recovery_failed", "%s",
-                         said_of(&record, "detail"));
+        operation_refuse(operation, is_unfinished ? 504 : 409, is_unfinished ? "unknown" : "recovery_failed",
+                         "%s", said_of(&record, "detail"));
     else if (code == ERROR_OK)
         operation_answer(operation, 200,
                          json_pack("{s:b, s:s, s:s, s:s, s:I, s:I}", "success", 1, "strategy",
@@ -126,13 +131,17 @@ static void on_outcome(void *context, const struct outcome *outcome)
     (void)outcome; /* whoever recorded it, the poll finds it */
     leader_own_action(operation_room(operation), 0);
     if (!operation->waiter.ended)
-        outcome_poll(operation);
+        answer_if_recorded(operation);
     operation_drop(operation);
 }
 
-static void end(struct operation *operation, bool success, const char *format, ...) PRINTF(3, 4);
-static void end(struct operation *operation, bool success, const char *format, ...)
+enum ending { ENDS_DONE, ENDS_FAILED, ENDS_UNFINISHED };
+
+static void commit_outcome(struct operation *operation, enum ending ending, const char *format, ...)
+    PRINTF(3, 4);
+static void commit_outcome(struct operation *operation, enum ending ending, const char *format, ...)
 {
+    const bool success = ending == ENDS_DONE;
     struct error detail = {0};
     va_list arguments;
     va_start(arguments, format);
@@ -140,14 +149,11 @@ static void end(struct operation *operation, bool success, const char *format, .
     va_end(arguments);
     log_info("recovery", success ? "done" : "not done", "request_index=%" PRIu64 " detail=\"%s\"",
              own(operation)->index, detail.message);
-    operation->poll = outcome_poll;
+    operation_move(operation, ending == ENDS_UNFINISHED ? UNFINISHED : ANSWERING);
     operation_hold(operation);
     open_action_end(operation->service, ACTION_RECOVERY, own(operation)->index, success, detail.message, 0,
                     on_outcome, operation);
 }
-
-static void resync_begin(struct operation *operation);
-static void promote_begin(struct operation *operation);
 
 /** The operation is answered, perhaps as unknown, and nobody waits for the call under way. The leader
  * records an end for requests that have none. */
@@ -167,19 +173,16 @@ static void on_requested(void *context, const struct outcome *outcome)
     own(operation)->index = outcome->index;
     status_refresh(self);
     if (outcome->repeated || !leads(self) || outcome->term != self->now.term) {
-        operation->poll = outcome_poll; /* under way, over, or left to the leader of now */
+        operation_move(operation, ANSWERING); /* under way, over, or left to the leader of now */
     } else {
         leader_own_action(operation_room(operation), own(operation)->index);
         operation->end = let_go;
-        if (is_resync(operation))
-            resync_begin(operation);
-        else
-            promote_begin(operation);
+        operation_move(operation, is_resync(operation) ? REMOVING : DEPOSING);
     }
     operation_drop(operation);
 }
 
-static void request(struct operation *operation)
+static void commit_request(struct operation *operation)
 {
     const struct recovery_request body = {.strategy = is_resync(operation) ? STRATEGY_RESYNC_NODE
                                                                            : STRATEGY_PROMOTE_LEADER,
@@ -222,8 +225,8 @@ static bool find_node(struct operation *operation, const char *text)
     return own(operation)->url[0] != '\0';
 }
 
-static enum error_code ask(struct operation *operation, const char *url, const char *path, json_t *body,
-                           client_done_fn *done, struct error *error)
+static enum error_code ask_node(struct operation *operation, const char *url, const char *path, json_t *body,
+                                client_done_fn *done, struct error *error)
 {
     struct service *self = operation->service;
     const struct client_request request = {.base = url,
@@ -254,37 +257,26 @@ static bool has_time(const struct operation *operation, uint64_t ms)
     return clock_now_ms(&operation->service->clock) + ms + LATE_MS < operation->waiter.deadline_ms;
 }
 
-static void joined_poll(struct operation *operation)
+static void check_joined(struct operation *operation)
 {
     struct service *self = operation->service;
     const char *name = own(operation)->name;
+    const bool is_unsure = operation->step == WAITING_UNSURE;
     if (!leads(self))
-        operation->poll = outcome_poll;
-    else if (own(operation)->name_taken && !own(operation)->unanswered)
-        end(operation, true,
+        operation_move(operation, ANSWERING);
+    else if (own(operation)->name_taken && !is_unsure)
+        commit_outcome(
+            operation, ENDS_DONE,
             "%s is archiving its data, but another member has the same name; give the node a new name in its "
             "configuration, and it joins",
             name);
     else if (!own(operation)->name_taken && has_joined(self, name, own(operation)->node_id))
-        end(operation, true, "%s has archived its data and joined again", name);
-    else if (!has_time(operation, 0)) {
-        own(operation)->continues = true;
-        end(operation, false, "%s was told to archive its data and join again, %s", name,
-            own(operation)->unanswered
-                ? "and didn't answer. Repeat this unless it comes back; see autonomy ha members list"
-                : "and isn't done yet. It continues by itself; see autonomy ha members list");
-    }
-}
-
-static void tell(struct operation *operation);
-
-static void tell_poll(struct operation *operation)
-{
-    if (clock_now_ms(&operation->service->clock) < own(operation)->again_ms)
-        return;
-    operation->poll = leads(operation->service) ? NULL : outcome_poll;
-    if (operation->poll == NULL)
-        tell(operation);
+        commit_outcome(operation, ENDS_DONE, "%s has archived its data and joined again", name);
+    else if (!has_time(operation, 0))
+        commit_outcome(
+            operation, ENDS_UNFINISHED, "%s was told to archive its data and join again, %s", name,
+            is_unsure ? "and didn't answer. Repeat this unless it comes back; see autonomy ha members list"
+                      : "and isn't done yet. It continues by itself; see autonomy ha members list");
 }
 
 /* A node that hangs up may be restarting because of the order, or because it was fenced just before. So it is told again: the
@@ -292,7 +284,7 @@ static void tell_poll(struct operation *operation)
 static void on_told(void *context, const struct client_answer *answer)
 {
     struct operation *operation = context;
-    struct recovery *recovery = own(operation);
+    const bool was_unsure = operation->step == REPEATING_UNSURE;
     const uint64_t now_ms = clock_now_ms(&operation->service->clock);
     const bool answered = answer->error == ERROR_OK;
     struct error error = {0};
@@ -307,24 +299,24 @@ static void on_told(void *context, const struct client_answer *answer)
     const bool is_away = !answered || is_unknown || answer->status == 503;
     const bool is_unread =
         is_away || answer->status == 401 || answer->status == 403; /* as by one without a state */
-    const bool has_obeyed = recovery->unanswered && strcmp(code, "conflict") == 0;
+    const bool has_obeyed = was_unsure && strcmp(code, "conflict") == 0;
     const bool is_taken = has_obeyed || (answered && answer->status < 300);
-    recovery->unanswered = is_unknown || (recovery->unanswered && is_unread);
-    if (is_away && now_ms < recovery->started_ms + 2 * (uint64_t)STARTS_MS &&
-        (!recovery->unanswered || has_time(operation, LOOK_AGAIN_MS + ASK_MS))) {
-        recovery->again_ms = now_ms + LOOK_AGAIN_MS;
-        operation->poll = tell_poll;
-    } else if (is_taken || recovery->unanswered) {
-        operation->poll = joined_poll;
+    const bool is_unsure = is_unknown || (was_unsure && is_unread);
+    if (is_away && now_ms < own(operation)->started_ms + 2 * (uint64_t)STARTS_MS &&
+        (!is_unsure || has_time(operation, LOOK_AGAIN_MS + ASK_MS))) {
+        operation_move_after(operation, is_unsure ? REPEATING_UNSURE : REPEATING, LOOK_AGAIN_MS);
+    } else if (is_taken || is_unsure) {
+        operation_move(operation, is_unsure ? WAITING_UNSURE : WAITING);
     } else {
-        end(operation, false,
+        commit_outcome(
+            operation, ENDS_FAILED,
             "the node was removed from the membership, but it didn't take the order to join again: %.300s",
             answered ? text_of(json, "detail") : answer->message);
     }
     json_decref(json);
 }
 
-static void tell(struct operation *operation)
+static void send_order(struct operation *operation)
 {
     struct service *self = operation->service;
     struct error error = {0};
@@ -332,7 +324,7 @@ static void tell(struct operation *operation)
     for (const struct member_row *row = NULL; (row = members_next(&self->members, row));) {
         if (row->node_id == own(operation)->node_id)
             continue;
-        if (!own(operation)->unanswered && strcmp(row->name, own(operation)->name) == 0)
+        if (operation->step != REPEATING_UNSURE && strcmp(row->name, own(operation)->name) == 0)
             own(operation)->name_taken = true; /* later it may be the node itself, under its new id */
         if (row->url[0] && json_array_size(urls) < CONFIG_JOIN_MAX)
             json_array_append_new(urls, json_string(row->url));
@@ -340,8 +332,16 @@ static void tell(struct operation *operation)
     json_t *body = json_pack("{s:s, s:I, s:I, s:o}", "cluster_id", self->now.cluster_id, "generation",
                              (json_int_t)self->now.generation, "node_id", (json_int_t)own(operation)->node_id,
                              "urls", urls);
-    if (ask(operation, own(operation)->url, "/v1/internal/rejoin", body, on_told, &error) != ERROR_OK)
-        end(operation, false, "%s", error.message);
+    if (ask_node(operation, own(operation)->url, "/v1/internal/rejoin", body, on_told, &error) != ERROR_OK)
+        commit_outcome(operation, ENDS_FAILED, "%s", error.message);
+}
+
+static void repeat_order(struct operation *operation)
+{
+    if (leads(operation->service))
+        send_order(operation);
+    else
+        operation_move(operation, ANSWERING);
 }
 
 static void on_removed(void *context, const struct result *result, const struct error *error)
@@ -349,29 +349,28 @@ static void on_removed(void *context, const struct result *result, const struct 
     struct operation *operation = context;
     (void)result;
     if (!operation->waiter.ended && error)
-        end(operation, false, "it can't be removed from the membership: %.400s", error->message);
+        commit_outcome(operation, ENDS_FAILED, "it can't be removed from the membership: %.400s",
+                       error->message);
     else if (!operation->waiter.ended)
-        tell(operation);
+        operation_move(operation, ORDERING);
     operation_drop(operation);
 }
 
-static void resync_begin(struct operation *operation)
+static void remove_member(struct operation *operation)
 {
     struct service *self = operation->service;
     struct error error = {0};
     if (!member_configured(self, own(operation)->node_id)) {
-        tell(operation);
+        operation_move(operation, ORDERING);
         return;
     }
     operation_hold(operation);
     if (consensus_member_remove(self->consensus, own(operation)->node_id, on_removed, operation, &error) ==
         ERROR_OK)
         return;
-    end(operation, false, "it can't be removed from the membership: %.400s", error.message);
+    commit_outcome(operation, ENDS_FAILED, "it can't be removed from the membership: %.400s", error.message);
     operation_drop(operation);
 }
-
-static void node_poll(struct operation *operation);
 
 /* Before anything is committed: who is it, and is it on a losing side? */
 static void on_statement(void *context, const struct client_answer *answer)
@@ -387,8 +386,7 @@ static void on_statement(void *context, const struct client_answer *answer)
     if ((answer->error != ERROR_OK || joins) &&
         clock_now_ms(&self->clock) < own(operation)->started_ms + STARTS_MS) {
         json_decref(said);
-        own(operation)->again_ms = clock_now_ms(&self->clock) + LOOK_AGAIN_MS;
-        operation->poll = node_poll;
+        operation_move_after(operation, IDENTIFYING, LOOK_AGAIN_MS);
         return;
     }
     if (!said) {
@@ -418,22 +416,16 @@ static void on_statement(void *context, const struct client_answer *answer)
                          "anyway, use --force",
                          own(operation)->name);
     else
-        request(operation);
+        operation_move(operation, REQUESTING);
     json_decref(said);
 }
 
-static void node_ask(struct operation *operation)
+static void ask_identity(struct operation *operation)
 {
     struct error error = {0};
-    operation->poll = NULL;
-    if (ask(operation, own(operation)->url, "/v1/internal/statement", NULL, on_statement, &error) != ERROR_OK)
+    if (ask_node(operation, own(operation)->url, "/v1/internal/statement", NULL, on_statement, &error) !=
+        ERROR_OK)
         operation_refuse(operation, 503, "unavailable", "%s", error.message);
-}
-
-static void node_poll(struct operation *operation)
-{
-    if (clock_now_ms(&operation->service->clock) >= own(operation)->again_ms)
-        node_ask(operation);
 }
 
 static void resync_run(struct operation *operation, const json_t *report)
@@ -452,15 +444,13 @@ static void resync_run(struct operation *operation, const json_t *report)
             "%s leads; hand leadership over first (autonomy ha failover trigger --reason REASON)", node);
     else {
         snprintf(id, sizeof id, "%016" PRIx64, own(operation)->node_id);
-        own(operation)->accused = find(report, NULL, id) != NULL;
+        own(operation)->accused = find_evidence(report, NULL, id) != NULL;
         own(operation)->started_ms = clock_now_ms(&self->clock);
-        node_ask(operation);
+        operation_move(operation, IDENTIFYING);
     }
 }
 
 /* --- promote-leader --- */
-
-static void promote_poll(struct operation *operation);
 
 /** The older leader hears of the newer term by itself, as soon as a word of the majority gets through. Only
  * its own word proves that: if it is silent, it may still lead. */
@@ -477,49 +467,39 @@ static void on_older(void *context, const struct client_answer *answer)
         said = NULL;
     const json_t *leads_on = json_object_get(said, "leads");
     if (json_is_false(leads_on)) {
-        end(operation, true, "%s leads epoch %" PRIu64 ", confirmed by a majority; %s has stepped down",
-            self->config->name, self->now.term, own(operation)->name);
+        commit_outcome(operation, ENDS_DONE,
+                       "%s leads epoch %" PRIu64 ", confirmed by a majority; %s has stepped down",
+                       self->config->name, self->now.term, own(operation)->name);
     } else if (has_time(operation, LOOK_AGAIN_MS + ASK_MS)) {
-        own(operation)->again_ms = clock_now_ms(&self->clock) + LOOK_AGAIN_MS;
-        operation->poll = promote_poll;
+        operation_move_after(operation, DEPOSING, LOOK_AGAIN_MS);
     } else if (leads_on) {
-        end(operation, false, "%s still leads in an older epoch, and %s can't reach it; stop it on its host",
-            own(operation)->name, self->config->name);
+        commit_outcome(operation, ENDS_FAILED,
+                       "%s still leads in an older epoch, and %s can't reach it; stop it on its host",
+                       own(operation)->name, self->config->name);
     } else {
-        end(operation, false, "%s may still lead: it doesn't answer (%.200s)", own(operation)->name,
-            error.message);
+        commit_outcome(operation, ENDS_FAILED, "%s may still lead: it doesn't answer (%.200s)",
+                       own(operation)->name, error.message);
     }
     json_decref(said);
 }
 
-static void promote_ask(struct operation *operation)
+static void ask_old_leader(struct operation *operation)
 {
     struct error error = {0};
-    operation->poll = NULL;
-    if (ask(operation, own(operation)->url, "/v1/internal/statement", NULL, on_older, &error) != ERROR_OK)
-        end(operation, false, "%s may still lead: %s", own(operation)->name, error.message);
-}
-
-static void promote_poll(struct operation *operation)
-{
-    if (clock_now_ms(&operation->service->clock) >= own(operation)->again_ms)
-        promote_ask(operation);
-}
-
-static void promote_begin(struct operation *operation)
-{
-    if (own(operation)->url[0])
-        promote_ask(operation);
-    else
-        end(operation, true, "%s leads epoch %" PRIu64 ", confirmed by a majority; nothing had to be changed",
-            operation->service->config->name, operation->service->now.term);
+    if (!own(operation)->url[0])
+        commit_outcome(operation, ENDS_DONE,
+                       "%s leads epoch %" PRIu64 ", confirmed by a majority; nothing had to be changed",
+                       operation->service->config->name, operation->service->now.term);
+    else if (ask_node(operation, own(operation)->url, "/v1/internal/statement", NULL, on_older, &error) !=
+             ERROR_OK)
+        commit_outcome(operation, ENDS_FAILED, "%s may still lead: %s", own(operation)->name, error.message);
 }
 
 /* --- the start --- */
 
 static void promote_run(struct operation *operation, const json_t *report)
 {
-    const json_t *stale = find(report, "stale_leader", NULL);
+    const json_t *stale = find_evidence(report, "stale_leader", NULL);
     const json_t *silent = json_array_get(json_object_get(report, "unanswered"), 0);
     if (stale)
         json_object_set(operation->body, "node", json_object_get(stale, "node"));
@@ -527,7 +507,7 @@ static void promote_run(struct operation *operation, const json_t *report)
         operation_refuse(operation, 404, "member_not_found", "%s leads on, and is no member",
                          text_of(stale, "node"));
     else if (stale || json_is_true(json_object_get(operation->body, "force")))
-        request(operation);
+        operation_move(operation, REQUESTING);
     else if (!json_is_true(json_object_get(report, "complete")))
         operation_refuse(operation, 409, "node_silent",
                          "it is not known whether somebody leads on in an older epoch: %.200s: %.300s",
@@ -588,11 +568,36 @@ static bool is_repeat(struct operation *operation)
     return is;
 }
 
-void recover_run(struct operation *operation)
+static void search_unless_repeated(struct operation *operation)
 {
     own(operation)->url[0] = '\0'; /* a run before this one may have found somebody */
     if (is_repeat(operation))
-        operation->poll = outcome_poll;
+        operation_move(operation, ANSWERING);
     else
         detect_start(operation, on_looked_before);
+}
+
+#define AFTER_ORDER (TO(REPEATING) | TO(REPEATING_UNSURE) | TO(WAITING) | TO(WAITING_UNSURE) | TO(ANSWERING))
+
+/* clang-format off */
+static const struct operation_step steps[] = {
+    [SEARCHING]        = {"searching",        search_unless_repeated, NULL,
+                          TO(IDENTIFYING) | TO(REQUESTING) | TO(ANSWERING)},
+    [IDENTIFYING]      = {"identifying",      ask_identity,           NULL,               TO(IDENTIFYING) | TO(REQUESTING)},
+    [REQUESTING]       = {"requesting",       commit_request,         NULL,               TO(DEPOSING) | TO(REMOVING) | TO(ANSWERING)},
+    [DEPOSING]         = {"deposing",         ask_old_leader,         NULL,               TO(DEPOSING) | TO(ANSWERING)},
+    [REMOVING]         = {"removing",         remove_member,          NULL,               TO(ORDERING) | TO(ANSWERING)},
+    [ORDERING]         = {"ordering",         send_order,             NULL,               AFTER_ORDER},
+    [REPEATING]        = {"repeating",        repeat_order,           NULL,               AFTER_ORDER},
+    [REPEATING_UNSURE] = {"repeating unsure", repeat_order,           NULL,               AFTER_ORDER},
+    [WAITING]          = {"waiting",          NULL,                   check_joined,       TO(ANSWERING) | TO(UNFINISHED)},
+    [WAITING_UNSURE]   = {"waiting unsure",   NULL,                   check_joined,       TO(ANSWERING) | TO(UNFINISHED)},
+    [ANSWERING]        = {"answering",        NULL,                   answer_if_recorded, 0},
+    [UNFINISHED]       = {"unfinished",       NULL,                   answer_if_recorded, 0},
+};
+/* clang-format on */
+
+void recover_run(struct operation *operation)
+{
+    operation_begin(operation, steps);
 }

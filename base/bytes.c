@@ -9,6 +9,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: text */
+
 struct span span_text(const char *text)
 {
     return (struct span){text, strlen(text)};

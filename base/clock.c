@@ -7,6 +7,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: text */
+
 #define WALL_MS_MAX 253402300799999u /* 9999-12-31T23:59:59.999Z, the last that RFC 3339 can write */
 
 static uint64_t read_us(clockid_t id)

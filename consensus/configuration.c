@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: configuration */
+
 #define CONFIGURATION_VERSION 1u
 
 static uint64_t get_little(const uint8_t *in)

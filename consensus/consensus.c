@@ -10,6 +10,8 @@
 #include "base/hash.h"
 #include "consensus/consensus_internal.h"
 
+/* Fuzzed by: message */
+
 /* What decoding one frame may take: its entries' heads; their data stays in the frame. */
 #define FRAME_ARENA_BYTES_MAX (4u * 1024u * 1024u)
 

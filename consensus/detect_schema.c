@@ -99,4 +99,5 @@ static const struct field finding_fields[] = {
     ROW(detect_finding, detail, FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW(detect_finding, next, FIELD_TEXT, .max = REASON_BYTES_MAX, .help = "what to do"),
 };
+/* Not fuzzed as "finding": nodes only show it */
 const struct schema detect_finding_schema = SCHEMA("finding", struct detect_finding, finding_fields);

@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: configuration */
+
 /* --- memory: libraft frees twice where an allocation fails, so none may (R10)
  * ------------------------------------ */
 

@@ -7,6 +7,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: configuration, message */
+
 /* One piece of an AppendEntries: what one RAFT_RECEIVE carries. */
 struct piece {
     uint64_t prev_index, prev_term, commit;

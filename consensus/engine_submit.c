@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: configuration */
+
 /* Submits entries whose payloads are one batch. Array and batch are freed here: the log has copied what it
  * took. */
 static enum error_code submit(struct engine *self, struct raft_entry *entries, uint32_t count, void *batch,

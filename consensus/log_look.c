@@ -4,6 +4,8 @@
 #include "consensus/consensus.h"
 #include "consensus/log_internal.h"
 
+/* Fuzzed by: log */
+
 enum error_code consensus_look(const char *folder, char state_folder[NAME_BYTES_MAX], uint64_t first,
                                consensus_look_fn *visit, void *context, struct error *error)
 {

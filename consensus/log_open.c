@@ -8,6 +8,8 @@
 #include "base/hash.h"
 #include "consensus/log_internal.h"
 
+/* Fuzzed by: log */
+
 #define NODE_ID_MAX        ((1ull << 53) - 1) /* what every JSON reader keeps */
 #define MEMORY_BYTES_STORE (32u * 1024u * 1024u)
 

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "consensus/log_internal.h"
 
+/* Fuzzed by: log */
+
 #define READ_BYTES_MAX (FRAME_BYTES_MAX / 2)
 
 /* What has been read: the entries' data one after the other; pointers are set when all is there. */

@@ -1,3 +1,4 @@
+/* The keys and records of the log on disk. */
 #include "consensus/log_internal.h"
 
 #include <inttypes.h>
@@ -6,6 +7,8 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+
+/* Fuzzed by: log */
 
 /* Keys: 'e' index(8) an entry; 'm' identity, term and vote; 's' snapshot; 'w' name of the state folder. */
 #define KEY_ENTRY  'e'

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: message */
+
 /* What stands on the wire: every kind's fields side by side, as wide as the tables know them. */
 struct record {
     uint64_t kind, term, wall_ms;

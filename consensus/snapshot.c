@@ -20,6 +20,8 @@
 
 #include "base/check.h"
 
+/* Not fuzzed. Input: the number in the name of a state folder, which consensus made itself */
+
 /** Between two attempts to fetch a state, and to take a snapshot. */
 #define RETRY_MS         1000u
 /** The log is kept for so long after a follower was last told to fetch, which is repeated while it does. */

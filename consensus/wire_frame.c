@@ -8,6 +8,8 @@
 #include "base/schema/schema.h"
 #include "consensus/wire.h"
 
+/* Fuzzed by: wire */
+
 /* --- frames
  * ------------------------------------------------------------------------------------------------------- */
 

@@ -7,6 +7,8 @@
 #include "base/logger.h"
 #include "consensus/wire_internal.h"
 
+/* Fuzzed by: wire */
+
 #define ROOM_BYTES        (64u * 1024u)  /* read at once from a peer that is known */
 #define ROOM_KEEP_BYTES   (256u * 1024u) /* a larger buffer goes when it is empty */
 #define ARENA_BYTES       8192u          /* a handshake's texts: each is shorter than its frame */

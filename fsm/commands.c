@@ -24,6 +24,8 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
 
+/* Fuzzed by: command */
+
 #define ENVELOPE_HEAD_BYTES 16u
 #define ENVELOPE_LEVEL_AT   3u
 #define ENVELOPE_TIME_AT    8u

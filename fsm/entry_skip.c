@@ -14,6 +14,8 @@
 #include "base/hash.h"
 #include "fsm/commands.h"
 
+/* Fuzzed by: command */
+
 #define COMMAND_NAME_BYTES 64u
 
 struct entry_skip {

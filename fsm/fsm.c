@@ -28,6 +28,8 @@
 #include "fsm/request.h"
 #include "fsm/request_filter.h"
 
+/* Fuzzed by: command */
+
 #define ENTRY_ARENA_BYTES                                                                                    \
     (512u * 1024u * 1024u) /* one command at work; handlers bound what they gather far below */
 

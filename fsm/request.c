@@ -8,6 +8,8 @@
 #include "fsm/request_filter.h"
 #include "fsm/view.h"
 
+/* Fuzzed by: state */
+
 #define REQUEST_KEY_BYTES (1u + DIGEST_BYTES)
 #define EXPIRY_KEY_BYTES  (1u + 8u + 8u)
 #define DATED_KEY_BYTES   (1u + 8u + DIGEST_BYTES)

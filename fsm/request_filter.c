@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "base/kv/kv_writes.h"
 
+/* Not fuzzed. Input: hashes, where any bytes will do */
+
 #define KEYS_A_WORD  4u     /* when it is full: one new request in 200 is looked up then */
 #define KEYS_MIN     65536u /* 128 KiB; with REQUESTS_MAX it takes 4 MB */
 #define ROWS_A_GROUP 512u   /* a quarter of a millisecond */

@@ -22,6 +22,8 @@
 #include "base/check.h"
 #include "fsm/fsm.h"
 
+/* Fuzzed by: state */
+
 #define META_ARENA_BYTES   (64u * 1024u)
 #define RECORD_ARENA_BYTES (16u * 1024u * 1024u) /* the largest record, unpacked */
 

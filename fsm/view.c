@@ -13,6 +13,8 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/moment.h"
 
+/* Fuzzed by: state */
+
 #define ITEM_ARENA_BYTES (16u * 1024u * 1024u) /* what one row of a list may take to decode */
 
 struct view {

@@ -20,6 +20,8 @@
 #include "node/config_rules.h"
 #include "node/config_text.h"
 
+/* Fuzzed by: config */
+
 /* --- the settings --- */
 
 enum kind {

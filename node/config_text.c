@@ -8,6 +8,8 @@
 #include "base/net/address.h"
 #include "node/config.h"
 
+/* Fuzzed by: config */
+
 bool parse_bool(const char *text, uint64_t *out)
 {
     static const char *const yes[] = {"true", "yes", "on"}, *const no[] = {"false", "no", "off"};

@@ -21,6 +21,8 @@
 #include "node/split_brain/rejoin.h"
 #include "node/state/heap.h"
 
+/* Not fuzzed. Input: a port on the command line */
+
 static const char usage[] =
     "autonomyd: one node of the control plane.\n"
     "\n"

@@ -18,6 +18,8 @@
 #include "node/requests/status.h"
 #include "node/security/identity.h"
 
+/* Not fuzzed. Input: a text of what json_parse() took; authority_read() has its own target */
+
 #define ASK_MS       3000u
 #define AGAIN_MS     2000u  /* between two questions for an authority */
 #define ALONE_MS     5000u  /* without a leader for so long: the others may have another authority */

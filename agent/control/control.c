@@ -17,6 +17,8 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 
+/* Not fuzzed. Input: two texts of what json_parse() took */
+
 #define UNLOCK_SECONDS_MAX 86400
 
 struct control {

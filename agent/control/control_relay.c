@@ -7,6 +7,8 @@
 #include "agent/relay/relay.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: numbers in what json_parse() took */
+
 #define RELAY_PATH    "/v1/relay/"
 #define SEGMENTS_PATH RELAY_PATH "segments/"
 #define LIST_STANDARD 50u

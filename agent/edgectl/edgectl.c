@@ -14,6 +14,8 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
+/* Not fuzzed. Input: a time on its own command line */
+
 static const char usage[] =
     "edgectl: what runs on this host, and the way to change it here.\n"
     "\n"

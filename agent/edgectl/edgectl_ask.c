@@ -1,3 +1,4 @@
+/* Sends edgectl's requests to the agent on this host. */
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +8,8 @@
 #include "base/check.h"
 #include "base/net/http_call.h"
 #include "base/schema/schema.h"
+
+/* Not fuzzed. Input: the answers of the agent on the same host */
 
 #define REQUEST_MS      60000u
 #define POLL_REQUEST_MS 5000u

@@ -1,3 +1,4 @@
+/* The commands of edgectl for the relay. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
@@ -6,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
+
+/* Not fuzzed. Input: a time that the agent on the same machine has written */
 
 #define PATH "/v1/relay/"
 

@@ -17,6 +17,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: targeting */
+
 #define AGAIN_MS 10000u /* between two tries to write the file */
 
 struct edge_flags {

@@ -8,6 +8,8 @@
 #include "base/disk/disk.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: edge */
+
 #define MEMORY (64u * 1024u)
 
 /* `by_hand` stands above the tries: earlier releases refuse a record with one field more, and take 32 bits of this. */

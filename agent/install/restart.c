@@ -10,6 +10,8 @@
 #include "base/logger.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: what the agent has written itself */
+
 #define FILE_NAME "restart"
 #define MEMORY    (16u * 1024u)
 
@@ -30,6 +32,7 @@ static const struct field stored_fields[] = {
     ROW(stored, worker_ms, FIELD_U64),
     ROW(stored, detail, FIELD_TEXT, .max = RESTART_DETAIL_BYTES - 1),
 };
+/* Not fuzzed as "restart on a host": what the agent has written itself; test_edge_updates.py reads it */
 static const struct schema stored_schema = SCHEMA("restart on a host", struct stored, stored_fields);
 
 static enum error_code write_record(const struct unit *self, struct error *error)

@@ -14,6 +14,8 @@
 #include "base/disk/path.h"
 #include "base/hash.h"
 
+/* Not fuzzed. Input: what the agent has written itself */
+
 #define DIGEST_TEXT_BYTES (2 * DIGEST_BYTES + 1)
 
 /* A line: kind (f, x: executable, l: link), digest, size, times, inode, path. */

@@ -9,6 +9,8 @@
 #include "base/disk/path.h"
 #include "base/hash.h"
 
+/* Not fuzzed. Input: two words that the agent has written itself */
+
 #define PREFIX  "sha256:"
 #define VALID_S (100ull * 365 * 86400) /* it is known by its pin; nobody looks at dates */
 

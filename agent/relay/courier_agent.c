@@ -1,3 +1,4 @@
+/* Sends files to another agent. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -7,6 +8,8 @@
 #include "agent/relay/courier.h"
 #include "agent/relay/frame.h"
 #include "base/check.h"
+
+/* Not fuzzed. Input: the number at the end of a refusal of less than 128 bytes, which parse_u64() reads */
 
 /** The stream of frames, as libcurl asks for it. */
 struct freight {

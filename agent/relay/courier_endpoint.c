@@ -1,3 +1,4 @@
+/* Sends files to an HTTP endpoint. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,6 +11,8 @@
 #include "base/hash.h"
 #include "base/net/http_call.h"
 
+/* Fuzzed by: relay */
+
 #define SIGNING_MEMORY (1024u * 1024u)
 #define STAMP_BYTES    sizeof "20130524T000000Z"
 #define HEX_BYTES      (2 * DIGEST_BYTES + 1)

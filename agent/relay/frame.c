@@ -6,6 +6,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: relay */
+
 #define MEMORY        4096u
 #define WHY_BYTES_MAX 400u
 

@@ -21,6 +21,8 @@
 #include "base/kv/kv.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: what the agent has written into a store with checksums */
+
 #define MEMORY_BYTES (8u * 1024u * 1024u) /* of the key-value store */
 #define FORGET_MAX   4096u                /* in one write */
 #define ROW_BYTES    (1u + 8u)            /* of a key in a row: what those of one name share */
@@ -62,6 +64,7 @@ static const struct field landing_fields[] = {
     ROW(landing, stream, FIELD_NAME, .required = true),
     ROW(landing, name, FIELD_BLOB, .required = true, .min = 1, .max = SEGMENT_NAME_BYTES_MAX),
 };
+/* Not fuzzed as "relay landing": written and read by the agent itself, in a store with checksums */
 static const struct schema landing_schema = SCHEMA("relay landing", struct landing, landing_fields);
 
 /* 's' and a key: proof and time. 'l' and a key: a landing whose rename may be open.

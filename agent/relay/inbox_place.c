@@ -12,6 +12,8 @@
 #include "base/hash.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: numbers that the agent has written into a store with checksums */
+
 #define ENDING_BYTES_MAX 16u /* what is longer is no ending such as .jpg */
 #define KEY_BYTES        (1 + DIGEST_BYTES)
 

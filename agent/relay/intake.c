@@ -18,6 +18,8 @@
 #include "base/hash.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: digits of a name that the agent has given a file itself */
+
 #define BATCH_BYTES_MAX (64u * 1024u * 1024u) /* so that the first ones don't wait for the last */
 #define OF_STREAM_MAX                                                                                        \
     (INTAKE_SORTED_MAX /                                                                                     \

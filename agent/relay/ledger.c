@@ -9,6 +9,8 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: numbers that the agent has written into a store with checksums */
+
 #define TIME_NOTE          "time"
 #define DELIVERED_NOTE     "delivered"
 #define DROPPED_NOTE       "dropped"

@@ -1,3 +1,4 @@
+/* Adds new segments to the ledger. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

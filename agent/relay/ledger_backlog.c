@@ -1,3 +1,4 @@
+/* Counts what waits for each peer. */
 #include <string.h>
 
 #include "agent/relay/ledger_internal.h"

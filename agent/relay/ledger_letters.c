@@ -1,3 +1,4 @@
+/* Handles many dead letters at once. */
 #include <string.h>
 
 #include "agent/relay/ledger_internal.h"

@@ -7,6 +7,8 @@
 
 #include "agent/relay/ledger_internal.h"
 
+/* Not fuzzed. Input: numbers that the agent has written into a store with checksums */
+
 #define WAITING_PLACES 256u
 #define PASSED_MAX     1024u /* that are too large: so that a full peer costs no walk through all that waits */
 

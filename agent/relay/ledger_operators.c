@@ -1,8 +1,11 @@
+/* Changes to the ledger that an operator asks for. */
 #include <string.h>
 
 #include "agent/relay/ledger_internal.h"
 #include "agent/relay/marks.h"
 #include "base/check.h"
+
+/* Not fuzzed. Input: the digits of an id that its user types, up to the length of one */
 
 void ledger_counts(struct ledger *self, uint64_t out[RECORD_STATES])
 {

@@ -1,3 +1,4 @@
+/* Records each attempt to send a segment, and its result. */
 #include <stdio.h>
 #include <string.h>
 

@@ -5,6 +5,8 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 
+/* Not fuzzed. Input: numbers that the agent has written into a store with checksums */
+
 uint64_t marks_draw(void)
 {
     uint64_t mark;

@@ -8,6 +8,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 
+/* Not fuzzed. Input: two bytes of a digest, for a place in a table */
+
 #define BUCKETS 4096u
 
 struct partials {

@@ -11,6 +11,8 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: a token, of which only the digest is looked at, and a name of 32 bytes */
+
 #define REQUEST_MEMORY  (2u * 1024u * 1024u) /* names and receipts of FRAMES_MAX frames */
 #define WASTE_BYTES_MAX (256u * 1024u) /* so much of a file is read and thrown away, to keep the connection */
 #define BEARER          "Bearer "

@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "base/hash.h"
 
+/* Fuzzed by: relay */
+
 #define ATTEMPT_WHY_BYTES_MAX 400u
 #define PRIORITY_LAST         254u
 #define TAIL_BYTES            (1u + 8u + SEGMENT_ID_BYTES) /* priority, order, id */

@@ -18,6 +18,8 @@
 #include "base/disk/path.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: what the agent has written into a store with checksums */
+
 #define BATCH_BYTES_MIN 65536u
 #define BATCH_S         10u /* what goes at a time takes about so long at most, when there is a rate */
 #define ENDPOINT_BATCH  16u
@@ -40,6 +42,7 @@ static const struct field orders_fields[] = {
     ROW(relay_orders, settings_quota, FIELD_U64),
     ROW(relay_orders, rate_ordered, FIELD_BOOL),
 };
+/* Not fuzzed as "relay orders": written and read by the agent itself, in a store with checksums */
 static const struct schema orders_schema = SCHEMA("relay orders", struct relay_orders, orders_fields);
 
 void relay_wake(struct relay *self, bool now)

@@ -34,11 +34,13 @@ static const struct field end_fields[] = {
     ROW(end, failed, FIELD_BOOL),
     ROW(end, detail, FIELD_TEXT, .max = DETAIL_BYTES),
 };
+/* Not fuzzed as "relay order end": written and read by the agent itself, in a store with checksums */
 static const struct schema end_schema = SCHEMA("relay order end", struct end, end_fields);
 static const struct field ends_fields[] = {
     ROW(ends, items, FIELD_LIST, .schema = &end_schema, .count_offset = offsetof(struct ends, count),
         .max = ENDS_MAX),
 };
+/* Not fuzzed as "relay order ends": written and read by the agent itself, in a store with checksums */
 static const struct schema ends_schema = SCHEMA("relay order ends", struct ends, ends_fields);
 
 /** The last orders and how they ended, the newest last. */

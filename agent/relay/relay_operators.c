@@ -1,3 +1,4 @@
+/* The relay's answers to an operator's questions and orders. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>

@@ -20,6 +20,8 @@
 #include "base/disk/path.h"
 #include "base/hash.h"
 
+/* Not fuzzed. Input: the head of a file that the agent has written, with a checksum */
+
 #define FOLDERS    256u
 #define FREE_EVERY (1024u * 1024u) /* bytes between two looks at the disk */
 #define HEAD_FIXED 10u             /* magic, length, checksum */

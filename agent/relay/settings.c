@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 
+/* Fuzzed by: edge */
+
 #define PATH_BYTES    512u
 #define GIB           (1024ull * 1024 * 1024)
 #define DIGEST        "sha256:"

@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+/* Not fuzzed. Input: numbers that the ledger has kept with a checksum */
+
 #define HOUR_MS  3600000u
 #define PORTION  20u /* of a second's bytes: less isn't worth a packet of its own */
 #define WAIT_MAX 1000u

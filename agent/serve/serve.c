@@ -22,6 +22,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: hands on what json_parse() and libmicrohttpd have taken */
+
 #define CONNECTION_MEMORY       (32u * 1024u)
 #define CONNECTION_MEMORY_WAITS (256u * 1024u)
 #define TARGET_ARENA_BYTES      (16u * CONNECTION_MEMORY_WAITS) /* for whatever fits into a request line */

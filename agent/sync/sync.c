@@ -20,6 +20,8 @@
 #include "base/logger.h"
 #include "base/net/http_call.h"
 
+/* Fuzzed by: edge */
+
 #define WAIT_S           30u
 #define OFFERED_WAIT_S   1u
 #define MARGIN_MS        10000u /* a control plane that answers nothing so long after the wait is gone */

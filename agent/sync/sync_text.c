@@ -12,6 +12,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: edge */
+
 #define AFTER_MS_MAX      3600000u
 #define ELEMENT_BYTES_MAX (64u * 1024u) /* an offer or an order */
 

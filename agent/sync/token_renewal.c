@@ -11,6 +11,8 @@
 #include "base/logger.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: a time in a node's header, and two texts of what json_parse() took */
+
 #define TIMEOUT_MS       30000u
 #define PAUSE_MIN_MS     1000u
 #define PAUSE_MAX_MS     3600000u /* each refusal may be a record in the audit trail */

@@ -6,6 +6,8 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: what a keeper has written */
+
 #define FILE_NAME "after_stop" /* OWED, a blank, FAILURE */
 
 void after_stop_read(const char *run, const char *likely, struct after_stop *out)

@@ -12,6 +12,8 @@
 
 #include "base/bytes.h"
 
+/* Not fuzzed. Input: numbers that the kernel has written */
+
 #define GROUP_AGENT      "edged-agent"
 #define GROUP_SYSTEMD    ".control" /* where it runs ExecStopPost= */
 #define FOLDERS_OPEN_MAX 16

@@ -11,6 +11,8 @@
 #include "base/clock.h"
 #include "base/disk/disk.h"
 
+/* Not fuzzed. Input: numbers that the kernel has written */
+
 #define MOVE_ROUNDS   20u /* a keeper may fork while it is moved */
 #define MOVE_PAUSE_MS 20u
 #define CPU_PERIOD_US 100000u

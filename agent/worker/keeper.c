@@ -32,6 +32,8 @@
 #include "base/process/exit_code.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: a number on its own command line */
+
 #define PAUSE_MIN_MS  1000u /* before a worker is started again; twice as long each time */
 #define PAUSE_MAX_MS  30000u
 #define CALM_MS       60000u /* who ran so long begins at the shortest pause again */

@@ -14,6 +14,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 
+/* Not fuzzed. Input: numbers that a keeper has written */
+
 pid_t keeper_pid(const char *run)
 {
     char path[PATH_TEXT_BYTES];

@@ -17,6 +17,8 @@
 #include "base/disk/path.h"
 #include "base/limits.h"
 
+/* Not fuzzed. Input: a number that the agent has put into the environment */
+
 #define BYTES_VARIABLE   "EDGED_LOG_BYTES"
 #define JOURNAL_VARIABLE "EDGED_LOG_JOURNAL"
 #define BLOCK_BYTES      32768u            /* of one write to the file */

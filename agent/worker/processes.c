@@ -15,6 +15,8 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
+/* Not fuzzed. Input: names in /proc */
+
 #define ENVIRONMENT_BYTES_MAX (8u * 1024u * 1024u) /* Linux allows 6 */
 #define KILL_ROUNDS           200u
 #define KILL_PAUSE_MS         20u

@@ -10,6 +10,8 @@
 #include "agent/worker/group.h"
 #include "base/disk/path.h"
 
+/* Fuzzed by: edge */
+
 #define MB (1024u * 1024u)
 
 /* --- what the system says --- */

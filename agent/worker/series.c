@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Fuzzed by: edge */
+
 struct scan {
     const struct selector *selector;
     bool known[SELECTOR_MATCHERS_MAX]; /* some series has the matcher's label */

@@ -17,6 +17,8 @@
 #include "base/limits.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: edge */
+
 #define WORDS_MAX           256u /* of a command */
 #define LINKS_MAX           256u
 #define VARIABLES_MAX       256u

@@ -9,6 +9,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 
+/* Fuzzed by: edge */
+
 /* regcomp() copies whatever is repeated, so nested repetition multiplies its memory. */
 #define DEPTH_MAX 4u
 #define COUNT_MAX 64u

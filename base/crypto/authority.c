@@ -13,6 +13,8 @@
 #include "base/crypto/certificate.h"
 #include "base/hash.h"
 
+/* Fuzzed by: tls */
+
 /* An end of its own would stop the cluster: from the year 2000 to the last one that can be written. */
 #define AUTHORITY_FROM_S  946684800u
 #define AUTHORITY_UNTIL_S 253402300799ull

@@ -9,6 +9,8 @@
 #include "base/check.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: jwt */
+
 #define RSA_BITS_MIN  2048u
 #define RSA_BITS_MAX  8192u /* strangers can make a node check signatures */
 #define KEYS_READ_MAX 256u  /* of one set */

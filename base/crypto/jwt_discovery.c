@@ -6,6 +6,8 @@
 
 #include "base/schema/schema.h"
 
+/* Fuzzed by: jwt */
+
 #define SECURE   "https://"
 #define LOOPBACK "http://127.0.0.1:"
 

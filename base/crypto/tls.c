@@ -19,6 +19,8 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 
+/* Fuzzed by: tls */
+
 #define RECORD_BYTES 16384u /* of one record at most, decrypted */
 #define KNOWN_MAX    32u    /* twice the nodes of a cluster: each renews its own now and then */
 #define CHAIN_MAX    8u     /* a company's certificates may lead far */

@@ -15,6 +15,8 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 
+/* Fuzzed by: disk */
+
 #define PATH_BYTES_MAX 4096u
 #define DEPTH_MAX      40u /* folders within folders that disk_remove() follows */
 #define SLOT_BYTES     4096u

@@ -10,6 +10,8 @@
 #include "base/document/document_nodes.h"
 #include "base/document/document_text.h"
 
+/* Fuzzed by: plan, config */
+
 #define SECOND_DOCUMENT "a second document begins here (---), which would be ignored; remove this line"
 #define PATH_BYTES_MAX  1024u /* what has a longer path is found on the line of what it belongs to */
 

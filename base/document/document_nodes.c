@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "base/document/document.h"
 
+/* Fuzzed by: plan, config */
+
 #define NODES_MAX (2u * DOCUMENT_VALUES_MAX + 1u) /* each value with a key, and the document */
 
 struct scanning {

@@ -13,9 +13,12 @@
 #include "base/clock.h"
 #include "base/document/document.h"
 
+/* Fuzzed by: plan, config */
+
 const struct field document_text_field = {.name = "text", .type = FIELD_TEXT};
 const struct field document_json_field = {.name = "json", .type = FIELD_VALUE};
 const struct field document_written_field = {.name = "written", .type = FIELD_TEXT};
+/* Not fuzzed as "any": stands for JSON without a table */
 const struct schema document_any = {.name = "any"};
 
 /* --- encodings --- */

@@ -1,3 +1,4 @@
+/* Writes YAML. */
 #include "base/document/document.h"
 
 #include <jansson.h>

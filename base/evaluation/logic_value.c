@@ -7,6 +7,8 @@
 
 #include "base/evaluation/logic_internal.h"
 
+/* Fuzzed by: targeting */
+
 #define NUMBER_TEXT_BYTES 40u
 
 struct logic_value logic_of_json(const json_t *json)

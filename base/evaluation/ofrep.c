@@ -11,6 +11,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: targeting */
+
 #define STEPS_MAX          (10u * LOGIC_STEPS_MAX) /* of all flags together */
 #define CONTEXT_VALUES_MAX 65536u                  /* of a body: an empty list takes two bytes of it */
 

@@ -31,6 +31,8 @@
 #include "base/kv/kv_wal.h"
 #include "base/kv/kv_writes.h"
 
+/* Not fuzzed. Input: how many tables RocksDB says that it has */
+
 #define PERF_LEVEL_NONE  1
 #define FLUSH_LOOK_MS    2
 #define LOG_FOLDER       "autonomy-kv."

@@ -14,6 +14,8 @@
 #include "base/disk/file.h"
 #include "base/hash.h"
 
+/* Fuzzed by: wal */
+
 #define BLOCK_BYTES    32768u
 #define HEAD_BYTES     7u
 #define FILES_MAX      256u

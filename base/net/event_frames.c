@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+/* Fuzzed by: events */
+
 /** @return what follows the field's name; NULL: it's another field */
 static const char *value_of(const char *line, const char *name)
 {

@@ -12,6 +12,8 @@
 #include "base/check.h"
 #include "base/limits.h"
 
+/* Not fuzzed. Input: the port of an address that the configuration has checked */
+
 #define BACKLOG 1024
 
 static enum error_code split_address(const char *address, char host[ADDRESS_BYTES_MAX], const char **port,

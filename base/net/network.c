@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 
+/* Not fuzzed. Input: addresses in the configuration; test_network.c has odd ones */
+
 #define V4_OFFSET 12u /* of an IPv4 address in its IPv6 form */
 
 static struct in6_addr map_v4(struct in_addr v4)

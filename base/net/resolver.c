@@ -14,6 +14,8 @@
 #include "base/disk/disk.h"
 #include "base/limits.h"
 
+/* Not fuzzed. Input: names and addresses, which the C library reads; test_resolver.c has odd lines */
+
 struct name {
     char host[ADDRESS_BYTES_MAX];  /* empty: this place is free */
     struct resolver_answer answer; /* the last good one; count 0: there was none */

@@ -7,6 +7,8 @@
 #include "base/bytes.h"
 #include "base/disk/file.h"
 
+/* Not fuzzed. Input: a number that the kernel wrote; test_memory_limit.c has odd ones */
+
 #define NONE_FROM (1ull << 62) /* v1 has no word for "none", only a number near the largest */
 
 /** @return false: it can't be read; else `out` ends with a NUL */

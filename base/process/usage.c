@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* Not fuzzed. Input: what /proc says of this process */
+
 /* Visits what is in a folder, but for "." and "..". A folder that can't be opened has nothing. */
 static void folder_each(const char *folder, void (*visit)(void *context, int parent, const char *name),
                         void *context)

@@ -9,6 +9,8 @@
 #include "base/document/document_text.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: json */
+
 #define REPLACEMENT "\xef\xbf\xbd"
 
 /* Each of these appends what the text begins with, mended. @return how many bytes of it they took */

@@ -8,6 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Not fuzzed. Input: fractions that Jansson has written a moment before */
+
 #define DIGITS_SURE 15 /* any decimal number with so many digits reads back as itself */
 #define DIGITS_MAX  17
 

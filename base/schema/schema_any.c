@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/schema/schema_internal.h"
 
+/* Fuzzed by: schema, json */
+
 /* --- JSON -> msgpack
  * ---------------------------------------------------------------------------------------------- */
 

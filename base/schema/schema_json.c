@@ -9,6 +9,8 @@
 #include "base/schema/schema_internal.h"
 #include "base/schema/spelling.h"
 
+/* Fuzzed by: json, record */
+
 /* --- text -> JSON
  * ------------------------------------------------------------------------------------------------- */
 

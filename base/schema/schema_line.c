@@ -19,6 +19,8 @@
 #include "base/schema/schema_internal.h"
 #include "base/schema/value_line.h"
 
+/* Fuzzed by: audit */
+
 #define LINE_PAIRS_MAX   64u
 #define REAL_DIGITS_SURE 15 /* so many of a decimal always survive a double */
 #define REAL_DIGITS_ALL  17 /* so many tell any double */

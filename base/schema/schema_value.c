@@ -7,6 +7,8 @@
 #include "base/clock.h"
 #include "base/schema/schema_internal.h"
 
+/* Fuzzed by: schema, json */
+
 /* --- reading
  * ------------------------------------------------------------------------------------------------------ */
 

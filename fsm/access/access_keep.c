@@ -11,6 +11,8 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/view.h"
 
+/* Fuzzed by: command, state */
+
 #define ARENA_BYTES (64u * 1024u * 1024u) /* members, and one command */
 
 struct keeping {

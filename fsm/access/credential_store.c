@@ -12,6 +12,8 @@
 #include "base/clock.h"
 #include "fsm/access/credential.h"
 
+/* Fuzzed by: command */
+
 #define ONE_ARENA_BYTES (64u * 1024u) /* a record with all its groups */
 #define ID_DIGEST_BYTES ((CREDENTIAL_ID_BYTES - 1) / 2)
 #define ENDING_COUNTED  1000u

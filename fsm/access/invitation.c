@@ -9,6 +9,8 @@
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
+/* Fuzzed by: route */
+
 #define ANOTHER       "; make a new one on any node: autonomyd invite"
 #define UNTIL_S_MAX   253402300799ull /* the end of the year 9999 */
 #define USE_KEY_BYTES (1u + 2u * DIGEST_BYTES)

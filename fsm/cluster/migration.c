@@ -22,6 +22,7 @@ static const struct field run_fields[] = {
     ROW(migration_run, actor, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
     ROW(migration_run, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
 };
+/* Not fuzzed as "migration": none exists yet; test_migration.c has that of a next build */
 const struct schema migration_run_schema = SCHEMA("migration", struct migration_run, run_fields);
 
 static const struct field rehearsal_fields[] = {

@@ -1,3 +1,4 @@
+/* Runs a migration on a copy of the state. */
 #include <stdio.h>
 #include <string.h>
 

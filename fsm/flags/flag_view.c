@@ -8,6 +8,8 @@
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
 
+/* Fuzzed by: state */
+
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
 static json_t *flag_value_json(struct span value)

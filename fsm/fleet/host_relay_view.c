@@ -8,6 +8,8 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/rollback/targets.h"
 
+/* Not fuzzed. Input: the time in an id that the state machine has made */
+
 #define TARGET_ARENA_BYTES 4096u
 
 /* Which dead letters an order for many is about stands in its resource, and its time in its id. */

@@ -11,6 +11,8 @@
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
 
+/* Fuzzed by: route */
+
 #define WHY_BYTES_MAX                                                                                        \
     (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)
 

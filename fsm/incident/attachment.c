@@ -9,6 +9,8 @@
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/storage/storage.h"
 
+/* Fuzzed by: route */
+
 /* --- the things of a cluster --- */
 
 static bool plan_exists(struct reader reader, const char *name, struct arena *arena)

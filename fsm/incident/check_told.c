@@ -7,6 +7,8 @@
 #include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
 
+/* Not fuzzed. Input: numbers in records that it has written itself */
+
 /* A target's progress also passes what it refused, or lost to a prune: records say which. */
 struct losses {
     struct {

@@ -4,6 +4,8 @@
 #include "fsm/apply.h"
 #include "fsm/incident/incident.h"
 
+/* Fuzzed by: route */
+
 #define PERSON(type_name, member) ROW(type_name, member, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX)
 #define SENTENCE(member)          ROW(incident, member, FIELD_TEXT, .max = REASON_BYTES_MAX)
 

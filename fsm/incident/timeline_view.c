@@ -11,6 +11,8 @@
 #include "fsm/trail/audit_store.h"
 #include "fsm/trail/record_text.h"
 
+/* Fuzzed by: route */
+
 /* Records that one page looks at. More than there are notes, whose records are left out: so no page but the last is empty. */
 #define PAGE_RECORDS_MAX (2u * INCIDENT_NOTES_MAX)
 #define FOLD_EVENTS_MAX  4u /* that a fold names */

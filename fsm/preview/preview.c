@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "fsm/preview/preview_internal.h"
 
+/* Fuzzed by: route */
+
 static const struct row {
     facts_fn *facts; /* NULL: the token covers only the request */
     tell_fn *tell;   /* NULL: plain words */

@@ -14,6 +14,8 @@
 #include "base/schema/shape.h"
 #include "fsm/trail/record_text.h"
 
+/* Fuzzed by: audit */
+
 #define AUDIT_FIELDS_MAX   64u
 #define AUDIT_RESOURCE_MAX (2u * NAME_BYTES_MAX + 1u) /* "plan/stage" */
 

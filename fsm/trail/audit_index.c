@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+/* Fuzzed by: state */
+
 #define BLOCK_RECORDS 1024u
 
 struct block { /* which of its records have a value */

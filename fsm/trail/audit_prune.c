@@ -25,6 +25,8 @@
 #include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
 
+/* Fuzzed by: record, command */
+
 #define DAY_MS        (24ull * 3600u * 1000u)
 #define SCRATCH_BYTES (64u * 1024u * 1024u) /* ids of OPEN_PLANS_MAX plans, and one record */
 

@@ -9,6 +9,8 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 
+/* Fuzzed by: audit */
+
 #define BUILT_IN_SWITCH "DISABLE_NEW" /* the one that the runbook's log is about */
 #define BY_ITSELF       "system"      /* the actor of what the cluster does without a person */
 #define RATE_WHOLE_BPS  10000u

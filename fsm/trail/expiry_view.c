@@ -12,6 +12,8 @@
 #include "fsm/cluster/backup.h"
 #include "fsm/trail/audit_store.h"
 
+/* Not fuzzed. Input: a number of an audit record that this build wrote */
+
 #define CLOCK_STEPS_MAX 1000u
 #define ARENA_BYTES     (16u * 1024u * 1024u)
 

@@ -6,6 +6,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/trail/record_text.h"
 
+/* Not fuzzed as "configuration": describes an answer */
 const struct schema configuration_shape = {.name = "configuration"}; /* docs/reference/configuration.md */
 
 /* --- the cluster --- */
@@ -96,6 +97,7 @@ static const struct field renewed_fields[] = {
     SHAPE_TEXTS("without", .help = "members that get it when they are back"),
 };
 const struct schema renewed_shape = SHAPE("authority renewed", renewed_fields);
+/* Not fuzzed as "authority offered": describes an answer */
 const struct schema offered_shape = {.name = "authority offered"};
 const struct schema rejoining_shape = SHAPE("node joins anew", rejoining_fields);
 

@@ -8,6 +8,8 @@
 #include "node/http/request.h"
 #include "node/http/router.h"
 
+/* Fuzzed by: route */
+
 /* The page runs its own scripts only, talks to this node only, and can't turn text into markup. */
 #define POLICY                                                                                               \
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "          \

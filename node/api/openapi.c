@@ -14,11 +14,14 @@
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
 
+/* Not fuzzed. Input: its own templates */
+
 #define JSON_TYPE       "application/json"
 #define MSGPACK_TYPE    "application/msgpack"
 #define PARAMETERS_MAX  4u
 #define INTERNAL_PREFIX "/v1/internal/"
 
+/* Not fuzzed as "open api document": describes an answer */
 static const struct schema openapi_shape = {.name = "open api document"};
 
 /* The document as it grows. */

@@ -17,6 +17,8 @@
 #include "base/logger.h"
 #include "node/audit/segments.h"
 
+/* Fuzzed by: mirror */
+
 #define BUFFER_BYTES (1024u * 1024u) /* written at once when so much has gathered */
 #define PIECE_BYTES  (512u * 1024u)
 #define REPLACED_MAX 1000

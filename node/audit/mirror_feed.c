@@ -12,6 +12,8 @@
 #include "node/audit/segments.h"
 #include "node/state/state.h"
 
+/* Not fuzzed. Input: what apply has packed a moment before */
+
 #define CATCH_UP_EVERY_MS 1000u /* while the folder can't be written */
 #define QUEUE_BYTES_MAX   (4u * 1024u * 1024u)
 #define JOB_RECORDS_MAX   20000u /* read from the state by one job: a fraction of a second */

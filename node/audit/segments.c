@@ -13,6 +13,8 @@
 #include "base/check.h"
 #include "base/disk/disk.h"
 
+/* Fuzzed by: mirror */
+
 #define SEQ_PREFIX "{\"seq\":"
 #define END_BYTES  (256u * 1024u) /* of a segment: more than its last line takes */
 

@@ -19,6 +19,8 @@
 #include "fsm/fsm.h"
 #include "node/state/manifest.h"
 
+/* Fuzzed by: answer */
+
 #define MANIFEST_NAME "manifest.json"
 #define FORM          (JSON_INDENT(2) | JSON_SORT_KEYS) /* the one way in which a manifest is written */
 

@@ -5,6 +5,8 @@
 #include "base/clock.h"
 #include "node/state/manifest.h"
 
+/* Not fuzzed. Input: a time in a manifest whose checksum was verified */
+
 static const char *get_text(const json_t *json, const char *key)
 {
     return json_string_value(json_object_get(json, key));

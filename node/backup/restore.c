@@ -16,6 +16,8 @@
 #include "node/split_brain/rejoin.h"
 #include "node/state/manifest.h"
 
+/* Not fuzzed. Input: its own note, checked by its checksum */
+
 #define MAKING   ".restore-making"
 #define READY    ".restore-ready"  /* staged; what is to be replaced leaves for its folder `replaced` */
 #define MOVING   ".restore-moving" /* all of that has left; what is staged takes its place */

@@ -12,6 +12,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: a number of an audit record that this build wrote */
+
 #define RECORD_ARENA (1u << 20)
 
 json_t *backup_made_before(const struct operation *operation)

@@ -5,6 +5,8 @@
 #include "base/check.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: answer */
+
 void canvass_init(struct canvass *self, canvass_answer_fn *on_answer, void *context)
 {
     *self = (struct canvass){.on_answer = on_answer, .context = context};

@@ -15,6 +15,8 @@
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 
+/* Not fuzzed. Input: what the state has, which another target damages */
+
 #define FLAG_ARENA_BYTES   (4u * 1024u * 1024u) /* one flag unpacked */
 #define SWITCH_ARENA_BYTES (1u * 1024u * 1024u) /* one kill switch */
 

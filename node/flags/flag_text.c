@@ -12,6 +12,8 @@
 #include "base/schema/json_text.h"
 #include "node/flags/definition.h"
 
+/* Not fuzzed. Input: flags that this node has in its state */
+
 #define MEMBER_DEPTH  3u    /* objects around a member of a flag, in the file */
 #define SHARED_DEPTH  1u    /* around its shared rules */
 #define NAMED_MAX     5u    /* flags that the file names as left out; the others are counted */

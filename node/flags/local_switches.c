@@ -10,6 +10,8 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: its own files, which disk_small_read() checks; the table has inputs of `record` */
+
 #define PATH_BYTES      1400u
 #define SUFFIX          ".act"
 #define ACT_ARENA_BYTES (64u * 1024u)

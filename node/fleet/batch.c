@@ -7,6 +7,8 @@
 #include "fsm/result.h"
 #include "node/requests/service.h"
 
+/* Fuzzed by: answer */
+
 void batch_begin(struct batch *self)
 {
     self->count = 0;

@@ -15,6 +15,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: a body that node/http/flow.c has taken by its table */
+
 #define TELL_WAIT_MS    10000u
 #define TELL_BYTES      (512u * 1024u) /* of names in one message */
 #define NAME_HEAD_BYTES 2u             /* of a packed text */

@@ -18,6 +18,8 @@
 #include "node/http/router.h"
 #include "node/http/seldom.h"
 
+/* Fuzzed by: tls, route */
+
 #define INTERNAL        "/v1/internal/"
 #define RECORD_WAITS_MS 5000u
 #define SETTLE_MS       2000u /* for the question whether this node's state is up to date */

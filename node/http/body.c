@@ -11,6 +11,8 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
+/* Fuzzed by: route */
+
 /* A command holds a value in a byte or more: a body with more of them than that could never become one. */
 #define BODY_VALUES_MAX COMMAND_BYTES_MAX
 

@@ -17,6 +17,8 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
+/* Fuzzed by: route */
+
 #define JUDGE_MS 2000u /* between two looks at whether somebody who waits still may */
 
 void flow_outcome_problem(struct request *request)

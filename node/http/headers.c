@@ -11,6 +11,8 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
+/* Fuzzed by: route */
+
 /* --- whose it is --- */
 
 static bool printable(const char *text)

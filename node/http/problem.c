@@ -14,6 +14,8 @@
 #include "node/http/status.h"
 #include "node/http/stream.h"
 
+/* Fuzzed by: route */
+
 static const char *problem_code_of(enum error_code code)
 {
     return code == ERROR_INVALID ? result_name(RESULT_INVALID) : error_name(code);

@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 
+/* Fuzzed by: http, route */
+
 bool range_read(const char *text, uint64_t file_bytes, struct range *out, bool *partial)
 {
     char first[24], last[24];

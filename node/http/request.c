@@ -15,6 +15,8 @@
 #include "node/http/server_internal.h"
 #include "node/http/stream.h"
 
+/* Fuzzed by: route */
+
 /* An answer's body is at most a page of rows, each bounded itself. */
 #define ANSWER_BYTES_MAX (64u * 1024u * 1024u)
 

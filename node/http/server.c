@@ -42,6 +42,8 @@
 #include "node/http/stream.h"
 #include "node/http/target.h"
 
+/* Fuzzed by: route */
+
 #define THREADS_DEFAULT             2u
 #define CONNECTIONS_DEFAULT         4096u
 #define CONNECTIONS_ADDRESS_DEFAULT 1024u

@@ -14,6 +14,8 @@
 #include "fsm/trail/record_text.h"
 #include "node/http/stream_internal.h"
 
+/* Not fuzzed. Input: a number that the state machine has written into a record */
+
 #define STATE_UNREADABLE "this node's state can't be read now; continue at another node"
 
 /* --- frames --- */

@@ -1,3 +1,4 @@
+/* The ring of recent events that all streams share. */
 #include "node/http/stream.h"
 
 #include <stdlib.h>

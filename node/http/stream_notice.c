@@ -14,6 +14,8 @@
 #include "node/flags/local_switches.h"
 #include "node/http/stream_internal.h"
 
+/* Fuzzed by: route */
+
 #define REMIND_FIRST_MS   2000u /* doubles with each reminder */
 #define REMIND_LAST_MS    60000u
 #define REMIND_WATCHED_MS 1000u /* while an operator asks who is behind */

@@ -14,6 +14,9 @@
 #include "node/client/outside.h"
 #include "node/requests/operation.h"
 
+/* Not fuzzed. Input: JSON of an issuer, which goes whole to base/crypto/jwt.c and to HTTP; test_sso.py has faulty
+ * ones */
+
 #define FETCH_MS      5000u
 #define PAUSE_MS      30000u
 #define REFRESH_MS    (3600ull * 1000)

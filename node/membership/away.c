@@ -11,6 +11,8 @@
 #include "node/client/client.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: two members of what json_parse() took; test_away.c has odd answers */
+
 #define VOTERS_MIN     3u
 #define STEP_MS_MAX    1000u /* of the time between two turns: in the rest, this node wasn't watching */
 #define LOOK_TIMEOUTS  2u    /* of elections: who is away for so long is looked for at its URL */

@@ -23,6 +23,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: reads back the request id that it gave to its own command */
+
 #define RECORDS_ARENA    (1u << 20)
 #define EPOCHS_LOOKED_AT 1000u
 #define RESIGN_TARGET    "ha_leader_resign"

@@ -18,6 +18,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Fuzzed by: answer */
+
 #define ASK_TIMEOUT_MS  5000u
 #define WAIT_MIN_MS     200u
 #define WAIT_MAX_MS     5000u

@@ -16,6 +16,8 @@
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: the id of a node, as its own view shows it */
+
 #define CLOCK_PARTED_MS  3000u /* a new leader has yet to hear what the others' clocks show */
 #define TICK_AGAIN_MS    1000u /* between two ticks for deadlines; ticks for waiting work follow each other */
 #define TICKS_AHEAD      3u    /* that a follower may have yet to apply: its changes wait behind them */

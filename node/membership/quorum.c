@@ -15,6 +15,8 @@
 #include "node/requests/outbox.h"
 #include "node/requests/status.h"
 
+/* Fuzzed by: answer */
+
 #define LOSSES_MAX      16u /* kept; the oldest goes first: a person reads the log by then */
 #define SILENT_TIMEOUTS 4u  /* elections ask everybody; a voter that answered none of two is away */
 

@@ -18,6 +18,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Not fuzzed. Input: bodies that node/http/flow.c has taken by the same tables */
+
 #define LOOK_AGAIN_MS  250u         /* between two looks at what is due */
 #define EXPIRE_MS      60000u       /* between two looks for old readings */
 #define VERSIONS_MS    1000u        /* between two looks at which versions are watched */

@@ -23,6 +23,8 @@
 #include "node/membership/bootstrap_check.h"
 #include "node/offline/invitation.h"
 
+/* Not fuzzed. Input: its own arguments */
+
 #define FOLDER_MAX   1024u      /* see PATH_TEXT_BYTES */
 #define INVITED_MS   3600000ull /* of an invitation: an hour */
 #define FIRST_NODES  2u         /* that init invites: the others of three */

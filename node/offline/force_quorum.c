@@ -1,3 +1,4 @@
+/* autonomyd recover force-quorum: one node continues alone. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -11,6 +11,8 @@
 #include "base/crypto/tls.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: one member of what json_parse() took */
+
 #define TOKEN_VALID_S 900u /* the two clocks may differ */
 
 struct question {

@@ -10,6 +10,8 @@
 #include "node/offline/defaults.h"
 #include "node/offline/rejoin_command.h"
 
+/* Not fuzzed. Input: a number that the user types */
+
 static int wrong_usage(const struct recover_command *self, const char *what)
 {
     fprintf(stderr, "%s: %s\n\n%s", self->title, what, self->usage);

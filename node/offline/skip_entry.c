@@ -1,3 +1,4 @@
+/* autonomyd recover skip-entry: an entry that crashes every node becomes a refused one. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -13,6 +13,8 @@
 #include "node/requests/internal.h"
 #include "node/requests/outbox.h"
 
+/* Not fuzzed. Input: what the node has written itself, with a checksum */
+
 #define PATH_BYTES 1200u
 
 struct skip_report {

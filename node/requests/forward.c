@@ -10,6 +10,8 @@
 #include "node/requests/outcome.h"
 #include "node/requests/status.h"
 
+/* Fuzzed by: http */
+
 struct trip { /* one request to the leader */
     struct link link;
     struct forwards *forwards;

@@ -16,6 +16,8 @@
 #include "node/requests/change.h"
 #include "node/requests/status.h"
 
+/* Fuzzed by: answer */
+
 #define OPERATIONS_MAX 64u   /* under way together */
 #define ANSWER_MS      100u  /* before the deadline, so that the answer arrives by then */
 #define MOVED_MS       1500u /* a leader that handed over has so long to say so; then it hangs, or is gone */

@@ -5,6 +5,8 @@
 
 #include "base/schema/schema.h"
 
+/* Fuzzed by: http */
+
 struct wire_outcome {
     uint64_t error, code, index, term, audit_seq;
     bool repeated;

@@ -18,6 +18,8 @@
 #include "node/requests/status.h"
 #include "node/requests/waiter.h"
 
+/* Fuzzed by: http */
+
 #define READS_MAX 16384u /* that wait for a confirmation, and as many for something newer */
 
 struct reads {

@@ -10,6 +10,8 @@
 #include "base/disk/disk.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: answer */
+
 #define PATH_BYTES 1200u
 
 static void path_of(const char *data_dir, char out[PATH_BYTES])

@@ -24,6 +24,8 @@
 #include "node/requests/status.h"
 #include "node/split_brain/detect.h"
 
+/* Not fuzzed. Input: a few texts and a number of what json_parse() took */
+
 #define ASK_MS        2000u
 #define LATE_MS       1000u /* before the deadline: what isn't over by then is recorded as that */
 #define STARTS_MS     5000u /* a node that was just fenced is back within these */

@@ -1,6 +1,6 @@
-/* The room of split brains. This file ends one on request (POST /v1/ha/split-brain/recover).
+/* Ends a split brain on request (POST /v1/ha/split-brain/recover).
  *
- * The room owns the searches that are under way (detect.h), and two files in the data folder: why this node
+ * This folder owns the searches that are under way (detect.h), and two files in the data folder: why this node
  * takes part in nothing more (fence.h), and how it joins the others anew (rejoin.h).
  *
  * Threads: the loop thread. It may call the rooms from membership/ down. */

@@ -17,6 +17,8 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
+/* Fuzzed by: answer */
+
 #define PATH_BYTES 1200u
 #define NAMES_MAX  256u        /* moved between two looks */
 #define ARCHIVED   "archived-" /* begins the name of every archive */

@@ -13,6 +13,8 @@
 #include "base/disk/file.h"
 #include "fsm/fsm.h"
 
+/* Fuzzed by: answer */
+
 #define FILES_MAX  100000u
 #define READ_BYTES 65536u
 

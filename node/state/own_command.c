@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: a command that it has just encoded */
+
 #define DECODED_BYTES_MAX                                                                                    \
     (1024u * 1024u + 2u * COMMAND_BYTES_MAX) /* the body's struct, and two copies of the entry */
 

@@ -16,6 +16,8 @@
 #include "node/state/own_command.h"
 #include "node/state/transfer.h"
 
+/* Fuzzed by: record */
+
 #define COMMAND_ARENA_BYTES (1024u * 1024u)
 #define CORRUPT             ".corrupt-" /* in the name of a store that was set aside, before the time */
 #define CONDEMNED           "DAMAGED"   /* a file in the folder of a store that is to be set aside: why */

@@ -23,6 +23,8 @@
 #include "node/state/state.h"
 #include "node/state/transfer_http.h"
 
+/* Fuzzed by: answer */
+
 #define ATTEMPTS_MAX    5 /* at one file */
 #define RETRY_MS        200u
 #define TOLD_MS         10000u /* between two lines about a state that can't be had */

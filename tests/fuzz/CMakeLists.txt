@@ -1,15 +1,12 @@
-# Fuzz targets: fuzz_<name>.c and its corpus in corpus/<name>.tar.xz; decoders.txt says which decoder is whose. tools/fuzz builds and runs them
+# Fuzz targets: fuzz_<name>.c and its corpus in corpus/<name>.tar.xz. tools/fuzz builds and runs them
 # for long, as libFuzzer programs (AUTONOMY_FUZZ, clang). The ordinary build replays the corpus and mutations of it as a test.
 #
-# target  its libraries
-set(fuzz_targets message configuration schema json wire http command plan redact record state log disk wal route answer audit mirror config cli
-  events load text detect tls edge relay targeting archive jwt)
+# fuzz_libs_NAME has the libraries that a target needs besides base.
+file(GLOB fuzz_targets CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/fuzz_*.c)
+list(TRANSFORM fuzz_targets REPLACE ".*/fuzz_(.*)\\.c$" "\\1")
 set(fuzz_libs_message autonomy_consensus)
 set(fuzz_libs_configuration autonomy_consensus)
 set(fuzz_libs_detect autonomy_detect)
-set(fuzz_libs_schema "")
-set(fuzz_libs_tls "")
-set(fuzz_libs_json "")
 set(fuzz_libs_wire autonomy_wire)
 set(fuzz_libs_plan autonomy_cli)
 set(fuzz_libs_redact autonomy_cli)
@@ -26,7 +23,6 @@ set(fuzz_libs_audit autonomy_cli autonomy_kv)
 set(fuzz_libs_mirror autonomy_node)
 set(fuzz_libs_config autonomy_node)
 set(fuzz_libs_cli autonomy_cli autonomy_kv)
-set(fuzz_libs_events "")
 set(fuzz_libs_load autonomy_load)
 set(fuzz_libs_text autonomy_http_support)
 set(fuzz_libs_edge autonomy_edge)

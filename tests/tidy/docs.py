@@ -7,6 +7,7 @@ compared by its unit tests.
 import fnmatch
 import pathlib
 import re
+import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -103,6 +104,11 @@ def missing_folders():
             if f"`{folder}`" not in page and not folder.startswith(".")]
 
 
+def missing_summaries():
+    mapped = subprocess.run([ROOT / "tools/map"], cwd=ROOT, capture_output=True, text=True, check=False)
+    return [f"tools/map: {mapped.stderr.strip()}"] if mapped.returncode else []
+
+
 # --- hidden waits ---
 
 def is_wait(comment):
@@ -159,7 +165,7 @@ def wrong_reference():
 def main():
     named, errors = wrong_names(list(tree()))
     counted, wrong = wrong_reference()
-    errors += wrong + missing_folders() + hidden_waits(tree())
+    errors += wrong + missing_folders() + missing_summaries() + hidden_waits(tree())
     if named < 500:
         errors.append(f"only {named} names were found in documents and comments")
     for error in errors:

@@ -15,6 +15,8 @@
 #include "tools/load/load.h"
 #include "tools/load/response.h"
 
+/* Not fuzzed. Input: a line of /proc about its own children */
+
 enum error_code load_target(const char *url, struct sockaddr_in *out, bool *secure, struct error *error)
 {
     char host[256];

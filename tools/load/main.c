@@ -12,6 +12,8 @@
 #include "tools/load/options.h"
 #include "tools/load/report.h"
 
+/* Fuzzed by: text */
+
 #define REPORT_BYTES_MAX 65536u
 #define ENVIRONMENT      3
 

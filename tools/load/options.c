@@ -8,6 +8,8 @@
 #include "base/bytes.h"
 #include "base/check.h"
 
+/* Fuzzed by: text */
+
 int options_wrong(const char *what)
 {
     fprintf(stderr, "%s: %s; see %s --help\n", program_invocation_short_name, what,

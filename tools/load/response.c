@@ -5,6 +5,8 @@
 
 #include "base/bytes.h"
 
+/* Fuzzed by: load */
+
 enum phase { STATUS_LINE, HEADER, BODY, CHUNK_LINE, CHUNK, CHUNK_END, TRAILER, DONE, BAD };
 
 void response_init(struct response *self)

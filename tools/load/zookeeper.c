@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: load */
+
 #define NONE           UINT32_MAX /* -1: any version, no error, the type of an operation that has failed */
 #define SESSION_MS     30000u
 #define PASSWORD_BYTES 16u

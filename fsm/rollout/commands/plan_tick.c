@@ -18,6 +18,8 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 
+/* Fuzzed by: state */
+
 #define WAITS_BYTES 1024u
 
 struct due_plan {

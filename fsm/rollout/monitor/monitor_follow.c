@@ -9,6 +9,8 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 
+/* Not fuzzed. Input: a time that it has written itself, after a look at its length */
+
 #define EVIDENCE_CHECKS 5u /* the newest: a record's field stays short */
 
 /* JSON of numbers and constants only. */

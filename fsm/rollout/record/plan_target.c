@@ -6,6 +6,8 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/record.h"
 
+/* Not fuzzed. Input: a hash that it has made itself */
+
 #define PPM 1000000u
 
 uint32_t plan_cohort_ppm(const char *plan_id, const char *node_id)

@@ -2,6 +2,8 @@
 #include "base/check.h"
 #include "fsm/rollout/storage/storage.h"
 
+/* Fuzzed by: state, command */
+
 struct store_key plan_key(const char *plan_id)
 {
     return store_key1('p', span_text(plan_id));

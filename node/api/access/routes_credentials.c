@@ -99,6 +99,8 @@ const struct route credentials_routes[] = {
         EXAMPLE("{\"principal\": \"bob@example.com\", \"kind\": \"token\", \"digest\": "
                 "\"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\", \"valid_s\": 7776000, "
                 "\"reason\": \"new on call\"}")),
+    /* Not fuzzed as "POST /v1/renewal": it takes a host that has proven who it is, over TLS; its body is fuzzed as
+ * credential.renew */
     CHANGE("POST", "/v1/renewal", &credential_renew_command, .prepare = proof_check, .id = "renew_credential",
            .about = "For hosts: records the next token. The current one ends when the new one is first used.",
            .location = "/v1/credentials",

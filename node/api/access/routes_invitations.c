@@ -15,6 +15,8 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
+/* Fuzzed by: route */
+
 struct trust_body {
     const char *invitation;
 };

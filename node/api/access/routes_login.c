@@ -22,6 +22,8 @@
 #include "node/http/router.h"
 #include "node/http/seldom.h"
 
+/* Fuzzed by: route */
+
 #define PERSON_JWT_AGE_MAX_S 600u
 #define CONFIRM_MS           5000u /* however long a stranger offers to wait */
 #define ROUNDS_MAX           3u    /* when the issuer's record keeps changing */

@@ -16,6 +16,8 @@
 #include "node/http/router.h"
 #include "node/http/status.h"
 
+/* Not fuzzed. Input: a time that the node has written itself */
+
 #define PAGES_KEPT     4u    /* of artifacts: people search for different things */
 #define BEHIND_MS      2000u /* a state that may be older isn't the cluster's any more */
 #define SWITCHES_BYTES (LOCAL_ACTS_MAX * 1024u * 1024u)

@@ -6,6 +6,8 @@
 #include "node/http/router.h"
 #include "node/requests/outcome.h"
 
+/* Fuzzed by: route */
+
 /* Whatever the outcome is, this answer is 200: the node that asked reads it out of the body. */
 static void answer_outcome(struct request *request)
 {

@@ -19,6 +19,8 @@
 #include "node/http/router.h"
 #include "node/http/status.h"
 
+/* Fuzzed by: route */
+
 struct offer_body {
     const char *authority;
 };

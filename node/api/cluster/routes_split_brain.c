@@ -11,6 +11,8 @@
 #include "node/http/router.h"
 #include "node/http/status.h"
 
+/* Fuzzed by: route */
+
 /* --- what this node says --- */
 
 static void add_membership(struct request *request, const struct consensus_status *status,

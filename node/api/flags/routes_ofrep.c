@@ -18,6 +18,8 @@
 #include "node/http/router.h"
 #include "node/http/stream.h"
 
+/* Fuzzed by: route */
+
 #define CONTENT_TYPE "application/json; charset=utf-8"
 #define TICKET_S     60u   /* from the answer with the stream's URL to the stream */
 #define BEHIND_MS    1000u /* for a change that another node has told the client of */

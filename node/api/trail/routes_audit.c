@@ -19,6 +19,8 @@
 #include "node/http/router.h"
 #include "node/http/status.h"
 
+/* Fuzzed by: route */
+
 struct audit_page {
     struct audit_filter filter;
     bool oldest_first, with_text;

@@ -16,6 +16,8 @@
 #include "node/http/status.h"
 #include "node/http/stream.h"
 
+/* Fuzzed by: route */
+
 /* Where to go on: a browser that connects again says so in the header, whatever its URL said the first time.
  */
 static enum error_code read_after(struct request *request, uint64_t *out, struct error *error)

@@ -19,6 +19,8 @@
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: a time that the command line has checked */
+
 #define ENDS_SOON_MS (14ull * 86400 * 1000)
 
 static const struct command rbac_token_list_row;

@@ -94,11 +94,10 @@ static const struct command rbac_issuer_add_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Its groups and jobs are then named NAME:..., and get roles with rbac assign. Adding it "
-              "again replaces it; its sessions end unless only --keys or --session change.",
+    .detail = "Its groups and jobs are then named NAME:..., and get roles with rbac assign. Adding it again "
+              "replaces it; its sessions end unless only --keys or --session change.",
     .example = "autonomy rbac issuer add okta --url https://example.okta.com --client-id 0oa1b2 --domain "
-               "example.com "
-               "--reason \"single sign-on\"",
+               "example.com --reason \"single sign-on\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it decides who can log in at all"},
 };
 

@@ -26,6 +26,8 @@
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: a time that a node has written, read by base/clock.c */
+
 #define TOKEN_BYTES_MAX 512u
 #define CLOCKS_APART_S  3600 /* less is no reason: a certificate holds from a day before it was made */
 #define CONNECT_MS      10000u
@@ -437,11 +439,11 @@ static const struct command login_row = {
     .sets = {with_sign_on, with_login},
     .positional = "URL",
     .positional_max = 1,
-    .detail = "Saves the token and the cluster's authority for all later commands. The output of autonomyd "
-              "admin-token has everything you need; with --operator you then get your own token, and the "
-              "first person to do so becomes admin. With --sso you sign in with your company's issuer, and "
-              "with --jwt-file or AUTONOMY_JWT a job presents its JWT; both get a session that ends within "
-              "hours.",
+    .detail =
+        "Saves the token and the cluster's authority for all later commands. The output of autonomyd "
+        "admin-token has everything you need; with --operator you then get your own token, and the first "
+        "person to do so becomes admin. With --sso you sign in with your company's issuer, and with "
+        "--jwt-file or AUTONOMY_JWT a job presents its JWT; both get a session that ends within hours.",
     .example = "autonomy login https://n1.example.net:7101",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it is about the person who uses this program"},
 };

@@ -12,6 +12,8 @@
 #include "base/clock.h"
 #include "tools/autonomy/access/login_sso.h"
 
+/* Fuzzed by: jwt */
+
 #define WAIT_MS       (10ull * 60 * 1000)
 #define VISITORS_MAX  8u /* browsers open spare connections, and send nothing on them */
 #define REQUEST_BYTES 32768u

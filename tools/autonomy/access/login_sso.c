@@ -15,6 +15,8 @@
 #include "base/version.h"
 #include "tools/autonomy/cli/output.h"
 
+/* Not fuzzed. Input: JSON of an issuer, read by member; its URLs go through base/crypto/jwt_discovery.c */
+
 #define ISSUER_MS         30000u /* for one request */
 #define DEVICE_POLL_S     5u /* unless the issuer says otherwise, and more by as much when it asks for that */
 #define DEVICE_WAIT_MAX_S 1800u

@@ -59,9 +59,9 @@ static const struct command rbac_assign_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "The very first role must be admin. From then on, a name without a role may do nothing. "
-              "Needs a cluster with security on. WHO may be a group or a job of an issuer, such as "
-              "okta:sre, and may then end with *. Assigning a role again replaces its limits.",
+    .detail = "The very first role must be admin. From then on, a name without a role may do nothing. Needs "
+              "a cluster with security on. WHO may be a group or a job of an issuer, such as okta:sre, and "
+              "may then end with *. Assigning a role again replaces its limits.",
     .example = "autonomy rbac assign bob@example.com --role operator --reason \"on call from Monday\"",
     .mcp = {.kind = MCP_CHANGES, .look = &rbac_list_row},
 };
@@ -80,8 +80,8 @@ static const struct command rbac_unassign_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Takes effect on each node as soon as the node has applied it. The last admin can't be "
-              "removed.",
+    .detail =
+        "Takes effect on each node as soon as the node has applied it. The last admin can't be removed.",
     .example = "autonomy rbac unassign bob@example.com --role operator --reason \"moved to another team\"",
     .mcp = {.kind = MCP_CHANGES, .look = &rbac_list_row},
 };

@@ -12,6 +12,8 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
+/* Fuzzed by: text */
+
 #define GREET_WAIT_MS 1000u /* whoever types only the program's name may want nothing but its help */
 #define GREET_LINES   8u
 
@@ -161,8 +163,8 @@ static const struct command attention_row = {
     .sets = {with_server_look, with_watched, with_output_text},
     .detail = "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
               "decision, and kill switches that are on. It works without a quorum. \"No known problems\" "
-              "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever "
-              "the verdict is; scripts read counts.harm and hosts.known of --output json.",
+              "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever the "
+              "verdict is; scripts read counts.harm and hosts.known of --output json.",
     .example = "autonomy attention",
     .mcp = {.kind = MCP_READS},
 };

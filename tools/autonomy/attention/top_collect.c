@@ -10,6 +10,8 @@
 #include "tools/autonomy/attention/top.h"
 #include "tools/autonomy/client/transfer.h"
 
+/* Fuzzed by: cli */
+
 /* --- what /metrics says --- */
 
 /* What an operator's programs read; not what watches the node, as we do. */

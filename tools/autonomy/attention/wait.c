@@ -15,6 +15,8 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: the output of the command itself */
+
 #define REQUEST_MIN_MS  2000u /* even the last look gets time for an answer */
 #define REQUEST_MAX_MS  10000u
 #define POLL_MS         500u /* a long poll ends after this, since a node's status changes without a log entry */
@@ -480,11 +482,10 @@ static const struct command wait_settled_row = {
     .summary = "Wait until the cluster has finished its work",
     .run = run_wait_settled,
     .sets = {with_wait_settled, with_server_wait, with_output_text},
-    .detail = "Waits for hosts that are switching or restarting, for changes of members, and for the "
-              "cluster's own work. "
-              "It doesn't wait for approvals, soaks, update windows, silent hosts or missing nodes, and says "
-              "nothing about "
-              "health. Exit codes: 0 settled, 11 still under way, 3 no node ever answered.",
+    .detail =
+        "Waits for hosts that are switching or restarting, for changes of members, and for the cluster's own "
+        "work. It doesn't wait for approvals, soaks, update windows, silent hosts or missing nodes, and says "
+        "nothing about health. Exit codes: 0 settled, 11 still under way, 3 no node ever answered.",
     .example = "autonomy wait settled --nodes n1,n2,n3 --timeout 2m",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take minutes; `attention` says whether work is pending"},
 };
@@ -500,9 +501,8 @@ static const struct command wait_plan_row = {
     .run = run_wait_plan,
     .sets = {with_plan_only, with_server_wait, with_output_text},
     .detail = "Keeps waiting through approvals, pauses and failovers. Exit codes: 0 completed, 8 rolled back "
-              "or cancelled, "
-              "9 failed on some hosts, 10 superseded, 11 still under way. Interrupting the command doesn't "
-              "stop the plan.",
+              "or cancelled, 9 failed on some hosts, 10 superseded, 11 still under way. Interrupting the "
+              "command doesn't stop the plan.",
     .example = "autonomy wait plan checkout-2.4.1 --timeout 30m",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take hours; `rollout plan describe` has the outcome"},
 };

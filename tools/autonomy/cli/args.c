@@ -14,6 +14,8 @@
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/client/user_identity.h"
 
+/* Fuzzed by: cli */
+
 /* U+2010 .. U+2015 (hyphens, figure, en, em dash, bar) and U+2212 (minus): three bytes each. */
 static size_t dash_bytes(const char *text)
 {

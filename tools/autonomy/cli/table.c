@@ -9,6 +9,8 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 
+/* Fuzzed by: text */
+
 #define GAP                  2u  /* columns between two cells */
 #define INDENT               4u  /* of a row's further lines */
 #define SENTENCE_COLUMNS_MIN 20u /* less of a sentence says nothing */

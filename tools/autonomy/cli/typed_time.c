@@ -8,6 +8,8 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 
+/* Fuzzed by: cli */
+
 #define DIGITS      "0123456789"
 #define TIME_MS_MAX 253402300799999u /* the end of the year 9999, the last that RFC 3339 can write */
 

@@ -15,6 +15,8 @@
 #include "base/schema/schema.h"
 #include "tools/autonomy/client/cluster_client.h"
 
+/* Fuzzed by: cli */
+
 #define MEMBERS_FILE_BYTES_MAX (256u * 1024u)
 #define MEMBERS_CLUSTERS_MAX   64u     /* the file starts anew past it */
 #define MEMBERS_FRESH_MS       300000u /* five minutes */

@@ -10,6 +10,8 @@
 #include "base/schema/schema.h"
 #include "tools/autonomy/client/user_identity.h"
 
+/* Fuzzed by: json */
+
 #define LOOK_MS 100 /* how often somebody may look up while requests are under way */
 
 bool transfer_is_change(const char *method, const char *path)

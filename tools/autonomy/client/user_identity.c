@@ -17,6 +17,8 @@
 #include "base/schema/schema.h"
 #include "tools/autonomy/client/cluster_client.h"
 
+/* Not fuzzed. Input: what `autonomy login` has written */
+
 static struct {
     struct access_token token;
     const char *authority, *certificate; /* files; NULL: none */

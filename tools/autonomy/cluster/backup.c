@@ -53,9 +53,9 @@ static const struct command ha_backup_create_row = {
     .run = run_backup_create,
     .sets = {with_backup_create, with_server_write_long, with_output_text},
     .needs_operator = true,
-    .detail = "The command succeeds once every block of the copy has been read back from disk and its "
-              "checksums match. The backup stays until you remove its folder: backup.keep only applies to "
-              "scheduled backups.",
+    .detail =
+        "The command succeeds once every block of the copy has been read back from disk and its checksums "
+        "match. The backup stays until you remove its folder: backup.keep only applies to scheduled backups.",
     .example = "autonomy ha backup create --reason \"before the upgrade\"",
     .mcp = {.kind = MCP_CHANGES, .look = &ha_backup_list_row, .adds_only = true},
 };
@@ -204,9 +204,9 @@ static const struct command ha_backup_restore_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "With --confirm, a cluster of one node returns to the backup; its current data is moved "
-              "aside, not deleted. A cluster of several nodes must be stopped first: the runbook "
-              "backup-restore.md lists the steps.",
+    .detail = "With --confirm, a cluster of one node returns to the backup; its current data is moved aside, "
+              "not deleted. A cluster of several nodes must be stopped first: the runbook backup-restore.md "
+              "lists the steps.",
     .example = "autonomy ha backup restore 20260102T030405Z-4711 --confirm",
     .mcp = {.kind = MCP_LEFT_OUT,
             .why = "a person follows the runbook for it, with a confirmation of its own"},

@@ -1,4 +1,4 @@
-
+/* `autonomy cluster`: the name, colour and URL by which people know the cluster. */
 #include <jansson.h>
 
 #include "tools/autonomy/cli/command_flags.h"

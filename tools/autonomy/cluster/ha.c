@@ -214,8 +214,8 @@ static const struct command ha_failover_trigger_row = {
     .sets = {with_failover, with_server_write_long, with_output_text},
     .needs_operator = true,
     .detail = "The command succeeds once the new leader has committed its first entry.",
-    .example = "autonomy ha failover trigger --operator you@example.com --reason \"the leader runs out of "
-               "memory\"",
+    .example =
+        "autonomy ha failover trigger --operator you@example.com --reason \"the leader runs out of memory\"",
     .mcp = {.kind = MCP_CHANGES, .look = &ha_status_row},
 };
 

@@ -415,9 +415,9 @@ static const struct command ha_members_add_row = {
     .positional = "NAME",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "Changes nothing. A node that you start with this configuration joins the cluster, and "
-              "becomes a voter automatically once it has caught up. Add any other settings that the "
-              "existing nodes have, such as paths and limits.",
+    .detail = "Changes nothing. A node that you start with this configuration joins the cluster, and becomes "
+              "a voter automatically once it has caught up. Add any other settings that the existing nodes "
+              "have, such as paths and limits.",
     .example = "autonomy ha members add n4 --host n4.example.net > n4.yaml",
     .mcp = {.kind = MCP_READS},
 };

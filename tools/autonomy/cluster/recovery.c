@@ -75,8 +75,7 @@ const struct command ha_split_brain_recover_row = {
               "nothing. promote-leader has a majority confirm the newer leader, and the older one steps "
               "down. resync-node archives a node's data on its own disk and lets the node join again under a "
               "new id; send it to a node that stays in the cluster.",
-    .example =
-        "autonomy ha split-brain recover --strategy resync-node --node n2 --reason \"came back after its "
-        "quorum was forced elsewhere\"",
+    .example = "autonomy ha split-brain recover --strategy resync-node --node n2 --reason \"came back after "
+               "its quorum was forced elsewhere\"",
     .mcp = {.kind = MCP_CHANGES, .look = &ha_split_brain_detect_row},
 };

@@ -97,10 +97,9 @@ const struct command ha_split_brain_detect_row = {
     .summary = "Check all nodes for conflicting claims",
     .run = run_ha_split_brain,
     .sets = {with_split_brain, with_server_write_long, with_watched, with_output_text},
-    .detail =
-        "Works from any node, with or without a quorum. While there is a quorum, a new finding is "
-        "recorded, once. Exit codes: 0 if every node answered and none contradict each other, 6 if a split "
-        "brain is possible or a node didn't answer, 7 if there is a split brain.",
+    .detail = "Works from any node, with or without a quorum. While there is a quorum, a new finding is "
+              "recorded, once. Exit codes: 0 if every node answered and none contradict each other, 6 if a "
+              "split brain is possible or a node didn't answer, 7 if there is a split brain.",
     .example = "autonomy ha split-brain detect",
     .mcp = {.kind = MCP_READS},
 };

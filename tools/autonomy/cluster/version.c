@@ -1,3 +1,4 @@
+/* autonomy version: of this program and of a node. */
 #include <jansson.h>
 
 #include "tools/autonomy/cli/command_flags.h"

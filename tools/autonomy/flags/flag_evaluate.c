@@ -11,6 +11,8 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
+/* Not fuzzed. Input: an attribute that its user types; the reader has the target json */
+
 /* --- what a rule compares an attribute with --- */
 
 /* {"var": NAME}, or with a default: {"var": [NAME, ...]} */

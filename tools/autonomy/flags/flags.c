@@ -14,6 +14,8 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
+/* Fuzzed by: cli */
+
 static const char *key_path(struct cli *cli, const char *key, const char *rest)
 {
     return arena_printf(&cli->arena, "/v1/flags/%s%s", cli_escape(cli, key), rest);
@@ -274,9 +276,9 @@ const struct command flags_set_row = {
     .names = NAMES_CHANGES,
     .positional_min = 1,
     .positional_max = CLI_POSITIONALS_MAX,
-    .detail = "All of them are set, or none. One flag may also be given as KEY VALUE: flags set new_pay "
-              "off. Unless the flag holds strings, VALUE may be the name of a variant. DISABLE_NEW=1 "
-              "activates that kill switch.",
+    .detail = "All of them are set, or none. One flag may also be given as KEY VALUE: flags set new_pay off. "
+              "Unless the flag holds strings, VALUE may be the name of a variant. DISABLE_NEW=1 activates "
+              "that kill switch.",
     .example = "autonomy flags set PROMPT_MODE=verbose RESEARCH_LAYER=0 --reason \"trial\"",
     .mcp = {.kind = MCP_CHANGES, .look = &flags_list_row},
 };
@@ -335,8 +337,8 @@ static const struct command flags_define_row = {
     .names = NAMES_FLAGS,
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "Changing an existing flag requires --reason and --operator. Its safe value can't change "
-              "while a kill switch is active for it.",
+    .detail = "Changing an existing flag requires --reason and --operator. Its safe value can't change while "
+              "a kill switch is active for it.",
     .example = "autonomy flags define NEW_CART --type bool --default false --safe false",
     .mcp = {.kind = MCP_CHANGES, .look = &flags_list_row},
 };
@@ -402,8 +404,8 @@ static const struct command flags_delete_row = {
     .positional_max = 1,
     .needs_operator = true,
     .detail = "Refused while a kill switch names the flag or is active for it. Programs that still ask for "
-              "the flag get an error, so make sure that none does. If you define it again later, its "
-              "version numbers continue.",
+              "the flag get an error, so make sure that none does. If you define it again later, its version "
+              "numbers continue.",
     .example = "autonomy flags delete NWE_CART --reason \"a typing error\"",
     .mcp = {.kind = MCP_CHANGES, .look = &flags_get_row},
 };

@@ -123,9 +123,8 @@ static const struct command kill_switch_activate_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Without a quorum, --local still works: programs that ask that node get safe values at "
-              "once. The node tells the others, and records the activation as soon as there is a "
-              "majority.",
+    .detail = "Without a quorum, --local still works: programs that ask that node get safe values at once. "
+              "The node tells the others, and records the activation as soon as there is a majority.",
     .example = "autonomy kill-switch activate DISABLE_NEW --reason \"INCIDENT: errors after promotion\"",
     .mcp = {.kind = MCP_CHANGES, .look = &kill_switch_list_row, .looks_stale = true},
 };
@@ -192,8 +191,7 @@ static const struct command kill_switch_approve_row = {
     .positional_max = 1,
     .needs_operator = true,
     .detail = "With security on, a reset takes effect when another person approves it within half an hour. "
-              "kill-switch "
-              "list shows who has asked, and why.",
+              "kill-switch list shows who has asked, and why.",
     .example = "autonomy kill-switch approve DISABLE_NEW",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person decides it"},
 };

@@ -244,8 +244,8 @@ const struct command kill_switch_status_row = {
     .names = NAMES_SWITCHES,
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "CLIENTS are programs that keep a connection open to hear of changes. BEHIND are those "
-              "that haven't fetched the latest change yet.",
+    .detail = "CLIENTS are programs that keep a connection open to hear of changes. BEHIND are those that "
+              "haven't fetched the latest change yet.",
     .example = "autonomy kill-switch status DISABLE_NEW --wait 10s",
     .mcp = {.kind = MCP_READS},
 };

@@ -196,8 +196,8 @@ static const struct command fleet_status_row = {
     .summary = "How many hosts run which version",
     .run = run_fleet_status,
     .sets = {with_server_read, with_watched, with_output_text},
-    .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; "
-              "offer it again with autonomy rollout recover --strategy retry.",
+    .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; offer "
+              "it again with autonomy rollout recover --strategy retry.",
     .example = "autonomy fleet status --watch",
     .mcp = {.kind = MCP_READS},
 };
@@ -276,8 +276,8 @@ static const struct command fleet_remove_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Plans stop waiting for it. If its agent is still running, the host reappears with its next "
-              "request.",
+    .detail =
+        "Plans stop waiting for it. If its agent is still running, the host reappears with its next request.",
     .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",
     .mcp = {.kind = MCP_CHANGES, .look = &fleet_describe_row},
 };

@@ -13,6 +13,8 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: what the agent on the same machine says */
+
 #define ANSWER_BYTES_MAX (1024u * 1024u)
 #define LOCAL_MS         10000u
 

@@ -182,10 +182,8 @@ static const struct command fleet_restart_row = {
     .sets = {with_restart, with_wait, with_server_write, with_confirmed, with_output_text},
     .needs_operator = true,
     .detail = "One host goes first, then --max-parallel at a time, in the order of their names. Each keeps "
-              "its version, and waits "
-              "for its window and its hold. The restart stops when a new worker doesn't run well. The "
-              "cluster carries it out, "
-              "and without --wait the command returns at once.",
+              "its version, and waits for its window and its hold. The restart stops when a new worker "
+              "doesn't run well. The cluster carries it out, and without --wait the command returns at once.",
     .example =
         "autonomy fleet restart --artifact checkout --max-parallel 5 --reason \"new database password\"",
     .mcp = {.kind = MCP_CHANGES},
@@ -270,8 +268,8 @@ static const struct command fleet_restarts_stop_row = {
     .run = run_restarts_verb,
     .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
     .needs_operator = true,
-    .detail = "Hosts that have already begun will finish. You can resume it later, or start another "
-              "restart in its place.",
+    .detail = "Hosts that have already begun will finish. You can resume it later, or start another restart "
+              "in its place.",
     .example = "autonomy fleet restarts stop --artifact checkout --reason \"the password is wrong\"",
     .mcp = {.kind = MCP_CHANGES, .look = &fleet_restarts_describe_row},
 };

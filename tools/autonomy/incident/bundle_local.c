@@ -18,6 +18,8 @@
 #include "tools/autonomy/incident/redact.h"
 #include "tools/autonomy/trail/audit_folder.h"
 
+/* Fuzzed by: redact */
+
 extern char **environ;
 
 static json_t *disk_of(const char *path)

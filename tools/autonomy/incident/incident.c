@@ -15,6 +15,9 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: the manifest of a file that its user names; the readers have the targets archive, json and
+ * text */
+
 #define OPEN_ONES          "/v1/incidents?state=open"
 #define LOOKS_BACK_MS      3600000u /* as the cluster does without `since` */
 #define FOUND_MAX          48u      /* of an incident's 64 attachments; the others are left for people */
@@ -209,10 +212,8 @@ static const struct command incident_open_row = {
     .positional_min = 1,
     .positional_max = 1,
     .detail = "It looks an hour back in the audit trail, and attaches the plans that were rolled back, "
-              "halted or paused by "
-              "their monitor, and the kill switches that were activated. While it is the only open incident, "
-              "the other "
-              "commands need no number.",
+              "halted or paused by their monitor, and the kill switches that were activated. While it is the "
+              "only open incident, the other commands need no number.",
     .example = "autonomy incident open \"checkout errors\" --since 03:05",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it pages people, and a person decides that"},
 };
@@ -277,8 +278,7 @@ static const struct command incident_note_row = {
     .positional_min = 1,
     .positional_max = 1,
     .detail = "A note is never edited: correct it with another one. Without a quorum, this prints the "
-              "command to repeat "
-              "later, with --at filled in.",
+              "command to repeat later, with --at filled in.",
     .example = "autonomy incident note \"the payment provider sees it, too\" --at 03:12",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "notes say what people saw"},
 };
@@ -360,9 +360,8 @@ static const struct command incident_attach_row = {
     .positional = "[WHAT...]",
     .positional_max = 64,
     .detail = "WHAT is plan/ID, switch/NAME, flag/KEY, host/NAME, node/NAME, incident/NUMBER, or a reference "
-              "NAME=TEXT. "
-              "The checks read the references review, fix, told and cause. A reference replaces an earlier "
-              "one of its name.",
+              "NAME=TEXT. The checks read the references review, fix, told and cause. A reference replaces "
+              "an earlier one of its name.",
     .example = "autonomy incident attach review=https://wiki.example.com/checkout-1220",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a reference meets a check on a person's word"},
 };
@@ -454,8 +453,7 @@ static const struct command incident_close_row = {
     .run = run_incident_close,
     .sets = {with_incident_close, with_incident, with_server_write, with_output_text},
     .detail = "Checks that are open or unknown don't prevent it: they are listed, and need one reason. An "
-              "incident can't be "
-              "reopened, but it still takes notes and attachments.",
+              "incident can't be reopened, but it still takes notes and attachments.",
     .example =
         "autonomy incident close --cause \"a leak in the new worker\" --reason \"the review is on Monday\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person answers for the checks that are still open"},

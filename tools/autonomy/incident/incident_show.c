@@ -212,8 +212,7 @@ const struct command incident_check_row = {
     .run = run_incident_check,
     .sets = {with_incident, with_server_read, with_watched, with_output_text},
     .detail = "Each check is met, open, unknown, or none: nothing is attached that it could be about. The "
-              "answers are "
-              "today's, also for a closed incident. If none is open, the newest is shown.",
+              "answers are today's, also for a closed incident. If none is open, the newest is shown.",
     .example = "autonomy incident check --watch",
     .mcp = {.kind = MCP_READS},
 };

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <strings.h>
 
+/* Fuzzed by: redact */
+
 #define REDACTED        "(redacted)"
 #define TOKEN_BYTES_MIN 16u /* shorter words that begin like a token are words */
 

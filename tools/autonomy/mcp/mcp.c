@@ -144,10 +144,9 @@ static const struct command mcp_row = {
     .summary = "Let an AI assistant use these commands",
     .run = run_mcp,
     .sets = {with_mcp},
-    .detail =
-        "Speaks the Model Context Protocol on standard input and output. Reading needs one call; a change "
-        "needs two: the first shows what would happen and returns a token, and the second takes that token "
-        "and a reason. The assistant has the roles of the person whose token it uses.",
+    .detail = "Speaks the Model Context Protocol on standard input and output. Reading needs one call; a "
+              "change needs two: the first shows what would happen and returns a token, and the second takes "
+              "that token and a reason. The assistant has the roles of the person whose token it uses.",
     .example = "autonomy mcp --orchestrator-url http://127.0.0.1:7101",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it is this server"},
 };

@@ -8,6 +8,8 @@
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
+/* Not fuzzed. Input: what mcp_protocol.c has taken; a child's output */
+
 #define GRACE_MS 60000u /* beyond a command's own patience; a list has several requests */
 
 /* --- results --- */

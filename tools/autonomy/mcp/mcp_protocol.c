@@ -11,6 +11,8 @@
 #include "base/schema/schema.h"
 #include "base/version.h"
 
+/* Not fuzzed. Input: test_mcp.c sends it lines of every kind, and random ones */
+
 #define REVISION         "2026-07-28"
 #define META             "io.modelcontextprotocol/"
 #define UNPARSABLE       (-32700)

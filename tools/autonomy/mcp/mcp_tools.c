@@ -7,6 +7,8 @@
 
 #include "base/check.h"
 
+/* Not fuzzed. Input: arguments of such lines */
+
 #define ENDING_EXECUTE "_execute"
 #define ENDING_PREVIEW "_preview"
 

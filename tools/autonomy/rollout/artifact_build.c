@@ -229,10 +229,10 @@ static const struct command artifact_build_row = {
     .positional = "PATH [ARGUMENT]...",
     .positional_min = 1,
     .positional_max = CLI_POSITIONALS_MAX,
-    .detail = "PATH is a folder that has an artifact.yaml with name and version. Or it is a single "
-              "program (an ELF file, or a script with #!), which becomes the worker: give --name and "
-              "--version, and its arguments after --. The same files always give the same archive, no "
-              "matter who packs them. Works offline.",
+    .detail =
+        "PATH is a folder that has an artifact.yaml with name and version. Or it is a single program (an ELF "
+        "file, or a script with #!), which becomes the worker: give --name and --version, and its arguments "
+        "after --. The same files always give the same archive, no matter who packs them. Works offline.",
     .example = "autonomy artifact build ./checkout --archive checkout-2.4.1.tar.gz --sign release.key",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a file on this machine"},
 };
@@ -326,8 +326,8 @@ static const struct command artifact_sign_row = {
     .positional_min = 1,
     .positional_max = 1,
     .detail = "FILE is a tar or zip archive with an artifact.yaml, or a single program with --name and "
-              "--version. It is unpacked into a temporary folder as a host would unpack it, and refused "
-              "if no host would accept it. The signature is also written to FILE.sig. Works offline.",
+              "--version. It is unpacked into a temporary folder as a host would unpack it, and refused if "
+              "no host would accept it. The signature is also written to FILE.sig. Works offline.",
     .example = "autonomy artifact sign checkout-2.4.1.zip --key release.key",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a secret key on this machine"},
 };
@@ -358,8 +358,8 @@ static const struct command artifact_keygen_row = {
     .positional = "FILE",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "Writes the secret key to FILE; keep it where you build releases. Hosts get the public "
-              "key as one of `trusted_keys` in edged.yaml, and then run nothing unsigned.",
+    .detail = "Writes the secret key to FILE; keep it where you build releases. Hosts get the public key as "
+              "one of `trusted_keys` in edged.yaml, and then run nothing unsigned.",
     .example = "autonomy artifact keygen release.key",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a secret key on this machine"},
 };

@@ -10,6 +10,8 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/rollout/monitor.h"
 
+/* Not fuzzed. Input: a rate that its user types; test_monitor.c has odd ones */
+
 #define LONGEST_MS   7200000u /* whoever watches for so long waits for a person */
 #define OUTAGE_RATE  0.5
 #define ARENA_BYTES  (16u << 20)

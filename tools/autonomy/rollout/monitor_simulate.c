@@ -76,6 +76,7 @@ static const struct field beside_fields[] = {
     ROW_AS(monitor_check, old.errors, "old_errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW_AS(monitor_check, old.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
 };
+/* Not fuzzed as "what the old version counted": only `autonomy monitor simulate` reads it */
 static const struct schema beside_schema =
     SCHEMA("what the old version counted", struct monitor_check, beside_fields);
 
@@ -263,12 +264,11 @@ static const struct command monitor_simulate_row = {
     .sets = {with_monitor_simulate, with_output_text},
     .positional = "SETTING=VALUE...",
     .positional_max = CLI_POSITIONALS_MAX,
-    .detail =
-        "Works offline. Each line is what one host counted since the previous check: errors, requests, "
-        "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. Anything a "
-        "line omits counts as healthy. old_errors and old_requests are what hosts on the old version "
-        "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors it "
-        "says how often such a version would be rolled back. docs/monitor.md has the settings.",
+    .detail = "Works offline. Each line is what one host counted since the previous check: errors, requests, "
+              "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. Anything "
+              "a line omits counts as healthy. old_errors and old_requests are what hosts on the old version "
+              "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors "
+              "it says how often such a version would be rolled back. docs/monitor.md has the settings.",
     .example = "autonomy monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},
 };

@@ -17,6 +17,8 @@
 #include "tools/autonomy/rollout/monitor.h"
 #include "tools/autonomy/rollout/plan_text.h"
 
+/* Fuzzed by: cli */
+
 static enum cli_exit bad_stage(struct cli *cli, const char *spec, const char *part, const char *why)
 {
     if (why)

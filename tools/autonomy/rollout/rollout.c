@@ -494,8 +494,8 @@ static const struct command rollout_recover_row = {
     .detail = "retry reaches hosts that left the version or gave up on it, even in a completed plan. "
               "rollback ends the plan as rolled_back; if repeated, it also removes what was put back by "
               "hand. skip_failed ends the stage. The last two ask for confirmation.",
-    .example = "autonomy rollout recover --plan-id checkout-2.4.1 --strategy rollback --reason \"INCIDENT: "
-               "errors\"",
+    .example =
+        "autonomy rollout recover --plan-id checkout-2.4.1 --strategy rollback --reason \"INCIDENT: errors\"",
     .mcp = {.kind = MCP_CHANGES},
 };
 

@@ -88,9 +88,8 @@ static const struct command alerts_targets_add_row = {
     .positional = "NAME",
     .positional_min = 1,
     .positional_max = 1,
-    .detail =
-        "Adding it again under the same name changes it. Only the host of its URL is ever shown, since chat "
-        "systems put a secret into the path. docs/alerts.md says what is sent.",
+    .detail = "Adding it again under the same name changes it. Only the host of its URL is ever shown, since "
+              "chat systems put a secret into the path. docs/alerts.md says what is sent.",
     .example =
         "autonomy alerts targets add on-call --url https://alerts.example.com/hook --reason \"on call\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take a secret, and decides who learns what happens"},
@@ -241,9 +240,8 @@ static const struct command alerts_rules_add_row = {
     .positional = "NAME",
     .positional_min = 1,
     .positional_max = 1,
-    .example =
-        "autonomy alerts rules add errors --match alertname=HighErrorRate --artifact '{labels.service}' "
-        "--reason \"stop bad releases\"",
+    .example = "autonomy alerts rules add errors --match alertname=HighErrorRate --artifact "
+               "'{labels.service}' --reason \"stop bad releases\"",
     .mcp = {.kind = MCP_CHANGES, .look = &alerts_rules_list_row},
 };
 

@@ -12,6 +12,8 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/trail/audit_internal.h"
 
+/* Fuzzed by: cli */
+
 static const char *const filter_flags[][2] = {{"category", "category"},     {"event-type", "event_type"},
                                               {"actor", "actor"},           {"outcome", "outcome"},
                                               {"source", "source"},         {"resource", "resource"},
@@ -330,10 +332,9 @@ static const struct command audit_verify_row = {
     .summary = "Verify that no record was changed or removed",
     .run = run_audit_verify,
     .sets = {with_audit_verify, with_server_read_long, with_output_text},
-    .detail =
-        "Checks the chain of hashes. If it is broken, the command names the first wrong record and exits "
-        "with 1. It can't tell that the newest records are missing from a folder: compare the last hash "
-        "with the cluster's. A million records take a few seconds, hence the timeout of 30s.",
+    .detail = "Checks the chain of hashes. If it is broken, the command names the first wrong record and "
+              "exits with 1. It can't tell that the newest records are missing from a folder: compare the "
+              "last hash with the cluster's. A million records take a few seconds, hence the timeout of 30s.",
     .example = "autonomy audit verify --audit-dir /var/lib/autonomy/audit",
     .mcp = {.kind = MCP_READS},
 };

@@ -282,10 +282,10 @@ const struct command audit_export_row = {
     .summary = "Export all records, oldest first",
     .run = run_audit_export,
     .sets = {with_audit_export, with_server_read_long},
-    .detail = "rollback-jsonl has a line for each decision to roll back, and kill-switch-log a line for "
-              "each activation and reset of a kill switch. In csv, an apostrophe precedes any value that "
-              "begins with =, +, - or @, so that no spreadsheet runs it as a formula; csv-raw has every "
-              "value as it was recorded. The file appears under its name once it is complete.",
+    .detail = "rollback-jsonl has a line for each decision to roll back, and kill-switch-log a line for each "
+              "activation and reset of a kill switch. In csv, an apostrophe precedes any value that begins "
+              "with =, +, - or @, so that no spreadsheet runs it as a formula; csv-raw has every value as it "
+              "was recorded. The file appears under its name once it is complete.",
     .example = "autonomy audit export --format json > audit.json",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it makes a file; audit_query has the same records"},
 };

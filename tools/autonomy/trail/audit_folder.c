@@ -15,6 +15,8 @@
 #include "base/clock.h"
 #include "base/schema/schema.h"
 
+/* Fuzzed by: audit */
+
 #define BLOCK_BYTES        (1024u * 1024u) /* read at once */
 #define TEXT_BYTES         (BLOCK_BYTES + AUDIT_LINE_BYTES_MAX + 1u)
 #define SEGMENT_NAME_BYTES 16u          /* ten digits, ".jsonl" */

@@ -21,6 +21,8 @@
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 
+/* Fuzzed by: events */
+
 #define PROBLEM_BYTES_MAX (64u * 1024u)
 #define SILENCE_S         40u /* heartbeats come every 15 s: a node that is silent for longer is gone */
 #define PAUSE_MS          100u

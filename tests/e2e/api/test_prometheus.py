@@ -160,7 +160,8 @@ def test_rules_fire_for_their_cause_and_end_after_it() -> None:
         prometheus.wait_silent(ALONE)
         lost.over.set()
 
-        last, *others = [cluster.wait_leader(), *(node for node in cluster.nodes if node is not cluster.wait_leader())]
+        last = cluster.wait_leader()
+        others = [node for node in cluster.nodes if node is not last]
         others[0].kill()
         prometheus.wait_firing(ONE_NODE_LOST)
         others[1].kill()

@@ -124,7 +124,10 @@ def test_a_drill_goes_there_and_back_and_needs_a_whole_cluster():
         reasons = [r["reason"] for r in leader.ask("GET", "/v1/audit?event_type=ha.failover.triggered&limit=100").json()["items"]]
         assert reasons.count("monthly") >= 2, reasons
         next(n for n in cluster.nodes if n is not leader).kill()
-        run = wait_for("the dead one to be missed", lambda: (r := cli(env, "ha", "drill", "--reason", "r", check=False)).returncode and r)
+        # A drill that begins before this would hand over, and fail only on its way back.
+        wait_for("the dead one to be missed", lambda: (s := leader.status()) and not all(m["reachable"] for m in s["members"]))
+        run = cli({**env, "AUTONOMY_ORCHESTRATOR_URL": leader.url, "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS": ""},
+                  "ha", "drill", "--reason", "r", check=False)
         assert run.returncode == 1 and "is not in contact" in run.stderr and "FROM" not in run.stdout, run
         assert cluster.wait_leader() is leader
 

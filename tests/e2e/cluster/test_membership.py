@@ -112,7 +112,7 @@ def test_a_dead_voter_is_replaced():
         env = cli_env(cluster)
         dead = next(n for n in cluster.nodes if n is not cluster.wait_leader())
         new = cluster.grow()
-        wait_for("a fourth voter", lambda: roles(cluster).get(new.name) == "voter")
+        cluster.wait_ready()  # a fourth voter, also in the state's record, which the next command goes by
         change(cluster, "PATCH", new.name, {"role": "standby"})
         dead.kill()
         wait_for("its absence to be seen", lambda: not next(

@@ -13,11 +13,11 @@ def quorum(node):
     return node.ask("GET", "/v1/health/quorum").json()
 
 
-def assert_lost(node, missing):
+def assert_lost(node, missing, losses_before):
     """The reason has names, and nobody waits for it until a deadline of a minute."""
     now = wait_for("the loss to be seen and counted",
-                   lambda: (q := quorum(node)) and q["quorum_health"] == "lost" and q["last_lost_at"] and q)
-    assert all(n.name in now["quorum_loss_reason"] for n in missing), now
+                   lambda: (q := quorum(node)) and q["quorum_health"] == "lost" and q["detected_loss_count"] > losses_before and q)
+    assert now["last_lost_at"] and all(n.name in now["quorum_loss_reason"] for n in missing), now
     assert now["write_block_active"] and not now["write_ready"] and not now["can_accept_protected_writes"], now
     ready = node.ask("GET", "/v1/health/write-ready")
     assert ready.status == 503 and ready.json()["reason"], ready
@@ -52,7 +52,7 @@ def lose_and_find(how, back):
             before = quorum(leader)["detected_loss_count"]
             for node in others:
                 how(node)
-            assert_lost(leader, others)
+            assert_lost(leader, others, before)
             for node in others:
                 back(node)
             cluster.wait_ready()

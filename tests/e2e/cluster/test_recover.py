@@ -209,10 +209,10 @@ def test_old_majority_finds_out_by_looking():
     with Cluster(3) as cluster:
         old = fork(cluster, wire_only=True)
         env = {**cli_env(cluster), "AUTONOMY_ORCHESTRATOR_URL": old.url, "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS": ""}
-        run = cli(env, "ha", "split-brain", "detect", "--output", "json", check=False)
+        run = wait_for("a search that n1 answers in time",
+                       lambda: (r := cli(env, "ha", "split-brain", "detect", "--output", "json", check=False)).returncode != 6 and r)
         assert run.returncode == 7 and "forced_fork" in run.stdout, run
-        wait_for("it to be fenced", lambda: (s := old.status()) and s["fenced"])
-        assert "was forced without" in old.status()["fenced"]
+        assert "was forced without" in wait_for("it to be fenced", lambda: (s := old.status()) and s["fenced"])
 
 
 def test_old_majority_that_nobody_told_gives_way():
@@ -258,7 +258,8 @@ def test_healthy_cluster_has_nothing_to_recover():
     with Cluster(3) as cluster:
         leader = cluster.wait_leader()
         term = leader.status()["term"]
-        refused = promote(cluster, cluster.nodes[1], check=False)
+        refused = wait_for("a search that all answer in time",
+                           lambda: "not known whether" not in (r := promote(cluster, cluster.nodes[1], check=False)).stderr and r)
         assert refused.returncode == 1 and "--force" in refused.stderr, refused
         assert "nothing had to be changed" in promote(cluster, cluster.nodes[1], "--force").stdout
         assert cluster.wait_leader() is leader and leader.status()["term"] == term

@@ -30,14 +30,15 @@ def look(node):
     return answer.json()
 
 
-def found(node, kind, about=None, patience_s=30):
-    """Waits until `node` has evidence of this class; that piece of it."""
+def found(node, kind, about=None, patience_s=30, where=lambda report, evidence: True):
+    """Waits until `node` has evidence of this class; that piece of it.
+    @param where  what else must hold in the same report. Any report may lack a node that took more than a second to answer."""
     def search():
         try:
             seen.append(look(node))
         except (OSError, AssertionError):  # a node that hears of a later generation starts anew, and ends what it was asked
             return None
-        return next((e for e in seen[-1]["evidence"] if e["class"] == kind and about in (None, e["node"])), None)
+        return next((e for e in seen[-1]["evidence"] if e["class"] == kind and about in (None, e["node"]) and where(seen[-1], e)), None)
     seen = []
     try:
         return wait_for(f"{node.name} to find {kind}", search, patience_s)
@@ -246,8 +247,13 @@ def test_cloned_folder():
         try:
             evidence = found(first, "cloned_node")
             assert evidence["risk"] == "detected" and evidence["next"], evidence
-            run = cli(cli_env(cluster), "ha", "split-brain", "detect", "--output", "json", check=False)
-            assert run.returncode == 7 and json.loads(run.stdout)["committed"], run
+
+            def is_committed():  # a search waits only two seconds for its record, and not at all during an election
+                run = cli(cli_env(cluster), "ha", "split-brain", "detect", "--output", "json", check=False)
+                assert run.returncode in (6, 7), run
+                return run.returncode == 7 and json.loads(run.stdout)["committed"]
+
+            wait_for("the finding on record", is_committed)
             cli(cli_env(cluster), "ha", "split-brain", "detect", check=False)
             assert len(records(cluster, "ha.split_brain.detected")) == 1, "the same finding has two records"
         finally:
@@ -320,10 +326,8 @@ def test_second_cluster_at_a_known_address():
                                 + "\nbootstrap: true\n")
         third.start()
         wait_for("n3 to lead a cluster of its own", lambda: (s := third.status()) and s["write_ready"])
-        evidence = found(first, "two_clusters")
         ours, theirs = first.status()["cluster_id"], third.status()["cluster_id"]
-        assert ours in evidence["detail"] and theirs in evidence["detail"], evidence
-        assert look(first)["cluster_id_mismatch"]
+        found(first, "two_clusters", where=lambda seen, e: seen["cluster_id_mismatch"] and ours in e["detail"] and theirs in e["detail"])
 
 
 def test_quorum_forced_beside_a_majority():
@@ -342,8 +346,7 @@ def test_quorum_forced_beside_a_majority():
             for loser in (first, second):
                 evidence = found(node, "forced_fork", loser.name)
                 assert f"resync-node --node {loser.name}" in evidence["next"], evidence
-        seen = look(third)
-        assert seen["epoch_divergence"] and seen["recommended_action"] == "resync_node", seen
+        found(third, "forced_fork", where=lambda seen, _: seen["epoch_divergence"] and seen["recommended_action"] == "resync_node")
 
 
 def test_store_with_a_changed_value():
@@ -361,8 +364,7 @@ def test_store_with_a_changed_value():
         for node in cluster.nodes:
             evidence = found(node, "diverged_state", "n3")
             assert "--node n3 --force" in evidence["next"], evidence
-        seen = look(cluster.nodes[0])
-        assert seen["state_divergence"] and seen["recommended_action"] == "resync_node", seen
+        found(cluster.nodes[0], "diverged_state", where=lambda seen, _: seen["state_divergence"] and seen["recommended_action"] == "resync_node")
         cli(cli_env(cluster), "ha", "split-brain", "recover", "--strategy", "resync-node", "--node", "n3", "--force", "--reason", "its store is damaged")
         cluster.wait_ready()
         cluster.wait_equal()
@@ -381,10 +383,9 @@ def test_leader_that_does_not_step_down():
         wait_for("n1 to lead", lambda: cluster.leader() is first)
         wires.move(first, "alone")
         newer = wait_for("another leader", lambda: next((n for n in cluster.nodes[1:] if (n.status() or {}).get("write_ready")), None))
-        evidence = found(newer, "stale_leader", "n1", patience_s=25)
-        seen = look(newer)
-        assert evidence["witness"] in ("n2", "n3") and seen["epoch_divergence"] and seen["unclosed_epochs"] == 2, seen
-        assert seen["recommended_action"] == "force_failover", seen
+        evidence = found(newer, "stale_leader", "n1", patience_s=25, where=lambda seen, _: (
+            seen["epoch_divergence"] and seen["unclosed_epochs"] == 2 and seen["recommended_action"] == "force_failover"))
+        assert evidence["witness"] in ("n2", "n3"), evidence
         follower = next(n for n in cluster.nodes[1:] if n is not newer)  # it passes the limits on
         env = {**cli_env(cluster), "AUTONOMY_ORCHESTRATOR_URL": follower.url, "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS": ""}
         recover = ("ha", "split-brain", "recover", "--strategy", "promote-leader", "--reason", "two leaders")
@@ -394,7 +395,8 @@ def test_leader_that_does_not_step_down():
 
         hasty = cli(env, *recover, "--timeout", "1s", check=False)  # no time for the second round, which would find it
         assert hasty.returncode == 1 and "not known whether somebody leads on" in hasty.stderr, hasty
-        failed = cli(env, *recover, "--timeout", "6s", check=False)  # nobody mends the wire
+        failed = wait_for("a search that n1 answers in time",  # nobody mends the wire
+                          lambda: "not known whether" not in (r := cli(env, *recover, "--timeout", "6s", check=False)).stderr and r)
         assert failed.returncode == 1 and "n1 still leads in an older epoch" in failed.stderr, failed
         assert recoveries() == ["failure", "pending"], recoveries()
 
@@ -478,10 +480,9 @@ def test_two_copies_of_a_whole_cluster():
                 return cluster.wait_leader().status()["commit_index"] > max(c.status()["commit_index"] for c in copies)
 
             wait_for("the originals to get past its index", passed)
-            evidence = found(copies[0], "dual_commit")
+            evidence = found(copies[0], "dual_commit",
+                             where=lambda seen, _: seen["epoch_divergence"] and any(e["class"] == "cloned_node" for e in seen["evidence"]))
             assert evidence["risk"] == "detected", evidence
-            seen = look(copies[0])
-            assert seen["epoch_divergence"] and any(e["class"] == "cloned_node" for e in seen["evidence"]), seen
         finally:
             for copy in copies:
                 copy.kill()

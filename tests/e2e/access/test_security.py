@@ -757,6 +757,7 @@ def test_a_new_authority_while_it_serves():
             away.start()
             wait_for("the third to take it", lambda: len(keys(cluster)) == 1)
             cluster.wait_ready()
+            wait_for("writes to go on", lambda: len(writer.done) > 10 or writer.lost)
         assert not writer.lost and len(writer.done) > 10, writer.lost
         assert keys(cluster) != first
         wait_for("old invitations to end", lambda: all(ask(n, old)[0] == 401 for n in cluster.nodes))

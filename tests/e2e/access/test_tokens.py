@@ -275,7 +275,8 @@ def test_agent_is_killed_around_a_renewal() -> None:
         obstacle.mkdir()  # the new one is on record, and can't be stored
         w.set_clock(7 * DAY_S)
         w.wait_polling("a failure", lambda: "can't be renewed" in host.log())
-        assert "its token is good until 20" in edgectl(host, "status") and "state/token" in edgectl(host, "doctor", code=1)
+        wait_for("the status, which follows the log", lambda: "its token is good until 20" in edgectl(host, "status"))
+        assert "state/token" in edgectl(host, "doctor", code=1)
         w.wait_answered(host)
         host.kill()
         obstacle.rmdir()

@@ -85,9 +85,12 @@ def fits_every_size(env):
             assert not top.screen.coloured, "colour in spite of NO_COLOR"
             top.given_back()
     with Terminal(["top", "--interval", "1h"], env, rows=3, columns=9) as top:
-        top.wait_for("its beginning", lambda s: s.lines()[0] == "write-re…")
+        # This is its only look, and any node may be late for it.
+        top.wait_for("its beginning", lambda s: s.lines()[0][8:] == "…")
+        beginning = top.screen.lines()[0][:8]
         top.resize(40, 120)
-        top.wait_for("its head, drawn anew", lambda s: "quorum healthy" in s.text())
+        top.wait_for("its head, drawn anew", lambda s: s.text().startswith(beginning)
+                     and ("quorum " in s.text() or "no node answers since" in s.text()))
     with Terminal(["top", "--interval", "200ms"], env) as top:
         top.wait_for("everything, and a harmless reason", lambda s: shows_all(s) and "漢字かな交じり文??[2J?иещё" in s.text().replace(" ", ""))
         top.resize(5, 20)

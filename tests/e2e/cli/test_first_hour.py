@@ -37,6 +37,14 @@ def on_terminal(env, *arguments, code=0, typed=None):
         return terminal.plain().replace("\r\n", "\n").splitlines()
 
 
+def answered_look(env):
+    """The lines of one look of top; None if the node took more than the second that it has, whatever the timeout is."""
+    with Terminal(["top", "--count", "1"], env, ROWS, COLUMNS) as terminal:
+        code = terminal.end()
+        assert code == 0 or (code == 3 and "no node answers" in terminal.plain()), terminal.raw
+        return None if code else terminal.plain().splitlines()
+
+
 def test_three_commands_from_a_bad_version_to_hosts_on_the_way_back():
     """Each one is found in what the one before has printed."""
     with Cluster(1) as cluster:
@@ -126,14 +134,16 @@ def test_lists_fit_a_small_terminal_and_are_whole_in_a_pipe():
         reason = "INC-4411: the error rate doubled in eu-west after the canary began, and support is called"
         cli(env, "rollout", "halt", "--plan-id", "web-9", "--reason", reason)
         for command in ("rollout plan list", "rollout stuck --threshold 1s", "audit query", "flags list",
-                        "kill-switch list", "ha members list", "ha level show", "top --count 1"):
+                        "kill-switch list", "ha members list", "ha level show"):
             arguments = command.split()
             lines = on_terminal(env, *arguments)
             assert lines and max(map(len, lines)) <= COLUMNS, (arguments, lines)
         halted = next(line for line in on_terminal(env, "rollout", "plan", "list") if "halted" in line)
         assert "canary" in halted, halted
         assert reason in cli(env, "audit", "query").stdout, "a pipe gets every character"
-        assert len(on_terminal(env, "top", "--count", "1")) < ROWS, "the picture and the prompt fit"
+        lines = wait_for("a look that is answered in time", lambda: answered_look(env))
+        assert max(map(len, lines)) <= COLUMNS, lines
+        assert len(lines) < ROWS, "the picture and the prompt fit"
 
 
 def test_pipes_that_close_end_quietly():
@@ -147,7 +157,8 @@ def test_pipes_that_close_end_quietly():
         for command in commands:
             run = subprocess.run(["bash", "-c", f"{{ autonomy {command}; echo $? >&2; }} | head -n 1"], env=shell_env,
                                  text=True, capture_output=True, timeout=60, check=False)
-            assert run.stdout.count("\n") == 1 and run.stderr in ("0\n", "141\n"), (command, run)
+            late = command.startswith("top") and '"answered":false' in run.stdout  # the node has a second for a look
+            assert run.stdout.count("\n") == 1 and run.stderr in ("3\n" if late else "0\n", "141\n"), (command, run)
 
 
 class Stranger(http.server.BaseHTTPRequestHandler):

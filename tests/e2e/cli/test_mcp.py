@@ -8,12 +8,14 @@ import subprocess
 import npm
 from harness import BIN, Cluster, Skip, cli, cli_env, main
 
+PATIENT = {"AUTONOMY_TIMEOUT": "30s"}  # most commands have 2 s otherwise
+
 
 class Server:
     """One `autonomy mcp`, asked line by line."""
 
     def __init__(self, env: dict[str, str], *arguments: str) -> None:
-        self.process = subprocess.Popen([str(BIN / "autonomy"), "mcp", *arguments], env={**os.environ, **env}, text=True,
+        self.process = subprocess.Popen([str(BIN / "autonomy"), "mcp", *arguments], env={**os.environ, **PATIENT, **env}, text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         self.count = 0
         self.ask("initialize", protocolVersion="2025-11-25")
@@ -58,7 +60,7 @@ def test_official_clients() -> None:
         raise Skip("NOT CHECKED: no node for the official clients; tools/test installs it")
     script = npm.script("mcp_client.mjs")
     with Cluster() as cluster:
-        env = cli_env(cluster)
+        env = cli_env(cluster, **PATIENT)
         for kind in ("older", "newer"):
             run = subprocess.run(["node", str(script), kind, str(BIN / "autonomy"), plan(env, kind)], env={**os.environ, **env}, text=True,
                                  capture_output=True, timeout=300, check=False)

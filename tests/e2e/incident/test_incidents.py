@@ -2,6 +2,7 @@
 """Incidents over real nodes and agents: the kill-switch runbook from the alarm to the review, and what a lost leader or quorum does to them."""
 import hashlib
 import json
+import os
 import signal
 from typing import Any
 
@@ -163,6 +164,7 @@ def test_answers_are_equal_and_outlive_quorum_and_leader() -> None:
         others = [node for node in cluster.nodes if node is not leader]
         for node in others:
             node.kill(signal.SIGSTOP)
+            os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)  # its threads run on until one takes the signal
         lost = leader.ask("POST", "/v1/incidents/1/close?timeout=300ms", {"reason": "over"},
                           {"Idempotency-Key": "close-1", "X-Autonomy-Operator": "oncall@example.com"})
         assert lost.status in (503, 504), lost

@@ -39,7 +39,7 @@ def runs(pid):
     """A process that nobody has reaped yet doesn't run."""
     try:
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] != "Z"
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):  # reaped before the open, or before the read
         return False
 
 

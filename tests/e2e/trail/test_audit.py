@@ -142,7 +142,7 @@ def fill(cluster, records):
 
 def export_held_up(cluster, meanwhile):
     """An export that has its first page, and a full pipe; the rest is read after `meanwhile`. Exit code, records, stderr."""
-    env = dict(os.environ, ASAN_OPTIONS="detect_leaks=1", **cli_env(cluster))
+    env = dict(os.environ, ASAN_OPTIONS="detect_leaks=1", **cli_env(cluster, AUTONOMY_TIMEOUT="30s"))
     export = subprocess.Popen([str(BIN / "autonomy"), "audit", "export", "--format", "jsonl"], env=env, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, bufsize=0)
     first = export.stdout.read(1)

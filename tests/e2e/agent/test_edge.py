@@ -48,7 +48,7 @@ def test_versions_that_fail_leave_the_old_one_running() -> None:
         failures = {"sick": ("--sick", "answered 503"), "dies": ("--exit-after=1", "it ended before it was up"),
                     "mute": ("--say=no database", "no database")}
         for number, (name, (argument, reason)) in enumerate(failures.items()):
-            arguments = (argument, "--sick") if name == "mute" else (argument, "--exit-code=7")
+            arguments = (argument, "--sick", "--exit-code=7")  # even one that ends at once may answer a probe first
             offer = version(host, port, name, *arguments, start_within="20s" if name == "dies" else "3s").offer(f"bad-{number}")
             plane.want(offer)
             said = plane.wait_dealt(offer)
@@ -66,7 +66,7 @@ def test_versions_that_fail_leave_the_old_one_running() -> None:
 
 def test_first_version_that_fails_leaves_nothing() -> None:
     with fleet() as (plane, host):
-        offer = version(host, free_port(), "1", "--exit-after=1").offer("1")
+        offer = version(host, free_port(), "1", "--sick", "--exit-after=1").offer("1")
         plane.want(offer)
         said = plane.wait_dealt(offer)
         assert said["failed"] and "version" not in said, said
@@ -91,7 +91,7 @@ def test_newer_version_waits_until_the_one_before_is_up() -> None:
     with fleet() as (plane, host):
         port = free_port()
         first = slow(host, port, "1").offer("1")
-        second = version(host, port, "2", "--exit-after=1").offer("2")
+        second = version(host, port, "2", "--sick", "--exit-after=1").offer("2")
         plane.want(first)
         wait_for("its worker", host.processes)
         plane.want(second)

@@ -22,7 +22,7 @@ def test_host_on_its_own() -> None:
     with Host([]) as host:
         port = free_port()
         first, second, sick = (Archive(host.folder, manifest("checkout", number, port, arguments))
-                               for number, arguments in (("1", ()), ("2", ()), ("3", ("--exit-after=1",))))
+                               for number, arguments in (("1", ()), ("2", ()), ("3", ("--sick", "--exit-after=1"))))
         assert "none" in edgectl(host, "status")
         first.path = first.path.rename(host.folder / "the first #1 ä.tar")
         assert "checkout 1 is active" in edgectl(host, "activate", str(first.path))

@@ -152,7 +152,7 @@ def test_host_without_a_way_back_takes_what_is_offered() -> None:
         host.kill()
         host.config.write_text(json.dumps(json.loads(host.config.read_text()) | {"values": {}}))
         restart(host)
-        sick = Archive(host.folder, manifest("checkout", "2", port, ("--exit-after=1",)))
+        sick = Archive(host.folder, manifest("checkout", "2", port, ("--sick", "--exit-after=1")))
         said = edgectl(host, "activate", str(sick.path), code=1)
         assert "2 didn't come up" in said and not is_well(host) and "PORT" in edgectl(host, "doctor", code=1), said
         lines = host.log().count("\n")

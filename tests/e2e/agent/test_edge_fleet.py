@@ -51,12 +51,12 @@ def wait_doubt(host: Host, words: str) -> None:
 def fleet(count: int, **more: Any) -> Iterator[tuple[Cluster, list[Host]]]:
     with Cluster(**more) as cluster, contextlib.ExitStack() as stack:
         for person in PEOPLE if cluster.security else ():  # with the first role, whoever has none may do nothing
-            answer = cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+            answer = cluster.client().change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
             assert answer.status in (200, 201), answer
         urls = [node.url for node in cluster.nodes]
         names = [f"web-{i}" for i in range(count)]
         hosts = [stack.enter_context(Host(urls[i:] + urls[:i], name=name, **enrol(cluster, name))) for i, name in enumerate(names)]
-        wait_for("the hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json()["items"]) == count)
+        wait_for("the hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json().get("items", [])) == count)
         yield cluster, hosts
 
 
@@ -120,7 +120,7 @@ def test_version_that_fails_is_told_with_its_last_lines() -> None:
     with fleet(1) as (cluster, hosts):
         port = free_port()
         good, bad = (Archive(hosts[0].folder, manifest("web", number, port, arguments))
-                     for number, arguments in (("1", ()), ("2", ("--say=no database", "--exit-after=1"))))
+                     for number, arguments in (("1", ()), ("2", ("--say=no database", "--sick", "--exit-after=1"))))
         publish(cluster, good, None)
         wait_for("version 1", lambda: get(port).startswith("web 1,"))
         publish(cluster, bad, "1")
@@ -186,7 +186,7 @@ def test_change_by_hand_is_on_record_until_somebody_ends_it() -> None:
 
         def wait_on(version: str, by_hand: bool) -> None:
             wait_for(f"version {version}", lambda: [(a["version"], a["state"] == "by_hand") for a in cluster.wait_leader().ask(
-                "GET", "/v1/hosts/web-0").json()["artifacts"]] == [(version, by_hand)])
+                "GET", "/v1/hosts/web-0").json().get("artifacts", [])] == [(version, by_hand)])
 
         def recover(strategy: str) -> None:
             answer = cluster.client().change("POST", "/v1/rollouts/p-2/recover", {"reason": "test", "strategy": strategy})

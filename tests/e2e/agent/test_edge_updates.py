@@ -234,7 +234,8 @@ def test_fleet_is_restarted_once_through_failures() -> None:
 
         with first, second, third:
             publish(cluster, version(first.folder, "1"), None)
-            wait_for("version 1", lambda: [a["version"] for h in read(cluster, "/v1/hosts")["items"] for a in h["artifacts"]] == ["1"] * 3)
+            wait_for("version 1",
+                     lambda: [a["version"] for h in read(cluster, "/v1/hosts").get("items", []) for a in h["artifacts"]] == ["1"] * 3)
             assert 'no host has "wbe"' in autonomy("restart", "--artifact", "wbe", "--dry-run", code=1)
             assert "on 3 hosts, one at a time" in autonomy("restart", "--artifact", "web", "--dry-run")
             say_busy(first, "a call")
@@ -270,6 +271,7 @@ def test_agent_that_dies_before_the_worker_ends_finishes_the_restart() -> None:
     with fleet(0, nodes=1) as (cluster, _), Host([cluster.nodes[0].url], limits={"crash_seconds": 1}, **enrol(cluster, "web-1")) as host:
         publish(cluster, version(host.folder, "1"), None)
         wait_for("version 1", lambda: [a for a in read(cluster, "/v1/hosts/web-1").get("artifacts", []) if a["version"]])
+        wait_for("its first start", lambda: lines(host, "starts"))  # the probe passes before the worker has noted it
         keeper, = host.processes("keeper")
         os.kill(keeper, signal.SIGSTOP)
         change(cluster, "/v1/restarts/web", healthy_seconds=1)
@@ -278,7 +280,7 @@ def test_agent_that_dies_before_the_worker_ends_finishes_the_restart() -> None:
         host.start()
         wait_for("the next agent to go on", lambda: host.log().count("agent started") == 2 and status(host)["doing"] == "switching")
         os.kill(keeper, signal.SIGCONT)
-        wait_for("the end", lambda: read(cluster, "/v1/restarts/web")["phase"] == "completed")
+        wait_for("the end", lambda: read(cluster, "/v1/restarts/web")["phase"] == "completed" and len(lines(host, "starts")) >= 2)
         assert read(cluster, "/v1/restarts/web")["restarted"] == 1 and len(lines(host, "starts")) == 2
 
 

@@ -229,7 +229,7 @@ def test_changes_reach_all_clients_of_a_node() -> None:
         try:
             for i in range(changes):
                 began = time.monotonic()
-                answer = leader.ask("PUT", "/v1/flags/greeting", {"value": f"hello {i}", "reason": "test"})
+                answer = cluster.client().change("PUT", "/v1/flags/greeting", {"value": f"hello {i}", "reason": "test"}, start=leader.number - 1)
                 committed = time.monotonic()
                 late.append(clients.wait(answer.json()["audit_seq"]) - committed)
                 time.sleep(max(0, 0.06 - (time.monotonic() - began)))  # a thousand a minute
@@ -253,7 +253,9 @@ def test_evaluation_goes_on_without_a_quorum() -> None:
         wait_for("the loss to be noticed", lambda: node.ask("GET", "/v1/flags/greeting").status == 503)
         answer = evaluate(node, "greeting")
         assert answer["value"] == fresh["value"] == "hi"
-        assert answer["metadata"]["team"] == "web" and answer["metadata"]["age_ms"] > fresh["metadata"]["age_ms"], answer
+        assert answer["metadata"]["team"] == "web" and "age_ms" in answer["metadata"], answer
+        # After a stall the first answer was old already.
+        wait_for("a greater age", lambda: evaluate(node, "greeting")["metadata"]["age_ms"] > fresh["metadata"]["age_ms"])
         everything = node.ask("POST", "/ofrep/v1/evaluate/flags", {"context": {"targetingKey": "u1"}})
         assert everything.status == 200 and len(everything.json()["flags"]) == len(FILE["flags"]) + 5
 
@@ -278,8 +280,13 @@ def test_local_kill_switch_holds_without_a_quorum_and_is_on_record_afterwards() 
             answer = evaluate(node, "new-checkout", staff)
             assert (answer["value"], answer["metadata"]["killSwitch"]) == (False, "DISABLE_NEW"), answer
             wait_for("news of the switch", lambda: len(events) >= 2)
-            told = cli(env, "kill-switch", "status", "DISABLE_NEW", "--wait", "1s", "--output", "json", check=False)
-            rows = {row["node"]: row for row in json.loads(told.stdout)["nodes"]}
+
+            def reach() -> Any:
+                """Whatever the timeout is, a node that takes more than a second is listed with a problem."""
+                run = cli(env, *"kill-switch status DISABLE_NEW --wait 1s --timeout 30s --output json".split(), check=False)
+                found = {row["node"]: row for row in json.loads(run.stdout)["nodes"]}
+                return "problem" not in found["n3"] and (run, found)
+            told, rows = wait_for("an answer of the living node", reach)
             assert told.returncode == 1 and (rows["n3"]["active"], rows["n3"]["clients"], rows["n3"]["behind"]) == (True, 1, 1), rows
             assert "problem" in rows["n1"], "a dead node counts as one that has it"
         node.kill()
@@ -322,7 +329,7 @@ def test_reset_ends_all_local_activations() -> None:
             assert node.ask("POST", f"{path}/activate-here", {"reason": reason}).status == 200
         for node in cluster.nodes:
             seen = functools.partial(node.ask, "GET", path)
-            wait_for("all activations on record", lambda s=seen: s().json().get("active") and "local" not in s().json())
+            wait_for("all activations on record", lambda s=seen: (now := s().json()).get("active") and "local" not in now)
         assert cluster.client().change("POST", f"{path}/reset", RESET).status == 200
         for node in cluster.nodes:
             wait_for("the files to be gone", lambda n=node: not any((n.data / "switches").iterdir()))

@@ -50,7 +50,7 @@ class Programs:
 def cluster_and_host(nodes: int, urls: slice = slice(None)) -> Iterator[tuple[Cluster, Programs]]:
     with Cluster(nodes) as cluster:
         for person in PEOPLE if cluster.security else ():
-            assert cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status in (200, 201)
+            assert cluster.client().change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status in (200, 201)
         port = free_port()
         with Host([node.url for node in cluster.nodes[urls]], flags={"listen": f"127.0.0.1:{port}"}, **enrol(cluster, "web-1")) as host:
             yield cluster, Programs(host, port)

@@ -30,13 +30,13 @@ def act(cluster: Cluster, path: str, **body: str) -> Any:
 
 
 def phase(cluster: Cluster, plan_id: str) -> str:
-    return cluster.wait_leader().ask("GET", f"/v1/rollouts/{plan_id}").json()["phase"]
+    return cluster.wait_leader().ask("GET", f"/v1/rollouts/{plan_id}").json().get("phase", "")
 
 
 def test_hosts_follow_plans() -> None:
     """Stage after stage, through a rollback, and with the leader killed on the way."""
     with Cluster() as cluster, Fleet(cluster, 12) as fleet:
-        wait_for("all hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json()["items"]) == 12)
+        wait_for("all hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json().get("items", [])) == 12)
         publish(cluster, "p2", "2", "1", STAGES)
         wait_for("the lab on version 2", lambda: fleet.on("2") == 2)
         act(cluster, "p2/stages/canary/gates/approve")
@@ -53,7 +53,8 @@ def test_hosts_follow_plans() -> None:
         act(cluster, "p3/recover", strategy="rollback")
         wait_for("all back on version 2", lambda: fleet.on("2") == 12)
         leader.start()
-        wait_for("the way back's end", lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/p3").json()["revert"]["state"] == "done")
+        wait_for("the way back's end",
+                 lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/p3").json().get("revert", {}).get("state") == "done")
         described = cluster.wait_leader().ask("GET", "/v1/hosts/h0").json()
         assert [(a["version"], a["wanted_version"], a["state"]) for a in described["artifacts"]] == [("2", "2", "current")], described
 
@@ -71,12 +72,13 @@ def test_undo_takes_back_what_hosts_run() -> None:
         wait_for("all on version 2", lambda: fleet.on("2") == 8)
         publish(cluster, "p3", "3", "2", STAGES)
         wait_for("the canary on version 3", lambda: fleet.on("3") == 2 and
-                 cluster.wait_leader().ask("GET", "/v1/artifacts/web/undo?version=3").json()["effect"] == "2 hosts go from 3 to 2, 6 stay on 2")
+                 cluster.wait_leader().ask("GET", "/v1/artifacts/web/undo?version=3").json().get("effect") ==
+                 "2 hosts go from 3 to 2, 6 stay on 2")
         newest, most = undo("3 on 2 hosts (plan p3), or 2 on 6 (plan p2)?")
         assert newest.endswith(" --version 3") and most.endswith(" --version 2"), (newest, most)
         cli(env, *shlex.split(newest)[1:])
         wait_for("all back on version 2", lambda: fleet.on("2") == 8)
-        wait_for("the way back's end", lambda: cluster.wait_leader().ask("GET", "/v1/artifacts/web/undo").json()["plans"])
+        wait_for("the way back's end", lambda: cluster.wait_leader().ask("GET", "/v1/artifacts/web/undo").json().get("plans"))
         again, = undo("oncall@example.com took 3 back at ")
         cli(env, *shlex.split(again)[1:])
         wait_for("all back on version 1", lambda: fleet.on("1") == 8)
@@ -111,7 +113,7 @@ def test_cut_off_node_activates_nothing() -> None:
         away.obey(wait_for("another", lambda: (a := away.ask(cluster.nodes[0], "5s").json())["offers"] and a))
         assert away.version == "2"
         wait_for("its report", lambda: not away.ask(cluster.nodes[0], "1s").json()["offers"]
-                 and cluster.wait_leader().ask("GET", "/v1/rollouts/p2/nodes/away").json()["state"] == "activated")
+                 and cluster.wait_leader().ask("GET", "/v1/rollouts/p2/nodes/away").json().get("state") == "activated")
         cluster.wait_equal()
         cut_off = next(node for node in cluster.nodes if node is not cluster.wait_leader())
         others = [node for node in cluster.nodes if node is not cut_off]
@@ -148,7 +150,7 @@ def test_silent_hosts_are_on_record_until_they_ask() -> None:
         assert lost.ask(follower, "0s").status == 200
 
         def silent() -> list[str]:
-            answer = cluster.wait_leader().ask("GET", "/v1/hosts").json()
+            answer = wait_for("the list of hosts", lambda: cluster.wait_leader().look("/v1/hosts")).json()
             return [host["host_id"] for host in answer["items"] if host["silent_since"]]
         wait_for("the silent host on record", lambda: silent() == ["lost"])
         # As an agent does: the follower may hear of the silence after the first time.

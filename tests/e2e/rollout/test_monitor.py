@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Health monitors over real nodes: hosts say what they count, and the cluster decides, also while its leader dies."""
 import contextlib
+import http.client
 import json
 import threading
 import time
@@ -9,6 +10,7 @@ from typing import Any
 from harness import Answer, Cluster, cli, cli_env, main, wait_for
 
 SETTINGS = {"interval_ms": 900, "watch_ms": 5000}
+LONG_WATCH_MS = 600_000  # for a watch that something other than its time is to end
 
 
 class Host:
@@ -35,7 +37,7 @@ class Host:
                 try:
                     if node.ask("POST", f"/v1/rollouts/{self.plan_id}/samples", body, timeout_s=2).status == 200:
                         break
-                except OSError:
+                except (OSError, http.client.HTTPException):  # it may be killed in the middle of its answer
                     continue
 
     def stop(self) -> None:
@@ -80,11 +82,12 @@ class Fleet:
 
 
 def bad_canary_is_rolled_back_through_the_death_of_a_leader(fleet: Fleet) -> None:
-    fleet.create("bad")
+    fleet.create("bad", watch_ms=LONG_WATCH_MS)
     host = Host(fleet.cluster, "bad", "e1", error_percent=1)
     wait_for("the first checks", lambda: fleet.checks("bad") >= 1)
     host.error_percent = 60
-    wait_for("a degraded check", lambda: fleet.get("/v1/monitors/bad")["decision"] == "degrade")
+    # It is degraded for a few fast checks, which a slow test may miss. The export shows that it was.
+    wait_for("a degraded check", lambda: fleet.get("/v1/monitors/bad")["decision"] in ("degrade", "rollback"))
     dead = fleet.cluster.wait_leader()
     before = fleet.checks("bad")
     dead.kill()
@@ -131,7 +134,7 @@ def healthy_rollout_completes_by_itself(fleet: Fleet) -> None:
 
 def silent_host_pauses_the_plan(fleet: Fleet) -> None:
     fleet.run("kill-switch", "reset", "DISABLE_NEW", "--reason", "test", "--root-cause", "test", "--approver", "b@t", "--force", check=False)
-    fleet.create("mute")
+    fleet.create("mute", watch_ms=LONG_WATCH_MS)
     wait_for("the plan to pause", lambda: fleet.phase("mute") == "paused")
     monitor = fleet.get("/v1/monitors/mute")
     assert monitor["state"] == "escalated" and "no_sample" in monitor["reason"], monitor

@@ -47,7 +47,8 @@ struct forcing {
 
 static const char *check_arguments(const struct recover_arguments *arguments)
 {
-    return arguments->dry_run || (arguments->cluster_id && arguments->reason && arguments->reason[0])
+    return arguments->dry_run ||
+                   (arguments->cluster_id && arguments->reason && !text_is_blank(arguments->reason))
                ? NULL
                : "without --dry-run, --cluster-id ID and --reason TEXT are required";
 }

@@ -48,7 +48,7 @@ static const char *check_arguments(const struct recover_arguments *arguments)
     const char *reason = arguments->reason, *name = arguments->operator_name;
     return arguments->dry_run == arguments->yes ? "give either --dry-run or --yes"
            : arguments->dry_run                 ? NULL
-           : !reason || !reason[0]              ? "with --yes, --reason TEXT is required"
+           : !reason || text_is_blank(reason)   ? "with --yes, --reason TEXT is required"
            : strlen(reason) > REASON_BYTES_MAX || (name && strlen(name) > PRINCIPAL_BYTES_MAX)
                ? "--reason or --operator is too long"
                : NULL;

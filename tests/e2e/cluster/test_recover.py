@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A majority that is lost for good: one node is forced to go on alone, and the old ones come back as nobody's rivals."""
 import http.client
 import http.server
@@ -35,6 +34,7 @@ def recover(node, *arguments, code=0):
 def test_quorum_is_forced_only_when_nobody_else_lives():
     with Cluster(3) as cluster:
         first, second, third = cluster.nodes
+        assert "--reason TEXT" in recover(first, "--cluster-id", "any", "--operator", "ann", "--reason", " ", code=2).stderr
         define(cluster.wait_leader(), "kept")
         cluster.wait_equal()
         cluster_id = first.status()["cluster_id"]

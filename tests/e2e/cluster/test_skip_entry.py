@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """An entry that ends every node that applies it, and `autonomyd recover skip-entry`, as docs/runbooks/skip-entry.md says.
 
 autonomyd-next ends when a flag with a certain name is defined (tests/next/build.c); autonomyd survives it.
@@ -98,6 +97,7 @@ def test_an_entry_without_a_crash_is_skipped_only_by_force() -> None:
         assert answer.status == 201
         index = answer.json()["index"]
         node.kill()  # before its store is flushed: only the log has the entry
+        assert "--reason TEXT is required" in skip(node, index, "--operator", "oncall@example.com", "--reason", " ", "--yes", code=2)
         for arguments in (("--dry-run",), ("--operator", "oncall@example.com", "--reason", "a typo", "--yes")):
             refused = skip(node, index, *arguments, code=1)
             assert f"no record of a crash at entry {index}" in refused and "--force" in refused, refused

@@ -165,9 +165,9 @@ static void serve(const struct behaviour *behaviour)
         (void)sigprocmask(SIG_BLOCK, &term, NULL);
         (void)signal(SIGTERM, note_end);
     }
-    while (now_ms() < end_ms && !asked_to_end) {
+    for (uint64_t now = now_ms(); now < end_ms && !asked_to_end; now = now_ms()) {
         struct pollfd ready = {.fd = listener, .events = POLLIN};
-        const uint64_t left = end_ms - now_ms();
+        const uint64_t left = end_ms - now;
         const struct timespec pause = {.tv_sec = left > 1000 ? 1 : 0,
                                        .tv_nsec = left > 1000 ? 0 : (long)left * 1000000};
         if (ppoll(&ready, 1, &pause, &none) <= 0)

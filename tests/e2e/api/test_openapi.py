@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """/openapi.json: public validators accept it, and the node keeps to it: every answer, and every refusal."""
 import hashlib
 import http.client
@@ -87,7 +86,7 @@ def codes_in_sources():
     found = set()
     for path in sorted((ROOT / "node").rglob("*.c")):
         text = path.read_text()
-        for call in re.findall(r"(?:problem_answer|act_refuse|problem_members)\(\s*\w+,\s*(\d{3}),\s*\"(\w+)\"", text):
+        for call in re.findall(r"(?:problem_answer|operation_refuse|problem_members)\(\s*\w+,\s*(\d{3}),\s*\"(\w+)\"", text):
             found.add((int(call[0]), call[1]))
     assert len(found) > 15, found
     return found

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """POST /v1/preview tells what a change would get, changes nothing, and its token holds the change to what was told."""
 import hashlib
 from typing import Any
@@ -118,7 +117,7 @@ def test_every_change_has_a_preview_that_leaves_no_trace() -> None:
                 verdicts.append(told["allowed"])
         assert min(verdicts.count(verdict) for verdict in (True, False, None)) >= 5, verdicts
         after = node.ask("GET", "/v1/audit?limit=1000").json()["items"]
-        assert [record for record in after[len(before):] if record["actor"] != "system"] == []
+        assert [record for record in after if record not in before and record["actor"] != "system"] == []
         assert node.ask("GET", "/v1/rollouts").json()["items"] == []
 
 

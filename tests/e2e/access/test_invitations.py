@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nodes as `autonomyd init` and `join` make them: invitations that are used, raced for and ended, and the runbook "Go back"."""
 import concurrent.futures
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Keys, tokens and logins as years of use treat them: wrong clocks and names, open files, a host that is added again."""
 import json
 import os

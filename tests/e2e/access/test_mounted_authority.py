@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """An authority that comes from a read-only mount: where it can be renewed and how, and where that is refused."""
 import pathlib
 import shutil

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """People and jobs log in with the JWTs of a real OpenID provider (oidc-provider), at a cluster of three nodes."""
 import concurrent.futures
 import contextlib

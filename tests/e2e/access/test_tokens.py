@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Tokens over the years: agents renew theirs, all others are announced before they end, and a wrong clock ends none for good.
 
 libfaketime moves the clocks. When time passes, all clocks of a node move; when a clock is wrong, only its wall clock does."""

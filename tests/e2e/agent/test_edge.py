@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """edged on a host, with a real worker: versions come, fail, go back, and survive restarts of the agent."""
 import pathlib
 import tempfile

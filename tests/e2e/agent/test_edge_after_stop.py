@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A worker's `after_stop` runs whatever ended the worker, before the next one starts; it is bounded in time, and its failure is said.
 
 Workers and commands write what they do into one file, which shows the order."""

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What edged does with archives that it had better not run, and with workers that don't behave.
 
 Each is offered to a host on which a good version runs. It must be refused for the right reason, leave nothing behind, and the good

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """edgectl on a host: what runs, activation and revert by hand, with and without a control plane."""
 import contextlib
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Workers that keep ending: a new version goes back, one that had proved itself stays, and everybody hears of it, also on a full disk."""
 import datetime
 import shutil

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """edged on a host with a full disk, with files that can't be read, with settings that changed: what runs well goes on."""
 import concurrent.futures
 import contextlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """edgectl verify, run and doctor: are the files of the version in use what was unpacked, and what follows from it."""
 import json
 import os

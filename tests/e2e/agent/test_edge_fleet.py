@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Plans of a real control plane, carried out by real agents with real workers."""
 import contextlib
 import os

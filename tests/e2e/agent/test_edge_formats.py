@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Files that people have already: zip archives, archives with one top folder, single programs. What `autonomy artifact sign` and a
 host make of them, and what they say when they refuse one."""
 import hashlib

@@ -1,8 +1,7 @@
-#!/usr/bin/env python3
 """kill -9 of the agent and of keepers, anywhere: a whole version runs, in one worker, and every offer comes to an end.
 
-  test_edge_kills.py                   a short slice
-  EDGE_KILLS=500 test_edge_kills.py    as many kills as you like; AUTONOMY_SEED=N plays a run again
+  tests/e2e/run test_edge_kills                   a short slice
+  EDGE_KILLS=500 tests/e2e/run test_edge_kills    as many kills as you like; AUTONOMY_SEED=N plays a run again
 """
 import contextlib
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`worker.limits` on a host that can't apply them: that is never silent. guest_limits.py shows them where they hold."""
 import json
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a worker prints: with times and bounded in its log, and in a journal that may be absent or stall."""
 import datetime
 import os

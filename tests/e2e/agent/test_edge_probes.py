@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Probes by TCP, by a command and by sd_notify, and versions that take long to start."""
 import contextlib
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Whose processes a worker's are: also those that have left its session, its parents and its environment; and each may end in good order."""
 import contextlib
 import os

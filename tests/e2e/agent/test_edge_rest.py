@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """An agent with nothing to do sleeps, and what it has to notice wakes it.
 
 Probes and checks of files are an hour apart here, so that only an event can end a rest."""

@@ -1,9 +1,8 @@
-#!/usr/bin/env python3
 """Debian's nginx, gunicorn and sudo as workers, through updates and kill -9 of their first process, their keeper and the agent:
 never two starts of one worker at once, and never a process left.
 
-  test_edge_servers.py                   a short slice
-  EDGE_KILLS=300 test_edge_servers.py    as many moments as you like; AUTONOMY_SEED=N plays a run again
+  tests/e2e/run test_edge_servers                   a short slice
+  EDGE_KILLS=300 tests/e2e/run test_edge_servers    as many moments as you like; AUTONOMY_SEED=N plays a run again
 
 The test doesn't find processes as the agent does: a worker's are those whose working folder is a version, and its session tells the start.
 """

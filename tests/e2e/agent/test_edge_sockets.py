@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Sockets that a worker takes (`worker.listen`): no client is refused while versions change, workers crash and the agent is restarted."""
 import os
 import signal

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Updates that wait for a hold or a window, and restarts of a fleet: real agents, and a real control plane."""
 import functools
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Workers that get no port or no variables, answer too late, or run out of descriptors: their host notices, and says so."""
 import contextlib
 import http.server

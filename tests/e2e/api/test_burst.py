@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Many requests that reach a node in the same moment."""
 import contextlib
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The clients of docs/examples do what docs/clients.md says of them, on a cluster that loses its leader and an answer.
 
 Each of them (curl, Python, Node) is run as it stands there.

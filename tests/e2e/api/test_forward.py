@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Many clients at a follower: their changes go to the leader together, and each is still a change of its own."""
 import re
 import time

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """/metrics is what Prometheus reads, its numbers move with what happens, and the dashboard and the alerts use only what is there."""
 import json
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Once a node has acknowledged a change, each kind of read from that node includes it. Nothing here waits."""
 import json
 import os

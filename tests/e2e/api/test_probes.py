@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What an orchestrator's probes are told: while nodes come back at new addresses, lose their quorum, or hang."""
 import http.client
 import os

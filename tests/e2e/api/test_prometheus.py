@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Prometheus itself, with the configuration of docs/reference/metrics.md, scrapes a real cluster and an agent: shipped rules fire while there
 is a cause, and end after it.
 

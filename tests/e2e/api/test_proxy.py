@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The configurations of docs/proxy.md, in Debian's nginx and haproxy, with the command line and OpenFeature's web client behind them."""
 import contextlib
 import http.client

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Readers of streams that come back to a node which has changed meanwhile: it is still catching up, or it was restored."""
 import contextlib
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A refusal never claims more than is known: not after a lost answer between nodes, and not for a request id that is too old."""
 import contextlib
 import http.server

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The same request id, sent twice, has one effect and one answer: across nodes, a leader change and a restart of all."""
 from harness import Cluster, main
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What needs someone, from real nodes and hosts: the routes, and the command line that says the same."""
 import json
 import socket

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """autonomy top on a real terminal (a pty), against a real cluster, a leader's death included."""
 import json
 import os

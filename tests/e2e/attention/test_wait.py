@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`autonomy wait`, --wait and `edgectl wait`, with real agents. After exit code 0 the effect is read once, without polling.
 
 A wait that has to run out gets a goal that can't be reached, and a wait in progress is recognised by its line on a terminal.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The first hour: what somebody meets who knows the program's name, on a small terminal and in pipes."""
 import http.server
 import json

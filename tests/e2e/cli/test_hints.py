@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`next:` works when it is typed, and commands say what holds: about slow nodes, empty fleets, old failures and long trails.
 
 harness.cli() parses each hint that any test provokes; here they are run.

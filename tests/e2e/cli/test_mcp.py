@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`autonomy mcp` on a real cluster, used by the official clients of the Model Context Protocol, and by scripts."""
 import json
 import os

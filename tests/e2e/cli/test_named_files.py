@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """No command replaces a pipe or a symbolic link with the file that it was asked to write."""
 import os
 import pathlib

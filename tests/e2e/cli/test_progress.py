@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Long work shows that it goes on, on a terminal only; Ctrl-C ends it and says what was and wasn't done."""
 import os
 import pathlib

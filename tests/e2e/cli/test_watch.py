@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """--watch of the status commands: one line a change in a pipe, a screen on a terminal, through dead nodes."""
 import json
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Where nodes are, and whose their folders are: what moves is found, and what can't work is refused with the way out."""
 import os
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Backups of real nodes: what is damaged is found, what is restored is what was backed up, and a crash anywhere leaves one or the other."""
 import hashlib
 import json

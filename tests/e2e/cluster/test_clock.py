@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A machine whose wall clock is set to tomorrow, for good: records follow it after a minute, soaks don't notice."""
 import datetime
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A copy of the past keeps no schedule until it is activated; test_alerts.py has what it tells others."""
 import time
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A store damaged where opening it doesn't look: the node comes back by itself with the right state, or says what to do.
 
 The tables hold several hundred flags, so that most of their blocks are read only when somebody asks for what is in them.

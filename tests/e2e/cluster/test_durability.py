@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The log is synced before a write is acknowledged; a store that lost its memory is rebuilt from the log."""
 import json
 import re

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Handing leadership over under load fails no write of a client that follows; the gaps are printed."""
 import contextlib
 import json

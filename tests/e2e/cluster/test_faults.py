@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Bad input and faults against real nodes: a clear error each time, and nothing acknowledged is lost."""
 import os
 import pathlib

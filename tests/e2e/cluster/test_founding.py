@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Who makes a cluster, and who doesn't: first nodes with empty folders, alone, together, or before the others."""
 import shutil
 import subprocess

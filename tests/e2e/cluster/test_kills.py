@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nothing acknowledged is lost, nothing refused happens: kill -9 of the leader, and of all three nodes at once."""
 import kills
 from harness import main

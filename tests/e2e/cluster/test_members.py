@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nodes that lose their folder, their store or their address come back as members of the one cluster there is."""
 import re
 import shutil

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Who votes: promoting, demoting, replacing, through dead nodes and leaders that die in the middle."""
 import http.client
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A node sizes its caches for its memory limit, and stays within the smallest limit that install.md names.
 
 The peak is the kernel's count of resident memory, libraries included, of the release build: sanitizers multiply it.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Nodes that know each other by name, while the name servers are dead: nothing waits for a look-up that nobody answers."""
 import re
 import signal

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What health says of the quorum is true at every moment: with voters killed, frozen, and a leader that thaws."""
 import signal
 import time

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A used-up quota, which no look at the free space shows: as with a full disk, writes are refused, reads go on, and so does the node."""
 import pathlib
 import subprocess

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A cluster that an orchestrator shrinks, grows and gives new volumes keeps its members in order, and loses nothing."""
 import json
 import re

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Each class of split brain is made for real, and found from the right nodes with the right evidence; healthy clusters are never accused.
 
 DETECTIONS=1000 makes that many healthy ones, under load and with leader changes; the gate makes some dozens.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A node that is too far behind gets the state of another one, whatever happens meanwhile, and no byte of it twice."""
 import os
 import re

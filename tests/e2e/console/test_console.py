@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """The console in a real browser, against real nodes.
 
-  CONSOLE_PICTURES=DIR test_console.py    also saves a picture of each screen
+  CONSOLE_PICTURES=DIR tests/e2e/run test_console    also saves a picture of each screen
 """
 import re
 import signal

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The console with security on: tokens, tabs and roles; at tls.listen, and behind nginx."""
 import subprocess
 

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """The console with more than fits on a screen: lists stay short, and the node finds the rest. It prints how long each screen takes.
 
-  CONSOLE_HOSTS=10000 CONSOLE_PLANS=500 AUTONOMY_BIN=build/release/bin test_console_fleet.py
+  CONSOLE_HOSTS=10000 CONSOLE_PLANS=500 AUTONOMY_BIN=build/release/bin tests/e2e/run test_console_fleet
 """
 import os
 import statistics

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """`event: status` and the cluster's label over real nodes: what a page hears while nodes die, who may listen, and where alerts link to."""
 import contextlib
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Flags as people write and type them and as programs ask for them; commands say what programs really get."""
 import json
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Flags as programs live by them: defined in a file, asked for by OpenFeature's own clients, told of a change, with and without a quorum."""
 import contextlib
 import email.utils

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Flags on the hosts of real agents: programs there get what a node would answer, kill switches arrive, and nothing old turns anything on."""
 import contextlib
 import http.client

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Whatever one flag, one host or one artifact is like, the others get what is theirs: kill switches first of all."""
 import json
 import time

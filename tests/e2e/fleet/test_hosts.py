@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a plan decides arrives on the hosts, and nobody who was cut off brings a bad version back."""
 import json
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Incidents over real nodes and agents: the kill-switch runbook from the alarm to the review, and what a lost leader or quorum does to them."""
 import hashlib
 import json

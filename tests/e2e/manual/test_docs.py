@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Every command in the documents is run: each ```sh block of a file, in order, in one shell, against a fresh cluster.
 
 A comment `<!-- test: COMMAND -->` before a block prepares what a reader would have at that point. A block after `<!-- on: HOSTS -->` needs

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The emergency-rollback runbook, phases 0 to 2a, 4 and 5 without the edge relay, command by command as an operator types it.
 
 The cluster is started by tools/up, as a newcomer would; each command runs in bash with `. DIR/env` and nothing else.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The README's first command on a machine that has nothing yet: it installs what it needs, builds, and there is a cluster to use. And one
 cluster on both Debian releases: each reads what the other has written.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The image of tools/image under the manifests of docs/containers.md, with podman and runc; the commands are those of the page.
 
 It isn't in the gate:  tools/test --containers

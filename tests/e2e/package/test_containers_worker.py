@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The worker of docs/workers.md that is a container, on a clean machine: the agent's package under systemd with the example's drop-in, podman
 without root, and a registry on the machine's loopback. Only the image's digest and version differ from the example.
 

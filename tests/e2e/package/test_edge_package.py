@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The package autonomy-edge on a clean machine: its agent under systemd, whose workers don't notice a restart, its upgrade from
 earlier releases, and its removal."""
 import atexit

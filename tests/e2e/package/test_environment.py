@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What the programs take from where they run: variables, the host's name, being process 1, having no home."""
 import contextlib
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What `cmake --install` puts into a folder works there: programs, manual pages, completion in real shells."""
 import contextlib
 import http.server

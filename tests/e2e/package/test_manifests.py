@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The manifests of docs/containers.md hold against the published schemas of Kubernetes and Compose, and the programs accept what is in them.
 
 test_containers.py runs them."""

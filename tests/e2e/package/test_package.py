@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The Debian package: what is in it, and its life on clean machines: install, run, upgrade, remove, install again, purge.
 
 The machines are real Debian roots with their own systemd (machine.py). Two versions of the package are built by tools/package, as

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A node as a service: what its supervisor hears, when it stops hearing, and a unit that systemd takes and that is hardened.
 
 The supervisor is a datagram socket of the test's own. A loop that hangs and a disk that keeps a write are made with strace, which

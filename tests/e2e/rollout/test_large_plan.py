@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A plan reaches 100,000 hosts, and other changes get through meanwhile. It prints the figures of docs/benchmarks.md."""
 import os
 import statistics

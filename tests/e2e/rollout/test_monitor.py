@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Health monitors over real nodes: hosts say what they count, and the cluster decides, also while its leader dies."""
 import contextlib
 import http.client

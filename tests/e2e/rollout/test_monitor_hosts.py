@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a health monitor makes of real workers on real hosts: counters that can't be read are no health."""
 import contextlib
 import json

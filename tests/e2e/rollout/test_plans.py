@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What plans do to a fleet, typed as an operator types it: what surprises at three in the morning has its right value here."""
 from typing import Any
 

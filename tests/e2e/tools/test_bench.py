@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """tools/bench measures what it says: a short run ends without errors, its figures agree, and failures are counted as such."""
 import base64
 import contextlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A short chaos run on real nodes, and the promises of tools/chaos itself: verdicts, exit codes, nothing left behind."""
 import json
 import os

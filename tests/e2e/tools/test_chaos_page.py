@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The page of a chaos run shows what clients and nodes said as text, whatever it is.
 
 A history with planted markup and unseen characters goes through chaos-check; an HTML parser reads the page, and its

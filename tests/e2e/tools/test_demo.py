@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A bad release rolls itself back in front of everybody: tools/demo, with its leader killed and a host cut off."""
 import pathlib
 import subprocess

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A few rounds of each quick drill on this build, without bounds; and that a drill finds what it looks for."""
 import json
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """One call for the disk fails, and what was told holds: the most important calls of each kind, and proof that a lie is found.
 
 `tools/failing-calls` plays all of them.

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The simulator plays a seed the same on every run and build, tells a violation from a usage error, and finds a planted bug."""
 import re
 import subprocess

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Reads and changes are as fast as in the last release: both builds run here in turns, and only their ratio counts."""
 import os
 import subprocess

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The suite loses no test, takes no failure for a pass, and keeps test programs apart."""
 import os
 import pathlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """tools/up and tools/down do what they say: again, after a kill, with what an earlier run chose, and nothing else's."""
 import json
 import pathlib

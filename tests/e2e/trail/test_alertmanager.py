@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Prometheus' own Alertmanager, with the configuration of docs/alerts.md: an alert halts its rollout without delay, whatever else is firing.
 
 Only the address and the paths of the printed configuration are replaced."""

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Alerts over real nodes: each arrives, signed and in order, also when its target was away and leaders died; and Alertmanager halts
 a rollout once a firing. The receiver is this test's own, on loopback."""
 import hashlib

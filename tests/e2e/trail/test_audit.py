@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The audit trail for scripts: csv as Python reads it, the two files that the kill-switch runbook's queries read, online and offline;
 an export that goes on when the node it reads from is killed.
 """

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """audit.keep and audit.compress on a real node, whose days pass quickly: both of its clocks are moved on together."""
 import gzip
 import http.client

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """The event stream over real nodes: a follower survives leader kills without a gap or a double, and idle streams cost others nothing."""
 import http.client
 import json

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Whatever a release offered to its users, the build under test offers, too: routes, fields, commands, flags, exit codes, metrics, settings.
 
 Goal: nobody's script, client or configuration breaks with an upgrade. Method: what the release said of itself (tests/released/VERSION/interface)

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Two builds in one cluster: nodes are replaced one by one under load, back and forth, until the level is raised.
 
 autonomyd-next is the same program one level further: from level 5 on a flag that is set leaves one more record, so that a node

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What a release stored opens whole in the build under test, and in the one after it: idle, replayed, restored, raised and migrated.
 
 Goal: no upgrade loses or changes anything that is on record. Method: the data folders that populate.py kept of each release, opened by

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """A cluster of an earlier release is upgraded as docs/runbooks/upgrade.md says, in the middle of rollouts and rollbacks, and every host
 ends where its operator wants it.
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Files that a site drops arrive whole at another agent, once, whatever they are called and whoever is at the other end."""
 import contextlib
 import hashlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What arrives: subfolders, times and names; what stays in the outbox is told; a full hub costs next to nothing; other releases."""
 import json
 import os

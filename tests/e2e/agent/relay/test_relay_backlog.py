@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What piles up in an outage, with `keep`, `order` and `when_full` as the settings have them."""
 import json
 import os

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Sites come back at once to a hub behind one narrow line: order, shares, and the time that each says is left.
 
 RELAY_SITES and RELAY_FILES are how many; what must hold is 10 with 10000 each, on a line of 1 MB/s.

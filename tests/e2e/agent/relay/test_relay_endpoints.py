@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """HTTP endpoints as sites have them: signed URLs, passwords, S3, redirects, pauses, refusals with a reason, and quotas."""
 import base64
 import contextlib

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Dead letters of a host's relay, seen and dealt with from the control plane."""
 import contextlib
 import json

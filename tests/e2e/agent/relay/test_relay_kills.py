@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Either agent is killed at random moments while files go from one to the other: each one arrives once, whole, and the ledger says so.
 Some are in subfolders, and those of one name get their numbers in order.
 

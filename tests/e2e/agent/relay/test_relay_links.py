@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Links that break, are narrow, slow or late, and disks that are full: every segment arrives once, whole, and the ledger says so.
 
 RELAY_MB is the size of the large segment (2048 is what must hold), RELAY_FILES the number of small ones beside rsync (200000).

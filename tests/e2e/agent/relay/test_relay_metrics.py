@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """What Prometheus hears of a host's relay, and the rules over it."""
 import json
 import re

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Real programs write straight into the outbox, slowly: each file arrives once and whole, and no upload fails.
 
 RELAY_RECORD_S is how long the recorder writes (60 is what must hold).

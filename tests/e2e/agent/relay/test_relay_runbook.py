@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Phase 3 of the emergency runbook as it is printed: on /run/edged/rpc.sock of a real agent, and on the sockets of `tools/up --agents 2`."""
 import json
 import os

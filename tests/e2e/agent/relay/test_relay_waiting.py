@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Everybody sees what waits: on the host, in metrics, from the control plane, in alerts; and deals with many dead letters at once."""
 import json
 import re

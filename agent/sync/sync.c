@@ -376,6 +376,7 @@ static bool is_foreign(const struct sync *self)
            strcmp(self->answer.seen.cluster_id, self->seen.cluster_id) != 0;
 }
 
+/* Kill switches reach the host here: the flags that they cover arrive with their safe values. */
 static void take_flags(struct sync *self)
 {
     const struct sync_answer *answer = &self->answer;

@@ -20,7 +20,6 @@ bool alert_topic_known(const char *topic, uint32_t level)
 {
     for (const struct event_type *event = event_types; event->name != NULL; event++)
         for (size_t i = 0; i < EVENT_ALERTS_MAX && event->alerts[i].topic != NULL; i++)
-
             if (strcmp(event->alerts[i].topic, topic) == 0 && event->alerts[i].level <= level)
                 return true;
     return false;

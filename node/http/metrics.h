@@ -1,6 +1,6 @@
 /* What /metrics shows: one table of metrics, which the text format and docs/reference/metrics.md come from.
  *
- * Every label has a bound: routes and their kinds are the table in routes.c, codes are the list below, peers
+ * Every label has a bound: routes and their kinds are those of route_all(), codes are the list below, peers
  * are the members of the cluster, outcomes and states are enums. A counter begins at 0 with the process.
  *
  * Threads: the functions here only read what they are given. */

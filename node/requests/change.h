@@ -10,7 +10,6 @@
 #include "node/state/own_command.h"
 
 struct changes;
-struct json_t;
 
 struct changes *changes_open(const struct clock *clock);
 uint32_t changes_count(const struct changes *self);

@@ -72,7 +72,7 @@ bool monitor_take(struct apply *apply, struct reader reader, struct span given, 
 
 /* --- plan_tick.c --- */
 
-/** The tick's part: soaks, start_at, revert waves, stalls; at most the PLAN_TICK_*_MAX above, the rest stays
+/** The tick's part: soaks, start_at, revert waves, stalls; at most the PLAN_TICK_*_MAX of plan.h, the rest stays
  * due.
  * @param stuck_after_ms  0: looks for no stalls */
 void plan_tick(struct apply *apply, uint64_t stuck_after_ms);

@@ -26,7 +26,7 @@ void plan_node_let_go(struct apply *apply, struct plan *plan, struct plan_node *
 
 /* --- plan_queue.c --- */
 
-/** Offers to those that wait, as far as there is room. */
+/** Offers the version to hosts that wait for their turn, as far as there is room. Only from level 3 on. */
 void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget);
 
 /* --- plan_wave.c --- */

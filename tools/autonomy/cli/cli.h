@@ -97,7 +97,8 @@ enum mcp_kind {
     MCP_CHANGES   /* two: a preview, and its execution */
 };
 
-/** How `autonomy mcp` offers a command. */
+/** How `autonomy mcp` offers a command. `look` gets those of the change's flags that it has under the same name. A change
+ * must name its target, because a default such as "the newest" can move between the preview and the execution. */
 struct mcp_rule {
     enum mcp_kind kind;
     const struct command

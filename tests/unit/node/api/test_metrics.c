@@ -310,7 +310,7 @@ static void reference_page_is_the_table(void **state)
     bool same = length - head == table.length && memcmp(page + head, table.data, table.length) == 0;
     bytes_done(&table);
     if (!same)
-        fail_msg("write it anew: AUTONOMY_WRITE_REFERENCE=1 unit_node_test_http_metrics");
+        fail_msg("write it anew: AUTONOMY_WRITE_REFERENCE=1 unit_node_api_test_metrics");
 }
 
 int main(void)

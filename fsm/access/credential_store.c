@@ -1,4 +1,4 @@
-/* Credentials in the store. Since level 3 each stands in indexes, so that nothing here reads all of a fleet's:
+/* Credentials in the store. Since level 3 each is indexed, so that nothing here reads all of a fleet's:
  *
  *   'L' principal \0 digest       by owner
  *   'E' room(1) end(8) digest     by end: the first to give way

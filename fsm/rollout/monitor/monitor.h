@@ -2,13 +2,13 @@
  *
  * The leader finds in view_monitor_tasks() what is due. It begins a watch (monitor.start, with the settings as
  * they were resolved then), gathers samples and commits one monitor.check at a time; the rule (monitor_rule.h)
- * decides when that is applied. What a decision leads to stands in the same entry: the record, the kill
+ * decides when that is applied. What a decision leads to is in the same entry: the record, the kill
  * switch, and the plan's way back or its pause.
  *
  * The plan keeps the settings that it came with, and a gate (struct plan_monitor): a watched stage is promoted
  * only once its monitor has passed, or somebody has acknowledged that it expired degraded.
  *
- * A watch belongs to one run of the stage's clock: a plan that was paused is watched anew. */
+ * A watch belongs to one run of the stage's clock: a plan that was paused gets a new watch. */
 #pragma once
 
 #include <stdbool.h>
@@ -40,7 +40,7 @@ struct monitor_request { /* monitor.stop, monitor.acknowledge */
 };
 extern const struct schema monitor_start_schema, monitor_report_schema, monitor_request_schema;
 
-/* --- for whoever shows or feeds it --- */
+/* --- for code that shows or feeds it --- */
 
 /** When a check wasn't healthy last whose rollback would activate the switch, by the state's time; 0: never. */
 uint64_t monitor_unhealthy_ms(struct reader reader, const char *kill_switch);

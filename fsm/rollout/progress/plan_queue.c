@@ -5,7 +5,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 
-/* Each is compared anew, and gets its turn if the plan is still what it waits for. A plan so old that it decides nothing any
+/* Each is rechecked, and gets its turn if the plan is still what it waits for. A plan so old that it decides nothing any
  * more lets its hosts wait no longer. */
 static void settle_one(struct apply *apply, struct plan *plan, const char *host_id, uint32_t *budget)
 {

@@ -56,7 +56,7 @@ static enum error_code flag_get(struct request *request, struct view *view, json
     return add_view_index(view, code, *out);
 }
 
-/* Some proxies drop the body of a DELETE: what it says may stand in the query. */
+/* Some proxies drop the body of a DELETE: its fields may be in the query. */
 enum error_code flag_remove_check(struct request *request, struct error *error)
 {
     uint64_t version = 0;

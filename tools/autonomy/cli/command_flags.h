@@ -86,7 +86,7 @@ extern const struct flag with_restart_only[];
         .name = "artifact", .type = FLAG_WORD, .required = true, .value = "NAME",                            \
         .help = "the artifact whose worker is restarted"                                                     \
     }
-/* AUTONOMY_AUDIT_DIR doesn't stand in for it: whoever has a cluster asks the cluster. */
+/* AUTONOMY_AUDIT_DIR doesn't replace it: a user with a cluster asks the cluster. */
 #define AUDIT_DIR_ROW                                                                                        \
     {                                                                                                        \
         .name = "audit-dir", .type = FLAG_PATH, .value = "FOLDER",                                           \

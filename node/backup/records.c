@@ -25,7 +25,7 @@ struct backup backup_from_manifest(const json_t *manifest, const char *folder, c
                             .scheduled = json_is_true(json_object_get(manifest, "scheduled"))};
     const char *created_at = get_text(manifest, "created_at");
     if (created_at == NULL || time_parse(created_at, &backup.created_ms) != 0)
-        backup.created_ms = 0; /* shown as unknown */
+        backup.created_ms = UINT64_MAX; /* the schema refuses this, so the backup is not recorded */
     path_join(path, folder, backup.backup_id);
     return backup;
 }

@@ -10,7 +10,6 @@ import pathlib
 import re
 import shutil
 import subprocess
-import sys
 
 from harness import ROOT, Skip, main, wait_for
 from machine import mirror, need

@@ -281,7 +281,7 @@ uint32_t plan_started(struct reader reader, const char *artifact, struct arena *
 }
 
 struct next_artifact {
-    char *name;
+    char name[NAME_BYTES_MAX + 1];
     bool found;
 };
 
@@ -290,7 +290,7 @@ static bool take_artifact(void *context, struct span key, struct span value)
     struct next_artifact *next = context;
     const char *name = (const char *)key.data + 1;
     (void)value;
-    snprintf(next->name, NAME_BYTES_MAX + 1, "%.*s", (int)strnlen(name, key.bytes - 1), name);
+    snprintf(next->name, sizeof next->name, "%.*s", (int)strnlen(name, key.bytes - 1), name);
     next->found = true;
     return false;
 }
@@ -299,10 +299,12 @@ bool plan_artifact_after(struct reader reader, const char *artifact, char out[NA
 {
     const struct store_key all = store_key1('X', span_of(NULL, 0)), limit = store_key_after(&all);
     struct store_key first = store_key1('X', span_text(artifact));
-    struct next_artifact next = {.name = out};
+    struct next_artifact next = {0};
     if (artifact[0] != '\0')
         store_key_append_u8(&first, 1); /* behind its keys, which go on with 0 */
     reader_scan_range(reader, &first, &limit, take_artifact, &next);
+    if (next.found)
+        memcpy(out, next.name, sizeof next.name);
     return next.found;
 }
 

@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -257,7 +258,7 @@ static void lock_names_its_holder_and_ends_with_it(void **state)
     assert_null(lock);
     snprintf(pid_text, sizeof(pid_text), "(pid %ld)", (long)child);
     assert_non_null(strstr(f->error.message, pid_text));
-    assert_non_null(strstr(f->error.message, "unit_base_test_"));
+    assert_non_null(strstr(f->error.message, program_invocation_short_name));
     kill(child, SIGKILL);
     assert_int_equal(waitpid(child, &status, 0), child);
     close(ends[0]);

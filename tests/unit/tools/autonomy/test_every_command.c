@@ -41,7 +41,7 @@ static struct cli *line_new(const struct command *command, const struct flag *wi
         add(cli, "own");
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
         const bool is_name = (flag->type == FLAG_WORD || flag->type == FLAG_CHOICE) && !flag->repeat;
-        if (flag->required && flag != without)
+        if (flag->required && (without == NULL || strcmp(flag->name, without->name) != 0))
             add(cli, is_name ? value_for(cli, flag)
                              : arena_printf(&cli->arena, "--%s=%s", flag->name, value_for(cli, flag)));
     }

@@ -74,6 +74,7 @@ void consensus_send(struct consensus *self, uint64_t to, struct message *message
     message_encode(message, &self->frame);
     CHECK(!self->frame.overflow, "a %s message of more than %u bytes", message_kind_name(message->kind),
           FRAME_BYTES_MAX);
+    pulse_count_bytes(self, to, self->frame.length);
     enum error_code code = wire_send(self->wire, to, bytes_span(&self->frame));
     (void)code; /* not connected, or its queue is full: Raft sends again */
 }
@@ -143,8 +144,9 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
     CHECK(!self->driving, "a frame came inside a callback");
     arena_clear(&self->arena);
     if (message_decode(payload, &self->arena, &message, NULL) != ERROR_OK ||
-        !contact_heard(&self->contact, from, address, now_ms))
+        (message.kind != MESSAGE_PULSE && !contact_heard(&self->contact, from, address, now_ms)))
         return;
+    pulse_count_bytes(self, from, payload.bytes);
     message.from = from;
     contact_clock(&self->contact, from, (int64_t)(message.wall_ms - consensus_own_wall_ms(self)));
     switch (message.kind) {
@@ -157,6 +159,13 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
     case MESSAGE_CONDITION:
         contact_condition(&self->contact, from, message.condition.unreached,
                           message.condition.fetched_percent, now_ms);
+        break;
+    case MESSAGE_PULSE:
+        pulse_hear(self, from, &message.pulse);
+        break;
+    case MESSAGE_APPEND:
+        freshness_note_commit(&self->freshness, message.append.commit);
+        engine_receive(self->engine, &message, address, self->disk_full);
         break;
     case MESSAGE_CLOCK:
         clock_heard(self, &message);
@@ -199,6 +208,11 @@ static void on_peer(void *context, uint64_t node_id, enum wire_peer_event event,
         return;
     }
     contact_peer_event(&self->contact, node_id, event);
+    if (event == WIRE_PEER_UP) {
+        engine_note_connection(self->engine, node_id);
+        self->pulse_ms = 0;
+    }
+    pulse_adapt_timing(self);
     if (event == WIRE_PEER_REMOVED)
         self->contact.removed_ms = consensus_now(self);
     if (event == WIRE_PEER_REFUSED && self->seen.role == CONSENSUS_FOLLOWER && self->seen.leader_id != 0)
@@ -291,6 +305,7 @@ enum error_code consensus_open(const struct consensus_options *options, struct c
     self->advertise_address =
         text_copy(options->advertise_address != NULL ? options->advertise_address : options->listen_address);
     self->armed_ms = CONSENSUS_NEVER;
+    self->timing.timeout_ms = options->election_timeout_ms;
     bytes_init(&self->frame, FRAME_BYTES_MAX);
     bytes_init(&self->copied, 0);
     arena_init(&self->arena, FRAME_ARENA_BYTES_MAX);
@@ -527,6 +542,7 @@ enum error_code consensus_start(struct consensus *self, struct error *error)
     self->seen.configuration = state.configuration;
     self->replay_index = log_mark_index(self->log);
     self->started = true;
+    pulse_adapt_timing(self);
     self->work_left = true;
     consensus_arm(self);
     return ERROR_OK;
@@ -629,8 +645,7 @@ enum error_code consensus_confirm(struct consensus *self, reader_done_fn *done, 
                                   struct error *error)
 {
     bool first = self->confirm.waiting.count == 0;
-    uint64_t deadline_ms =
-        consensus_now(self) + (uint64_t)DRIVE_READ_TIMEOUTS * self->options.election_timeout_ms;
+    uint64_t deadline_ms = consensus_now(self) + (uint64_t)DRIVE_READ_TIMEOUTS * self->timing.timeout_ms;
 
     if (self->closing || self->failed)
         return error_set(error, ERROR_CLOSED, "this node is shutting down");

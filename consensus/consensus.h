@@ -32,6 +32,8 @@
 #define CONSENSUS_LAG_ENTRIES_MAX    1024u
 /** A timer that never fires. */
 #define CONSENSUS_NEVER              UINT64_MAX
+/** A figure that was not measured. */
+#define CONSENSUS_UNKNOWN            UINT64_MAX
 /** Entries applied as one group, unless they have gathered on a follower (`gather_ms`): heartbeats, votes and HTTP wait while the
  * loop answers them. */
 #define CONSENSUS_APPLY_MAX          64u
@@ -56,6 +58,15 @@ struct consensus_member {
     uint64_t misses_id;     /* on the leader: a voter that it says it can't reach; 0: none */
     bool fetching;          /* on the leader: it says that it fetches the state, and ... */
     uint32_t fetched_percent; /* ... how much it has */
+    /* From its last pulse. Without a recent one, the numbers are CONSENSUS_UNKNOWN, and the rest is empty. */
+    uint64_t round_trip_ms; /* from this node */
+    uint64_t sync_ms;       /* of a write to its log */
+    uint64_t commit_ms;     /* of a change, if it led */
+    uint64_t lag_ms;        /* how far its state may be behind */
+    uint64_t leader_priority;
+    bool stale;   /* see freshness.h */
+    bool current; /* it has a leader, and isn't stale */
+    char zone[NAME_BYTES_MAX + 1];
 };
 
 struct consensus_status {
@@ -88,7 +99,11 @@ struct consensus_status {
     int64_t clock_jump_ms; /* how far the machine's clock has jumped within the last minute; it isn't believed
                               yet */
     bool fetching;         /* a state transfer is under way */
-    bool state_lost; /* the store is older than the log's snapshot: fetching it, reads must not trust it */
+    bool state_lost;    /* the store is older than the log's snapshot: fetching it, reads must not trust it */
+    bool stale;         /* for seconds it has heard no leader, or hasn't applied what one committed */
+    uint64_t lag_ms;    /* for how long */
+    uint64_t faster_id; /* a voter that would commit several times faster than the leader; 0: none */
+    uint32_t election_timeout_ms; /* as configured, or longer on long links */
     uint64_t configuration_index; /* of the membership below */
     uint32_t member_count;
     struct consensus_member members[NODES_MAX];
@@ -109,6 +124,8 @@ struct consensus_options {
     uint64_t reserve_bytes;        /* disk kept free for terms, votes and recovery: 64 MiB */
     uint64_t seed;                 /* election jitter */
     uint32_t rules_off;            /* 0 in a node; tests switch single rules off: see rules.h */
+    uint32_t leader_priority;      /* the highest leads; 0: only if no other node can */
+    const char *zone;              /* outlives consensus; NULL: none */
     struct machine machine;
     /** Asks for one call of consensus_tick() at the monotonic time `at_ms` or as soon after as the loop can
      * (a time that has passed: in the next turn, never inside this call). Replaces what was asked before;
@@ -240,7 +257,7 @@ enum error_code consensus_wait(struct consensus *self, uint64_t index, uint64_t 
                                void (*done)(void *context, uint64_t index, const struct error *error),
                                void *context, struct error *error) MUST_USE;
 
-/** Hands leadership to `node_id`, or to the most up-to-date reachable voter when 0. While it lasts, proposals
+/** Hands leadership to `node_id`, or to the best voter (placement.c) when 0. While it lasts, proposals
  * wait. `done` runs when the command by which another node took office in a later term is applied here (error
  * NULL), or when it failed: ERROR_TIMEOUT when this node leads still or again, ERROR_UNKNOWN when nobody is
  * known to have taken office within ten election timeouts. One at a time.

@@ -13,6 +13,7 @@
 #include "consensus/consensus.h"
 #include "consensus/contact.h"
 #include "consensus/engine.h"
+#include "consensus/freshness.h"
 #include "consensus/log.h"
 #include "consensus/proposal.h"
 #include "consensus/steady.h"
@@ -26,6 +27,9 @@
 /** How often a full disk and the mark are looked at. */
 #define DRIVE_SPACE_MS                200u
 #define DRIVE_MARK_MS                 500u
+/** On a slow disk the mark is written once in the time of so many syncs, since entries wait behind it. */
+#define DRIVE_MARK_SYNCS              8u
+#define PULSE_MS                      500u
 /** How often connections of removed nodes are looked for. */
 #define DRIVE_DISMISS_MS              200u
 /** A leader whose own disk takes nothing for so many election timeouts hands over: it can't apply what others
@@ -55,6 +59,13 @@ struct handover {
     uint64_t deadline_ms;
     transfer_done_fn *done;
     void *context;
+};
+
+/* placement.c */
+struct placement {
+    uint64_t term;
+    uint64_t better_since_ms, faster_since_ms; /* since when there has been such a voter, without a break */
+    uint64_t faster_id;
 };
 
 /* membership.c */
@@ -163,6 +174,11 @@ struct consensus {
     struct proposals proposals;
     struct confirm confirm;
     struct contact contact;
+    struct pulse pulse; /* this node's own */
+    uint64_t pulse_ms;  /* when the next is due */
+    struct engine_timing timing;
+    struct freshness freshness;
+    struct placement placement;
     struct handover handover;
     struct change change;
     struct snapshots snapshots;
@@ -173,6 +189,34 @@ static inline bool rule_on(const struct consensus *self, enum consensus_rule rul
 {
     return (self->options.rules_off & (uint32_t)rule) == 0;
 }
+
+/** How long to wait for something that takes a message and a write on other nodes. Two writes may be ahead of that one. */
+static inline uint64_t consensus_patience_ms(const struct consensus *self)
+{
+    return self->timing.timeout_ms + 3ull * self->timing.sync_ms;
+}
+
+/* pulse.c */
+/** Updates this node's freshness, and sends its pulse when that is due. */
+void pulse_progress(struct consensus *self);
+void pulse_hear(struct consensus *self, uint64_t from, const struct pulse *pulse);
+void pulse_count_bytes(struct consensus *self, uint64_t node_id, size_t bytes);
+void pulse_adapt_timing(struct consensus *self);
+/** The last pulse of a member, or of this node. @return NULL: there is no recent one */
+const struct pulse *pulse_of(const struct consensus *self, uint64_t node_id);
+bool pulse_shows_stale(const struct consensus *self, uint64_t node_id);
+void pulse_describe(const struct consensus *self, struct consensus_member *member);
+
+/* placement.c */
+/** On the leader: may this node take over now? */
+enum error_code placement_check_successor(const struct consensus *self, uint64_t node_id,
+                                          struct error *error) MUST_USE;
+/** On the leader: the best voter that may. @return 0: none */
+uint64_t placement_choose_successor(const struct consensus *self);
+/** Should this node let others stand for election first? */
+bool placement_yields(const struct consensus *self);
+/** Hands over if another voter has been the better leader for long enough. */
+void placement_review(struct consensus *self);
 
 /* clock.c */
 uint64_t consensus_now(const struct consensus *self);
@@ -211,6 +255,8 @@ void apply_committed(struct consensus *self);
 uint64_t apply_limit(const struct consensus *self); /* R2 */
 
 /* handover.c */
+/** A handover that no client waits for. @param node_id  0: to the best voter */
+void handover_try(struct consensus *self, uint64_t node_id);
 void handover_progress(struct consensus *self);
 /** Hands over when our own disk stands still, for the log or for the state. */
 void handover_watch_disk(struct consensus *self);

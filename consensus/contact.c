@@ -33,6 +33,12 @@ const struct contact_peer *contact_find(const struct contact *self, uint64_t nod
     return NULL;
 }
 
+struct contact_pulse *contact_pulse_of(struct contact *self, uint64_t node_id)
+{
+    struct contact_peer *peer = find(self, node_id);
+    return peer != NULL ? &peer->pulse : NULL;
+}
+
 static void forget(struct contact *self, struct contact_peer *peer)
 {
     wire_peer_remove(self->wire, peer->node_id);
@@ -137,8 +143,11 @@ void contact_clock(struct contact *self, uint64_t from, int64_t wall_offset_ms)
 void contact_peer_event(struct contact *self, uint64_t node_id, enum wire_peer_event event)
 {
     struct contact_peer *peer = find(self, node_id);
-    if (peer != NULL)
-        peer->connected = event == WIRE_PEER_UP;
+    if (peer == NULL)
+        return;
+    peer->connected = event == WIRE_PEER_UP;
+    if (event == WIRE_PEER_REFUSED) /* its process is gone */
+        peer->pulse.valid_until_ms = 0;
 }
 
 bool contact_removed(const struct contact *self)
@@ -248,7 +257,7 @@ void contact_gone(struct contact *self, uint64_t node_id, const struct configura
         return; /* planned already: later refusals don't put it off */
     self->gone_leader = leader_id;
     self->gone_term = term;
-    self->hasten_ms = now_ms + (uint64_t)CONTACT_RANK_MS * rank;
+    self->hasten_ms = now_ms + (uint64_t)CONTACT_RANK_MS * rank + 2ull * self->round_trip_ms * (rank - 1);
     self->hastened = 0;
 }
 

@@ -13,10 +13,12 @@
 
 #include "consensus/configuration.h"
 #include "consensus/consensus.h"
+#include "consensus/message.h"
+#include "consensus/samples.h"
 #include "consensus/wire.h"
 
 #define CONTACT_PEERS_MAX       (2u * NODES_MAX)
-/** Between two ranks that notice a killed leader; at least two round trips. */
+/** Between two ranks that notice a killed leader, on top of two round trips. */
 #define CONTACT_RANK_MS         10u
 /** Until a candidate asks again whom nobody has followed yet: it may have asked too early, while others still
  * had the leader, and be the only one whose log is long enough. So often, then the timers go on. */
@@ -29,10 +31,18 @@
 /** A guest that is silent for so long is forgotten. */
 #define CONTACT_GUEST_MS        60000u
 
+/** What pulse.c keeps for each peer. */
+struct contact_pulse {
+    struct pulse said;
+    uint64_t heard_ms, valid_until_ms, stale_since_ms;
+    uint64_t link_bytes; /* sent and received lately */
+    struct samples round_trips;
+};
+
 struct contact {
     struct wire *wire;
     uint64_t node_id;
-    uint32_t election_timeout_ms;
+    uint32_t election_timeout_ms, round_trip_ms; /* as pulse.c has measured them */
     struct contact_peer {
         uint64_t node_id;
         bool member, connected;
@@ -46,6 +56,7 @@ struct contact {
         bool disk_full;
         uint64_t unreached, fetched_percent; /* as in MESSAGE_CONDITION ... */
         uint64_t condition_ms;               /* ... and when it said so; 0: never */
+        struct contact_pulse pulse;
     } peers[CONTACT_PEERS_MAX];
     uint32_t peer_count;
     uint64_t lost_ms; /* when contact with a majority was lost; 0: there is contact */
@@ -83,6 +94,7 @@ void contact_condition(struct contact *self, uint64_t from, uint64_t unreached, 
 /** Has the member repeated its condition lately? It does as long as the condition holds. */
 bool contact_condition_holds(const struct contact_peer *peer, uint64_t now_ms);
 const struct contact_peer *contact_find(const struct contact *self, uint64_t node_id); /* NULL: unknown */
+struct contact_pulse *contact_pulse_of(struct contact *self, uint64_t node_id);        /* NULL: unknown */
 /** Heard within the last election timeout; ourselves always. */
 bool contact_recent(const struct contact *self, uint64_t node_id, uint64_t now_ms);
 /** Is there a connection to this member? A leader also asks whether the member answers on it, as every member

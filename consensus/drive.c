@@ -17,9 +17,8 @@ static void lost_leadership(struct consensus *self)
     struct error error = {0};
 
     consensus_not_leader(self, &error);
-    proposals_deposed(
-        &self->proposals,
-        consensus_now(self) + (uint64_t)DRIVE_STRAY_TIMEOUTS * self->options.election_timeout_ms, &error);
+    proposals_deposed(&self->proposals,
+                      consensus_now(self) + DRIVE_STRAY_TIMEOUTS * consensus_patience_ms(self), &error);
     confirm_deposed(&self->confirm, &error);
     self->uncommitted_bytes = 0;
 }
@@ -232,7 +231,8 @@ static void note_mark(struct consensus *self)
 
     if (index == self->mark_index || index > log_durable_index(self->log) || now_ms < self->mark_ms)
         return;
-    self->mark_ms = now_ms + DRIVE_MARK_MS;
+    const uint64_t slow_ms = DRIVE_MARK_SYNCS * self->pulse.sync_ms;
+    self->mark_ms = now_ms + (slow_ms > DRIVE_MARK_MS ? slow_ms : DRIVE_MARK_MS);
     self->mark_index = index;
     log_mark(self->log, index, log_term_of(self->log, index));
 }
@@ -272,18 +272,19 @@ static void give_up(struct consensus *self)
     self->options.on_fatal(self->options.context, &self->failure);
 }
 
-/* Readiness here and of the leader, quorum, who takes commands, and one bit for each member that is in contact. */
+/* Readiness here and of the leader, quorum, who takes commands, staleness, and one bit for each member that is in contact. */
 static uint32_t worth_telling(const struct consensus *self)
 {
     const struct configuration *configuration = self->seen.configuration;
     uint32_t bits = (uint32_t)consensus_ready(self) | (uint32_t)self->contact.quorum << 1 |
                     (uint32_t)(self->handover.phase == HANDOVER_SENT) << 2 |
-                    (uint32_t)(self->leader_ready_term == self->seen.term) << 3;
+                    (uint32_t)(self->leader_ready_term == self->seen.term) << 3 |
+                    (uint32_t)self->pulse.stale << 4;
 
     for (uint32_t i = 0; i < configuration->count; i++)
         if (contact_reachable(&self->contact, configuration->members[i].node_id, self->seen.role,
                               consensus_now(self)))
-            bits |= 16u << i;
+            bits |= 32u << i;
     return bits;
 }
 
@@ -334,6 +335,7 @@ void consensus_drive(struct consensus *self)
         dismiss_removed(self);
         tell_condition(self);
         clock_tell(self);
+        pulse_progress(self);
     }
     if (!self->failed && can_submit(self))
         self->work_left = true;
@@ -374,6 +376,7 @@ static uint64_t next_deadline(const struct consensus *self)
     at_ms = earlier(at_ms, proposals_deadline_ms(&self->proposals));
     at_ms = earlier(at_ms, self->confirm.deadline_ms);
     at_ms = earlier(at_ms, self->contact.hasten_ms);
+    at_ms = earlier(at_ms, self->pulse_ms);
     at_ms = earlier(at_ms, snapshot_deadline_ms(self));
     at_ms = earlier(at_ms, confirm_again_ms(&self->confirm, self->options.heartbeat_ms));
     if (self->handover.phase == HANDOVER_CATCH_UP || self->handover.phase == HANDOVER_AWAIT)

@@ -65,6 +65,7 @@ struct engine *engine_new(const struct engine_options *options)
     self->options = *options;
     self->address = text_copy(options->address);
     self->options.address = self->address;
+    self->timing.timeout_ms = options->election_timeout_ms;
     bytes_init(&self->scratch, 0);
     return self;
 }
@@ -310,7 +311,7 @@ void engine_restart(struct engine *self)
 
     /* RAFT_START takes every entry for stored. */
     self->restart_wanted = true;
-    if (log_durable_index(log) != log_last_index(log))
+    if (log_durable_index(log) != log_last_index(log) || self->awaits_vote)
         return;
     self->restart_wanted = false;
     close_raft(self);
@@ -330,19 +331,6 @@ bool engine_sole_voter_restarts(struct engine *self)
 
 /* --- a step and its update
  * ------------------------------------------------------------------------------------------ */
-
-static void persist_term(struct engine *self)
-{
-    struct log *log = self->options.log;
-    struct error error = {0};
-
-    if (self->raft.current_term == log_term(log) && self->raft.voted_for == log_vote(log))
-        return;
-    CHECK(self->raft.current_term >= log_term(log), "term fell from %" PRIu64 " to %llu", log_term(log),
-          self->raft.current_term);
-    if (log_vote_write(log, self->raft.current_term, self->raft.voted_for, &error) != ERROR_OK)
-        engine_fail(self, error.code, "%s", error.message);
-}
 
 static void persist_entries(struct engine *self, const struct raft_update *update)
 {
@@ -385,11 +373,13 @@ int engine_step(struct engine *self, struct raft_event *event, struct raft_updat
     event->capacity = self->disk_full ? ENGINE_CAPACITY_FULL : ENGINE_CAPACITY;
     int code = raft_step(&self->raft, event, update);
     if (code == 0) {
-        persist_term(self);
+        engine_store_vote(self);
+        engine_adapt_timeout(self);
         if (!self->failed && (update->flags & (unsigned)(RAFT_UPDATE_ENTRIES)))
             persist_entries(self, update);
         if (!self->failed && (update->flags & (unsigned)(RAFT_UPDATE_MESSAGES)))
             engine_send_messages(self, update);
+        engine_pump_streams(self);
         CHECK(raft_commit_index(&self->raft) >= commit_before,
               "(2) the commit index fell from %" PRIu64 " to %llu", commit_before,
               raft_commit_index(&self->raft));
@@ -490,6 +480,7 @@ void engine_synced(struct engine *self)
 
     if (self->failed || !self->open)
         return;
+    engine_release_messages(self);
     if (self->restart_wanted) {
         engine_restart(self);
         return;
@@ -509,11 +500,11 @@ void engine_synced(struct engine *self)
 
 uint64_t engine_deadline_ms(const struct engine *self)
 {
-    if (engine_idle(self))
+    if (engine_idle(self) || self->awaits_vote)
         return CONSENSUS_NEVER;
     if (self->raft.state == RAFT_LEADER)
         return self->last_timeout_ms + self->options.heartbeat_ms; /* see ENGINE_HEARTBEAT_MS */
-    return raft_timeout(&self->raft);
+    return raft_timeout(&self->raft) + (self->raft.state == RAFT_FOLLOWER ? self->timing.yield_ms : 0);
 }
 
 void engine_tick(struct engine *self)
@@ -543,13 +534,16 @@ bool engine_hasten(struct engine *self)
     bool stands = self->raft.state == RAFT_CANDIDATE && self->raft.candidate_state.in_pre_vote;
     if (engine_idle(self) || (self->raft.state != RAFT_FOLLOWER && !stands))
         return true;
+    if (self->timing.yield_ms > 0 && !stands) { /* it doesn't stand, but is free to vote */
+        self->raft.follower_state.current_leader.id = 0;
+        return true;
+    }
     if (engine_now(self) < self->raft.election_timer_start + 2)
         return false;
     if (engine_sole_voter_restarts(self))
         return true;
-    raft_set_election_timeout(&self->raft, 1);
+    raft_set_election_timeout(&self->raft, 1); /* the step sets it back */
     int code = engine_step(self, &event, &update);
-    raft_set_election_timeout(&self->raft, self->options.election_timeout_ms);
     if (engine_must(self, code, "a hastened timeout"))
         engine_settle(self);
     return true;

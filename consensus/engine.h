@@ -1,6 +1,6 @@
 /* Drives libraft's raft_step(): one event in, one update carried out, always in the same order.
  *
- * The order: term and vote, synced; log entries, handed to the log; messages, sent; the commit index, for the
+ * The order: term and vote, then entries, handed to the log; messages, sent once the vote is durable; the commit index, for the
  * caller to apply from; the time of the next tick. Rules R1 and R3 to R10 of README.md live here; R2 is
  * apply.c's.
  *
@@ -28,8 +28,16 @@
 
 struct engine;
 
-/** Entries on their way to one follower before it must acknowledge some. */
+/** On the way to one follower before it must acknowledge some. At 20 Mbit/s that is a queue of 0.2 s. */
+#define ENGINE_INFLIGHT_BYTES_MAX   (512u * 1024u)
 #define ENGINE_INFLIGHT_ENTRIES_MAX 4096u
+
+/** What pulse.c has measured. */
+struct engine_timing {
+    uint32_t timeout_ms; /* the election timeout: as configured, or longer on long links */
+    uint32_t sync_ms;    /* what a majority of the voters needs for one write */
+    uint32_t yield_ms;   /* this node stands for election so much later than the others */
+};
 
 struct engine_options {
     uint64_t node_id;
@@ -76,6 +84,9 @@ uint64_t engine_match_index(const struct engine *self, uint64_t node_id);
 /** Monotonic time at which engine_tick() has something to do. */
 uint64_t engine_deadline_ms(const struct engine *self);
 void engine_tick(struct engine *self);
+void engine_set_timing(struct engine *self, struct engine_timing timing);
+/** The connection to this peer is new, so whatever was on the old one may be lost. */
+void engine_note_connection(struct engine *self, uint64_t node_id);
 /** Handles what libraft knows: appends, votes, timeout-now and their results.
  * @param heartbeats_only  appended entries are left away: the disk is full (they come again) */
 void engine_receive(struct engine *self, const struct message *message, const char *address,

@@ -1,4 +1,4 @@
-/* What engine.c, engine_receive.c and engine_messages.c share. The only header that includes raft.h. */
+/* What the engine's files share. The only header that includes raft.h. */
 #pragma once
 
 #include <raft.h>
@@ -20,23 +20,29 @@
  * pause would wait for the next heartbeat. So everybody is due at every timeout, and the timeouts themselves
  * come once a heartbeat. */
 #define ENGINE_HEARTBEAT_MS        1u
-/* A follower that is silent gets heartbeats only, until it is heard again: not the same entries over and
- * over. */
-#define ENGINE_SILENT_HEARTBEATS   4u
 /* What libraft may believe of our disk: we guard it ourselves. */
 #define ENGINE_CAPACITY            0xffffu
 #define ENGINE_CAPACITY_FULL       1u /* 0 would mean that nothing is told */
 
-/* Old entries that a worker reads for one follower; one at a time for each. */
-struct engine_read {
+#define ENGINE_FLIGHTS_MAX 64u
+#define ENGINE_HELD_MAX    (3u * NODES_MAX) /* a vote request, a vote and an acknowledgement for each peer */
+
+/* engine_stream.c: what the leader has sent to one follower. */
+struct engine_stream {
     struct engine *engine;
-    uint64_t to;
-    uint64_t term;   /* of our leadership; another one: drop it */
-    uint64_t starts; /* likewise */
-    uint64_t prev_index, prev_term;
-    uint64_t next_index;
-    uint32_t remaining;
-    bool busy;
+    uint64_t to, term;
+    bool is_probing;
+    bool is_full; /* the follower's disk */
+    uint64_t sent_index;
+    uint64_t told_commit; /* the highest commit index sent with entries that cover it */
+    uint64_t bytes_since_heartbeat;
+    uint64_t rewound_index, rewound_ms;
+    uint64_t read_term; /* in which a worker began to read old entries; 0: none is reading */
+    struct engine_flight {
+        uint64_t last_index, bytes;
+    } flights[ENGINE_FLIGHTS_MAX]; /* a ring of the frames that aren't acknowledged */
+    uint32_t flight_first, flight_count;
+    uint64_t flight_bytes;
 };
 
 struct engine {
@@ -62,12 +68,15 @@ struct engine {
     struct configuration current;
     const void *current_servers; /* with the two below: which configuration of libraft's `current` copies */
     uint64_t current_committed, current_uncommitted;
-    struct engine_read reads[NODES_MAX];
-    struct engine_peer {
-        uint64_t node_id, heard_ms;
-        uint64_t told;               /* the highest commit index sent with entries that cover it */
-        uint64_t sent_prev, sent_ms; /* the last entries sent: what they follow, and when */
-    } peers[NODES_MAX];              /* the last that were heard */
+    struct engine_stream streams[NODES_MAX];
+    struct engine_timing timing;
+    uint32_t leaderless_terms; /* that have begun since this node last knew a leader */
+    bool awaits_vote;          /* term and vote aren't on the disk yet */
+    struct engine_held {
+        uint64_t to;
+        struct message message;
+    } held[ENGINE_HELD_MAX];
+    uint32_t held_count;
     struct bytes scratch;
 };
 
@@ -94,8 +103,23 @@ bool engine_sole_voter_restarts(struct engine *self);
 /** A copy in libraft's own form and memory, from a payload that configuration_decode() accepts. */
 bool engine_configuration(struct engine *self, struct span payload, struct raft_configuration *out);
 uint64_t engine_now(struct engine *self);
-struct engine_peer *engine_peer(struct engine *self, uint64_t node_id); /* NULL: not heard lately */
-bool engine_silent(const struct engine *self, uint64_t node_id);
+
+/* engine_vote.c */
+/** Queues term and vote, if a step has changed them. */
+void engine_store_vote(struct engine *self);
+/** Every message leaves through here: at once, or when term and vote are on the disk. */
+void engine_send_message(struct engine *self, uint64_t to, struct message *message);
+void engine_release_messages(struct engine *self);
+/** Gives libraft the election timeout that fits its state. */
+void engine_adapt_timeout(struct engine *self);
+
+/* engine_stream.c */
+/** libraft wants to send this follower an append that follows `prev_index`. */
+void engine_send_append(struct engine *self, uint64_t to, uint64_t prev_index);
+/** Sends each follower what its window allows. */
+void engine_pump_streams(struct engine *self);
+/** Call this before libraft gets an answer to an append. @return true: it is a rejection, and the stream has dealt with it */
+bool engine_stream_hears(struct engine *self, const struct message *result);
 
 /* engine_messages.c */
 void engine_send_messages(struct engine *self, const struct raft_update *update);

@@ -204,7 +204,7 @@ static struct raft_server *promote_for_vote(struct engine *self, int *role)
 static void forget_silent_leader(struct engine *self)
 {
     if (self->raft.state == RAFT_FOLLOWER &&
-        engine_now(self) >= self->raft.election_timer_start + self->options.election_timeout_ms)
+        engine_now(self) >= self->raft.election_timer_start + self->timing.timeout_ms)
         self->raft.follower_state.current_leader.id = 0;
 }
 
@@ -240,24 +240,20 @@ static void receive_vote_result(struct engine *self, const struct message *messa
     /* R9: otherwise it reads a candidate's fields from a follower's or leader's memory. */
     if (engine_rule(self, RULE_VOTE_RESULTS) && self->raft.state != RAFT_CANDIDATE)
         return;
+    if (self->awaits_vote && message->vote_result.granted && !message->vote_result.pre_vote)
+        return; /* the request hasn't left yet, and a leader's term must be on its disk */
     copy.request_vote_result = (struct raft_request_vote_result){.version = ENGINE_VOTE_RESULT_VERSION,
                                                                  .term = message->term,
                                                                  .vote_granted = message->vote_result.granted,
                                                                  .pre_vote = message->vote_result.pre_vote,
                                                                  .features = message->vote_result.features,
                                                                  .capacity = message->vote_result.capacity};
-    if (!receive(self, &copy, address, "a vote", &update))
-        return;
-    /* A new leader has just sent an empty append to everybody. Until a follower answers, libraft sends it
-     * only one message a heartbeat, so the first entries would wait. A clock that moves on by one heartbeat
-     * avoids that. */
-    if (self->raft.state == RAFT_LEADER)
-        self->now_ms += ENGINE_HEARTBEAT_MS;
-    engine_settle(self);
+    if (receive(self, &copy, address, "a vote", &update))
+        engine_settle(self);
 }
 
 /* R14: a late rejection, or one with a late hint, would set what is sent next below what is known to match;
- * libraft then computes a window of less than nothing, and never sends this follower an entry again. As a
+ * libraft would then probe there, or ask this follower to fetch a state that it doesn't need. As a
  * sign of life it still counts. */
 static void mend_rejection(const struct engine *self, uint64_t from,
                            struct raft_append_entries_result *result)
@@ -284,7 +280,9 @@ static void receive_append_result(struct engine *self, const struct message *mes
                                             .last_log_index = message->append_result.last_index,
                                             .features = message->append_result.features,
                                             .capacity = message->append_result.capacity};
-    if (message->term == self->raft.current_term && engine_rule(self, RULE_STALE_REJECTIONS))
+    if (engine_stream_hears(self, message)) /* libraft gets only the sign of life */
+        copy.append_entries_result.rejected = copy.append_entries_result.last_log_index = 0;
+    if (message->term == self->raft.current_term)
         mend_rejection(self, message->from, &copy.append_entries_result);
     if (receive(self, &copy, address, "an append result", &update))
         engine_settle(self);
@@ -308,46 +306,12 @@ static void receive_timeout_now(struct engine *self, const struct message *messa
     engine_settle(self);
 }
 
-struct engine_peer *engine_peer(struct engine *self, uint64_t node_id)
-{
-    for (unsigned i = 0; i < NODES_MAX; i++)
-        if (self->peers[i].node_id == node_id)
-            return &self->peers[i];
-    return NULL;
-}
-
-/* Notes that this node was heard, in place of the one that was heard longest ago. */
-static void note_heard(struct engine *self, uint64_t node_id)
-{
-    struct engine_peer *peer = engine_peer(self, node_id);
-
-    if (peer == NULL) {
-        peer = &self->peers[0];
-        for (unsigned i = 1; i < NODES_MAX; i++)
-            if (self->peers[i].heard_ms < peer->heard_ms)
-                peer = &self->peers[i];
-        *peer = (struct engine_peer){.node_id = node_id};
-    }
-    peer->heard_ms = engine_now(self);
-}
-
-bool engine_silent(const struct engine *self, uint64_t node_id)
-{
-    uint64_t bound_ms = (uint64_t)ENGINE_SILENT_HEARTBEATS * self->options.heartbeat_ms;
-
-    for (unsigned i = 0; i < NODES_MAX; i++)
-        if (self->peers[i].node_id == node_id)
-            return self->peers[i].heard_ms + bound_ms < self->now_ms;
-    return true;
-}
-
 void engine_receive(struct engine *self, const struct message *message, const char *address,
                     bool heartbeats_only)
 {
     if (engine_idle(self) || message->from == 0 || message->from == self->options.node_id ||
         message->term == 0)
         return;
-    note_heard(self, message->from);
     switch (message->kind) {
     case MESSAGE_APPEND:
         receive_append(self, message, address, heartbeats_only);
@@ -414,7 +378,7 @@ void engine_install(struct engine *self, const struct log_snapshot *snapshot, co
     struct raft_update update;
 
     *taken = false;
-    *retry = engine_idle(self) || self->raft.state == RAFT_CANDIDATE ||
+    *retry = engine_idle(self) || self->awaits_vote || self->raft.state == RAFT_CANDIDATE ||
              snapshot->term > self->raft.current_term ||
              (self->raft.state == RAFT_FOLLOWER && self->raft.follower_state.current_leader.id == 0);
     if (*retry || self->failed || self->raft.state == RAFT_LEADER)

@@ -8,6 +8,8 @@
  * await -> none      a leader's first command in a later term is applied here: done, or ERROR_TIMEOUT when it
  * is our own again; or none within ten election timeouts: ERROR_UNKNOWN
  *
+ * On slow disks and long links these times grow: see consensus_patience_ms().
+ *
  * Why catch_up: libraft sends its timeout-now at the first acknowledgement that covers what it had sent, and
  * the successor ignores it when more is on its way; the handover would then be lost for an election timeout.
  */
@@ -44,63 +46,6 @@ static bool is_full(const struct consensus *self, uint64_t node_id)
     return peer != NULL && peer->disk_full;
 }
 
-/* Would this node refuse writes for lack of space, or take long to apply its log before it takes office? */
-static bool would_hesitate(const struct consensus *self, uint64_t node_id)
-{
-    const struct contact_peer *peer = contact_find(&self->contact, node_id);
-
-    return is_full(self, node_id) ||
-           (peer != NULL && peer->applied_index + CONSENSUS_LAG_ENTRIES_MAX < self->applied_index);
-}
-
-/* Was this node heard within an election timeout, on a connection that is still open? A node that has just
- * died was heard, too, but its connection is closed. */
-static bool in_contact(const struct consensus *self, uint64_t node_id)
-{
-    uint64_t now_ms = consensus_now(self);
-    return contact_recent(&self->contact, node_id, now_ms) &&
-           contact_reachable(&self->contact, node_id, self->seen.role, now_ms);
-}
-
-/* The most up-to-date voter in contact; 0: none within the bound. */
-static uint64_t choose(const struct consensus *self, bool at_once)
-{
-    const struct configuration *configuration = self->seen.configuration;
-    uint64_t last = log_last_index(self->log), best = 0, best_match = 0;
-
-    for (uint32_t i = 0; i < configuration->count; i++) {
-        const struct configuration_member *member = &configuration->members[i];
-        if (member->role != MEMBER_VOTER || member->node_id == self->identity.node_id ||
-            !in_contact(self, member->node_id) || (at_once && would_hesitate(self, member->node_id)))
-            continue;
-        uint64_t match = engine_match_index(self->engine, member->node_id);
-        if (match + CONSENSUS_LAG_ENTRIES_MAX >= last && (best == 0 || match > best_match)) {
-            best = member->node_id;
-            best_match = match;
-        }
-    }
-    return best;
-}
-
-static enum error_code check_successor(const struct consensus *self, uint64_t node_id, struct error *error)
-{
-    uint64_t last = log_last_index(self->log), match = engine_match_index(self->engine, node_id);
-
-    if (node_id == self->identity.node_id)
-        return error_set(error, ERROR_INVALID, "node %016" PRIx64 " leads already", node_id);
-    if (!configuration_is_voter(self->seen.configuration, node_id))
-        return error_set(error, ERROR_INVALID, "node %016" PRIx64 " isn't a voter of this cluster", node_id);
-    if (!in_contact(self, node_id))
-        return error_set(error, ERROR_CONFLICT,
-                         "node %016" PRIx64 " isn't connected, or hasn't answered within an election timeout",
-                         node_id);
-    if (match + CONSENSUS_LAG_ENTRIES_MAX < last)
-        return error_set(error, ERROR_CONFLICT,
-                         "node %016" PRIx64 " lacks %" PRIu64 " entries; at most %u are allowed", node_id,
-                         last - match, CONSENSUS_LAG_ENTRIES_MAX);
-    return ERROR_OK;
-}
-
 enum error_code consensus_transfer(struct consensus *self, uint64_t node_id, transfer_done_fn *done,
                                    void *context, struct error *error)
 {
@@ -113,22 +58,21 @@ enum error_code consensus_transfer(struct consensus *self, uint64_t node_id, tra
     if (self->handover.phase != HANDOVER_NONE)
         return error_set(error, ERROR_CONFLICT, "leadership is already being handed to node %016" PRIx64,
                          self->handover.successor);
-    uint64_t successor = node_id != 0 ? node_id : choose(self, true);
-    if (successor == 0)
-        successor = choose(self, false);
+    const uint64_t successor = node_id != 0 ? node_id : placement_choose_successor(self);
     if (successor == 0)
         return error_set(error, ERROR_CONFLICT,
                          "no other voter is in contact and within %u entries of the log's end",
                          CONSENSUS_LAG_ENTRIES_MAX);
-    code = check_successor(self, successor, error);
+    code = placement_check_successor(self, successor, error);
     if (code != ERROR_OK)
         return code;
     self->handover = (struct handover){.phase = HANDOVER_CATCH_UP,
                                        .successor = successor,
                                        .term = self->seen.term,
-                                       .deadline_ms = consensus_now(self) + self->options.election_timeout_ms,
                                        .done = done,
                                        .context = context};
+    pulse_adapt_timing(self); /* the successor may be slower than the majority */
+    self->handover.deadline_ms = consensus_now(self) + consensus_patience_ms(self);
     self->work_left = true;
     consensus_arm(self);
     return ERROR_OK;
@@ -142,10 +86,16 @@ static void nobody_asked(void *context, uint64_t leader, uint64_t term, const st
     (void)error;
 }
 
+void handover_try(struct consensus *self, uint64_t node_id)
+{
+    (void)!consensus_transfer(self, node_id, nobody_asked, NULL, NULL);
+}
+
+/* A disk that is always slow, or as slow as the others, doesn't stand still. */
 void handover_watch_disk(struct consensus *self)
 {
     uint64_t durable = log_durable_index(self->log), now_ms = consensus_now(self);
-    uint64_t bound_ms = (uint64_t)DRIVE_STALL_TIMEOUTS * self->options.election_timeout_ms;
+    uint64_t bound_ms = DRIVE_STALL_TIMEOUTS * (consensus_patience_ms(self) + self->pulse.sync_ms);
 
     if (durable == log_last_index(self->log) || durable != self->stall_index)
         self->stall_ms = now_ms;
@@ -157,8 +107,7 @@ void handover_watch_disk(struct consensus *self)
         self->handover.phase != HANDOVER_NONE)
         return;
     self->stall_told_ms = now_ms; /* when nobody can take over: not again at once */
-    enum error_code code = consensus_transfer(self, 0, nobody_asked, NULL, NULL);
-    (void)code;
+    handover_try(self, 0);
 }
 
 /* Could another leader commit? A node whose disk is full takes no entries, and ours is. */
@@ -188,8 +137,7 @@ void handover_watch_space(struct consensus *self)
         now_ms < self->full_ms + bound_ms || !others_have_space(self))
         return;
     self->full_ms = now_ms; /* when it fails: not again at once */
-    enum error_code code = consensus_transfer(self, 0, nobody_asked, NULL, NULL);
-    (void)code;
+    handover_try(self, 0);
 }
 
 static void catch_up(struct consensus *self)
@@ -242,8 +190,7 @@ void handover_progress(struct consensus *self)
         return;
     if (!leads && handover->phase != HANDOVER_AWAIT) {
         handover->phase = HANDOVER_AWAIT;
-        handover->deadline_ms =
-            consensus_now(self) + (uint64_t)HANDOVER_AWAIT_TIMEOUTS * self->options.election_timeout_ms;
+        handover->deadline_ms = consensus_now(self) + HANDOVER_AWAIT_TIMEOUTS * consensus_patience_ms(self);
     }
     if (handover->phase == HANDOVER_CATCH_UP)
         catch_up(self);

@@ -354,12 +354,39 @@ void log_snapshot_record(struct log *self, const struct log_snapshot *snapshot, 
     log_sync_start(self);
 }
 
-enum error_code log_vote_write(struct log *self, uint64_t term, uint64_t vote, struct error *error)
+static void check_vote(const struct log *self, uint64_t term, uint64_t vote)
 {
-    uint64_t term_before = self->term, vote_before = self->vote;
     CHECK(term >= self->term, "the term falls from %" PRIu64 " to %" PRIu64, self->term, term);
     CHECK(term > self->term || self->vote == 0 || vote == self->vote,
           "two votes in term %" PRIu64 ": %" PRIu64 " and %" PRIu64, term, self->vote, vote);
+}
+
+bool log_vote_is_durable(const struct log *self)
+{
+    return self->vote_operation <= self->synced_operation;
+}
+
+void log_vote_queue(struct log *self, uint64_t term, uint64_t vote)
+{
+    check_vote(self, term, vote);
+    if (log_vote_is_durable(self)) {
+        self->synced_term = self->term;
+        self->synced_vote = self->vote;
+    }
+    self->term = term;
+    self->vote = vote;
+    self->vote_operation = ++self->operation;
+    self->mark_written = false; /* log_tick() writes it, after the vote */
+    log_put_meta(self, self->gathered);
+    self->gathered_bytes += sizeof self->identity;
+    log_sync_start(self);
+}
+
+enum error_code log_vote_write(struct log *self, uint64_t term, uint64_t vote, struct error *error)
+{
+    uint64_t term_before = self->term, vote_before = self->vote;
+    check_vote(self, term, vote);
+    CHECK(log_vote_is_durable(self), "a queued vote would overwrite this one");
     struct kv_batch *batch = kv_batch_new();
     self->term = term;
     self->vote = vote;
@@ -398,6 +425,7 @@ enum error_code log_install(struct log *self, const struct log_snapshot *snapsho
     CHECK(snapshot->index > self->snapshot.index && snapshot->term <= self->term,
           "an install of %" PRIu64 " over %" PRIu64, snapshot->index, self->snapshot.index);
     CHECK(name_valid(state_folder), "\"%s\" can't name a folder", state_folder);
+    CHECK(log_vote_is_durable(self), "an install would drop the queued vote");
     self->muted = true; /* the engine is in the middle of a step: nobody may be told of what ends now */
     worker_drain(self->options.worker);
     self->muted = false;

@@ -2,14 +2,14 @@
  *
  * Appends are operations: numbered, queued, gathered; one worker job writes and syncs all that gathered as
  * one batch. So one sync covers what came while the last one ran (group commit), and the loop never waits.
- * Term and vote are written at once.
+ * A running engine queues term and vote in the same way.
  *
  * Invariants, checked by log_check():
  *   (1) indexes are consecutive from first_index to last_index; terms never fall;
  *   (2) an operation is "delete everything from its index on, then put": operations become durable in their
  * order; (3) durable() is the last index before the first cached entry whose operation is not yet synced
- * (R3); (4) term and vote are one record, written in one sync; it may overtake queued appends, never the
- * reverse; (5) the mark (outside this store's WAL) never names more than what was synced here.
+ * (R3); (4) term and vote are one record, durable no later than the entries that were appended
+ * after it; (5) the mark (outside this store's WAL) never names more than what was synced here.
  *
  * Opening checks: WAL recovery mode 0 first; where it refuses, mode 2 on a copy, accepted only when nothing
  * valid follows and the mark is covered. A log that ends before its mark, has a hole, a falling term or a
@@ -28,6 +28,7 @@
 #include "base/limits.h"
 #include "base/process/worker.h"
 #include "consensus/machine.h"
+#include "consensus/samples.h"
 #include "consensus/wire.h"
 
 struct log;
@@ -66,7 +67,10 @@ const char *log_state_folder(const struct log *self);
 /* term and vote */
 uint64_t log_term(const struct log *self);
 uint64_t log_vote(const struct log *self);
-/** Writes and syncs both before return. @param vote  node id, 0: none */
+/** Queues both like an append. Tell no other node of them until log_vote_is_durable(). @param vote  node id, 0: none */
+void log_vote_queue(struct log *self, uint64_t term, uint64_t vote);
+bool log_vote_is_durable(const struct log *self);
+/** Writes and syncs both before return. No vote may be queued. */
 enum error_code log_vote_write(struct log *self, uint64_t term, uint64_t vote, struct error *error) MUST_USE;
 
 /* entries */
@@ -121,7 +125,7 @@ enum error_code log_force(struct log *self, uint64_t generation, const struct en
 enum error_code log_replace(struct log *self, const struct entry *entry, struct error *error) MUST_USE;
 
 /* mark and space */
-/** What is committed and durable here; written at once at a clean stop, else at least every second, outside
+/** What is committed and durable here; written at once at a clean stop, else as the owner calls this, outside
  * the WAL. */
 void log_mark(struct log *self, uint64_t index, uint64_t term);
 uint64_t log_mark_index(const struct log *self); /* up to here it is known to be committed; 0: nothing is */
@@ -134,6 +138,8 @@ bool log_has_room(const struct log *self);
 /** To be called several times a second: repeats what found no space, and makes the reserve again when there
  * is some. Writes the mark when it has changed. */
 void log_tick(struct log *self);
+/** How long the last writes took, from the loop to the disk and back. */
+const struct samples *log_recent_syncs(const struct log *self);
 void log_sync_times(const struct log *self, uint64_t *last_us, uint64_t *max_us);
 const struct histogram *log_sync_histogram(const struct log *self); /* borrowed until the log is closed */
 /** How long the write under way has lasted, or has waited for space; 0: none is. A leader whose disk stalls

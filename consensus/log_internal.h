@@ -63,6 +63,7 @@ struct log_sync { /* one batch on its way to the disk */
 struct log_mark_job {
     struct worker_job job;
     struct log *log;
+    struct log_mark_record record;
     struct bytes content;
     uint64_t began_ms;
     bool running;
@@ -99,6 +100,8 @@ struct log {
 
     struct wire_identity identity;
     uint64_t term, vote;
+    uint64_t vote_operation; /* that has them; until it is durable, the disk has at least these: */
+    uint64_t synced_term, synced_vote;
     char state_folder[NAME_BYTES_MAX];
     struct log_snapshot snapshot;
 
@@ -115,6 +118,7 @@ struct log {
     struct log_sync sync;
     uint64_t sync_us_last, sync_us_max;
     struct histogram sync_us;
+    struct samples recent_syncs;
 
     uint64_t mark_index, mark_term;
     bool mark_written; /* it stands on the disk as it stands here */

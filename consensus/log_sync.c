@@ -85,6 +85,7 @@ static void sync_done(struct worker_job *job)
     CHECK(operation > self->synced_operation, "operation %" PRIu64 " ended after %" PRIu64, operation,
           self->synced_operation);
     self->synced_operation = operation;
+    samples_add(&self->recent_syncs, clock_now_ms(&self->options.clock) - sync->began_ms);
     self->sync_us_last = sync->us;
     histogram_add(&self->sync_us, histogram_times_us, sync->us);
     if (sync->us > self->sync_us_max)
@@ -116,6 +117,11 @@ void log_sync_start(struct log *self)
     worker_submit(self->options.worker, &sync->job);
 }
 
+const struct samples *log_recent_syncs(const struct log *self)
+{
+    return &self->recent_syncs;
+}
+
 uint64_t log_stall_ms(const struct log *self)
 {
     if (!self->sync.running && !self->stalled)
@@ -140,10 +146,11 @@ uint64_t log_busy_ms(const struct log *self)
 
 void log_mark_current(const struct log *self, struct log_mark_record *out)
 {
+    const bool is_durable = log_vote_is_durable(self);
     *out = (struct log_mark_record){.index = self->mark_index,
                                     .term = self->mark_term,
-                                    .current_term = self->term,
-                                    .vote = self->vote,
+                                    .current_term = is_durable ? self->term : self->synced_term,
+                                    .vote = is_durable ? self->vote : self->synced_vote,
                                     .node_id = self->identity.node_id,
                                     .incarnation = self->identity.incarnation};
 }
@@ -180,7 +187,8 @@ static void mark_done(struct worker_job *job)
         fail(self, &mark->error);
         return;
     }
-    self->mark_written = !mark->again;
+    self->mark_written =
+        !mark->again && mark->record.current_term == self->term && mark->record.vote == self->vote;
     if (mark->again)
         log_mark_start(self);
 }
@@ -189,14 +197,13 @@ static void mark_done(struct worker_job *job)
 void log_mark_start(struct log *self)
 {
     struct log_mark_job *job = &self->mark_job;
-    struct log_mark_record mark;
     self->mark_written = false;
     job->again = job->running;
     if (job->running || self->failed)
         return;
     bytes_clear(&job->content);
-    log_mark_current(self, &mark);
-    log_mark_encode(&mark, &job->content);
+    log_mark_current(self, &job->record);
+    log_mark_encode(&job->record, &job->content);
     job->log = self;
     job->running = true;
     job->began_ms = self->options.clock.monotonic_ms(self->options.clock.context);
@@ -247,7 +254,7 @@ void log_tick(struct log *self)
     }
     if (self->sync.running && self->sync.recover)
         return; /* whether there is space again is not known yet */
-    if (!self->mark_written && !self->mark_job.running)
+    if (!self->mark_written && !self->mark_job.running && log_vote_is_durable(self))
         log_mark_start(self);
     if (self->reserve_held || self->restore.running || !disk_free_bytes(self->data_folder, &free_bytes))
         return;

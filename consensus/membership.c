@@ -227,8 +227,7 @@ void membership_progress(struct consensus *self)
         submit_change(self);
     } else if (change->phase == CHANGE_SUBMITTED) {
         bool leads = self->seen.role == CONSENSUS_LEADER && self->seen.term == change->term;
-        uint64_t stray_ms =
-            consensus_now(self) + (uint64_t)DRIVE_STRAY_TIMEOUTS * self->options.election_timeout_ms;
+        uint64_t stray_ms = consensus_now(self) + DRIVE_STRAY_TIMEOUTS * consensus_patience_ms(self);
         if (!leads && change->deadline_ms > stray_ms)
             change->deadline_ms = stray_ms;
         if (consensus_now(self) >= change->deadline_ms)

@@ -18,6 +18,8 @@ struct record {
     uint64_t features, capacity;
     uint64_t candidate, round, applied_index, unreached, fetched_percent, time_ms;
     bool disrupt_leader, pre_vote, granted;
+    struct pulse pulse;
+    const char *zone;
 };
 
 #define INDEX_MAX ((1ULL << 53) - 1)
@@ -102,6 +104,22 @@ static const struct field condition_fields[] = {HEAD(1),
 
 static const struct field clock_fields[] = {HEAD(1), NUMBER_FROM(time_ms, 1)};
 
+static const struct field pulse_fields[] = {
+    HEAD(0),
+    NUMBER(pulse.sent_ms),
+    NUMBER(pulse.echo_ms),
+    NUMBER(pulse.held_ms),
+    NUMBER(pulse.sync_ms),
+    NUMBER(pulse.last_sync_ms),
+    NUMBER(pulse.busy_ms),
+    NUMBER(pulse.commit_ms),
+    NUMBER(pulse.lag_ms),
+    NUMBER(pulse.leader_priority),
+    YES_NO(pulse.reaches_majority),
+    YES_NO(pulse.has_leader),
+    YES_NO(pulse.stale),
+    {.name = "zone", .type = FIELD_TEXT, .offset = offsetof(struct record, zone), .max = NAME_BYTES_MAX}};
+
 static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_APPEND] = SCHEMA("append", struct record, append_fields),
     [MESSAGE_APPEND_RESULT] = SCHEMA("append_result", struct record, append_result_fields),
@@ -113,6 +131,7 @@ static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_CONFIRM_RESULT] = SCHEMA("confirm_result", struct record, confirm_result_fields),
     [MESSAGE_CONDITION] = SCHEMA("condition", struct record, condition_fields),
     [MESSAGE_CLOCK] = SCHEMA("clock", struct record, clock_fields),
+    [MESSAGE_PULSE] = SCHEMA("pulse", struct record, pulse_fields),
 };
 
 const char *message_kind_name(enum message_kind kind)
@@ -174,6 +193,10 @@ static void record_fill(const struct message *message, struct record *out)
         return;
     case MESSAGE_CLOCK:
         out->time_ms = message->clock.time_ms;
+        return;
+    case MESSAGE_PULSE:
+        out->pulse = message->pulse;
+        out->zone = message->pulse.zone;
         return;
     case MESSAGE_KIND_COUNT:
         break;
@@ -293,6 +316,11 @@ static void record_read(const struct record *record, struct message *out)
         return;
     case MESSAGE_CLOCK:
         out->clock.time_ms = record->time_ms;
+        return;
+    case MESSAGE_PULSE:
+        out->pulse = record->pulse;
+        (void)text_print(out->pulse.zone, sizeof out->pulse.zone, "%s",
+                         record->zone != NULL ? record->zone : "");
         return;
     case MESSAGE_KIND_COUNT:
         break;

@@ -26,10 +26,24 @@ enum message_kind {
     MESSAGE_CONFIRM_RESULT,
     MESSAGE_CONDITION, /* from a member to its leader, for people. Older builds drop it */
     MESSAGE_CLOCK,     /* from the leader: how far the state's time is. Older builds drop it */
+    MESSAGE_PULSE,     /* between all members, without a term. Older builds drop it */
     MESSAGE_KIND_COUNT
 };
 
 #define MESSAGE_HAS_STATE 101u
+
+/** What a member says about itself; see pulse.c. */
+struct pulse {
+    uint64_t sent_ms; /* by the sender's monotonic clock */
+    uint64_t echo_ms,
+        held_ms; /* sent_ms of the receiver's last pulse (0: none), and how long ago that arrived */
+    uint64_t sync_ms, last_sync_ms,
+        busy_ms;        /* writes to its log: a typical one, the last, the one under way */
+    uint64_t commit_ms; /* how long a change would take if it led; valid with reaches_majority */
+    uint64_t lag_ms, leader_priority;
+    bool reaches_majority, has_leader, stale;
+    char zone[NAME_BYTES_MAX + 1];
+};
 
 struct message {
     enum message_kind kind;
@@ -72,6 +86,7 @@ struct message {
         struct {
             uint64_t time_ms;
         } clock;
+        struct pulse pulse;
     };
 };
 

@@ -12,6 +12,7 @@ static void member_status(const struct consensus *self, const struct configurati
     *out =
         (struct consensus_member){.node_id = member->node_id, .role = member->role, .heard_ms = UINT64_MAX};
     memcpy(out->address, member->address, sizeof out->address);
+    pulse_describe(self, out);
     out->match_index = engine_match_index(self->engine, member->node_id);
     out->connected = contact_reachable(&self->contact, member->node_id, self->seen.role, consensus_now(self));
     if (member->node_id == self->identity.node_id) {
@@ -78,6 +79,7 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
                                      .transferring = self->handover.phase != HANDOVER_NONE,
                                      .fetching = self->snapshots.fetching || self->snapshots.fetched,
                                      .state_lost = self->snapshots.state_lost,
+                                     .election_timeout_ms = self->timing.timeout_ms,
                                      .clock_jump_ms = self->wall.jump_ms};
     memcpy(out->cluster_id, self->identity.cluster_id, sizeof out->cluster_id);
     log_status(self, out);
@@ -86,6 +88,9 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
     out->role = seen->role;
     out->ready = consensus_ready(self);
     out->quorum = self->contact.quorum;
+    out->stale = self->pulse.stale;
+    out->lag_ms = freshness_lag_ms(&self->freshness, consensus_now(self));
+    out->faster_id = self->placement.term == seen->term ? self->placement.faster_id : 0;
     out->had_quorum = self->contact.had_quorum;
     out->removed = contact_removed(&self->contact);
     out->leader_id = seen->leader_id;

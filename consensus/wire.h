@@ -13,7 +13,7 @@
  *
  * Bounds: frames to FRAME_BYTES_MAX; 4 x NODES_MAX incoming connections; 2 s for a handshake; per peer a send
  * queue of WIRE_QUEUE_BYTES_MAX, beyond which wire_send refuses (Raft sends again). TCP_NODELAY and
- * TCP_USER_TIMEOUT 1,500 ms always; reconnect after 100 to 1,000 ms with jitter, at once after
+ * TCP_USER_TIMEOUT 1,500 ms plus four round trips; reconnect after 100 to 1,000 ms with jitter, at once after
  * silence and when the peer comes to us.
  *
  * Threads: everything on the loop thread. The simulator and the schedule tests link another implementation.

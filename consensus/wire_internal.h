@@ -44,10 +44,11 @@ struct wire_peer {
     uv_timer_t retry;
     struct wire_link *link;
     struct wire_peer_status status;
-    bool told_up;        /* the owner heard UP, and not yet DOWN */
-    uint64_t at_once_ms; /* when it was last connected to without a pause; 0: never */
-    uint32_t attempt;    /* failed ones so far: each tries the next address that a name has */
-    bool removed_us;     /* it says that our id was removed: asked again now and then only */
+    bool told_up;           /* the owner heard UP, and not yet DOWN */
+    uint64_t at_once_ms;    /* when it was last connected to without a pause; 0: never */
+    uint32_t attempt;       /* failed ones so far: each tries the next address that a name has */
+    uint32_t round_trip_ms; /* of the last connection, in either direction */
+    bool removed_us;        /* it says that our id was removed: asked again now and then only */
     struct wire_peer *next;
 };
 

@@ -137,6 +137,9 @@ static void link_opened(struct wire_link *link, const struct wire_hello *hello)
     wire_stream_timeout(link->stream, 0);
     link->state = LINK_OPEN;
     link->node_id = hello->node_id;
+    struct wire_peer *peer = wire_find_peer(link->wire, hello->node_id);
+    if (peer != NULL)
+        peer->round_trip_ms = wire_stream_round_trip_ms(link->stream);
     snprintf(link->address, sizeof link->address, "%s", hello->address);
 }
 
@@ -381,8 +384,9 @@ void link_connect(struct wire_peer *peer)
     link->peer = peer;
     peer->link = link;
     snprintf(link->remote, sizeof link->remote, "%s", peer->status.address);
-    link->stream = wire_stream_connect(peer->wire->options.loop, peer->wire->options.tls,
-                                       peer->status.address, peer->attempt, &events, link);
+    link->stream =
+        wire_stream_connect(peer->wire->options.loop, peer->wire->options.tls, peer->status.address,
+                            peer->attempt, peer->round_trip_ms, &events, link);
 }
 
 /* At the cap, the one that has waited longest without a word goes: a flood of silent connections keeps nobody

@@ -15,10 +15,11 @@
 #include "base/net/resolver.h"
 #include "consensus/wire_frame.h"
 
+#define ROUND_TRIPS     4u   /* are added to the timeouts for connecting and for an acknowledgement */
 #define USER_TIMEOUT_MS 1500 /* unacknowledged for so long: broken. The kernel's default is 15 minutes */
 #define RESOLVE_MS      2000 /* for a name's addresses; a later attempt finds what came after */
 /* For a connection. The kernel repeats an unanswered packet after a whole second: who asks anew is through
- * sooner when a network heals. For peers that are far away, one attempt of 17 is patient: a prime, so that
+ * sooner when a network heals. For far peers that were never reached, the second attempt of every 17 is patient: a prime, so that
  * each address of a name has its turn. */
 #define CONNECT_MS      250
 #define CONNECT_FAR_MS  900
@@ -32,6 +33,7 @@
 
 struct wire_stream {
     uv_tcp_t tcp;
+    uint32_t round_trip_ms; /* of an earlier connection with this peer */
     uv_timer_t timer;
     uv_connect_t connect;
     uv_write_t write;
@@ -154,6 +156,17 @@ static struct wire_stream *stream_new(uv_loop_t *loop, struct tls *tls, bool pla
 }
 
 /* Failing to set one of these makes a connection slower to notice trouble, not wrong. */
+uint32_t wire_stream_round_trip_ms(const struct wire_stream *self)
+{
+    struct tcp_info info = {0};
+    socklen_t bytes = sizeof info;
+    uv_os_fd_t fd;
+    if (uv_fileno((const uv_handle_t *)&self->tcp, &fd) != 0 ||
+        getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &bytes) != 0)
+        return 0;
+    return info.tcpi_rtt / 1000;
+}
+
 static void set_options(struct wire_stream *self)
 {
     uv_os_fd_t fd;
@@ -162,7 +175,7 @@ static void set_options(struct wire_stream *self)
     if (uv_fileno((uv_handle_t *)&self->tcp, &fd) != 0)
         return;
     const int interval_s = 1, probes = 3;
-    const unsigned user_timeout_ms = USER_TIMEOUT_MS;
+    const unsigned user_timeout_ms = USER_TIMEOUT_MS + ROUND_TRIPS * wire_stream_round_trip_ms(self);
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &user_timeout_ms, sizeof user_timeout_ms);
@@ -281,8 +294,8 @@ static void connect_to(struct wire_stream *self, const struct sockaddr *address)
     if (status != 0)
         break_later(self, status);
     else
-        wire_stream_timeout(self,
-                            self->attempt % CONNECT_FAR == CONNECT_FAR - 1 ? CONNECT_FAR_MS : CONNECT_MS);
+        wire_stream_timeout(self, (self->attempt % CONNECT_FAR == 1 ? CONNECT_FAR_MS : CONNECT_MS) +
+                                      ROUND_TRIPS * self->round_trip_ms);
 }
 
 /* A name may have addresses of which only some are listened on (localhost is ::1 and 127.0.0.1). */
@@ -320,14 +333,15 @@ static void resolve(struct wire_stream *self)
 }
 
 struct wire_stream *wire_stream_connect(uv_loop_t *loop, struct tls *tls, const char *address,
-                                        uint32_t attempt, const struct wire_stream_events *events,
-                                        void *context)
+                                        uint32_t attempt, uint32_t round_trip_ms,
+                                        const struct wire_stream_events *events, void *context)
 {
     /* Where some don't speak TLS yet, it is tried in turns, with each of a name's two addresses. */
     const bool is_plain = tls_allows_plain(tls) && (attempt / 2) % 2 == 1;
     struct wire_stream *self = stream_new(loop, tls, is_plain, true, events, context);
     char port[6];
     self->attempt = attempt;
+    self->round_trip_ms = round_trip_ms;
     self->resolve_until_ms = uv_now(loop) + RESOLVE_MS;
     if (wire_address_split(address, self->host, port) && self->host[0] != '\0') {
         self->port = (uint16_t)atoi(port);

@@ -33,14 +33,17 @@ struct wire_stream_events {
 /** Resolves, as base/net/resolver.h does, and connects. An address that isn't "host:port" ends
  * as UV_EINVAL. @param tls  NULL: in the clear */
 struct wire_stream *wire_stream_connect(uv_loop_t *loop, struct tls *tls, const char *address,
-                                        uint32_t attempt, const struct wire_stream_events *events,
-                                        void *context) __attribute__((returns_nonnull));
+                                        uint32_t attempt, uint32_t round_trip_ms,
+                                        const struct wire_stream_events *events, void *context)
+    __attribute__((returns_nonnull));
 /** Of an outgoing one: the peer wasn't at the address that its name led to. */
 void wire_stream_doubt(const struct wire_stream *self);
 /** Takes the connection that waits at the listener and begins to read. */
 struct wire_stream *wire_stream_accept(uv_loop_t *loop, struct tls *tls, uv_stream_t *listener,
                                        const struct wire_stream_events *events, void *context)
     __attribute__((returns_nonnull));
+/** As the kernel has measured it; 0: unknown. Give it to the next wire_stream_connect(). */
+uint32_t wire_stream_round_trip_ms(const struct wire_stream *self);
 /** Ends with UV_ETIMEDOUT after this long; 0 stops the timer. */
 void wire_stream_timeout(struct wire_stream *self, uint64_t timeout_ms);
 /** Writes at once what the socket takes and queues the rest; head and body stay together.

@@ -9,6 +9,7 @@
 #include "node/fleet/reach.h"
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
+#include "node/http/stream.h"
 #include "node/local_acts.h"
 #include "node/login/issuers.h"
 #include "node/membership/bootstrap_check.h"
@@ -20,6 +21,7 @@
 #include "node/offline/skip_report.h"
 #include "node/renewal.h"
 #include "node/requests/status.h"
+#include "node/second_opinion.h"
 #include "node/security/identity.h"
 #include "node/split_brain/detect.h"
 #include "node/state/checkpoints.h"
@@ -56,6 +58,8 @@ static void run_pass(struct node *self)
 {
     status_publish(&self->service);
     leader_turn(self->leader);
+    if (second_opinion_turn(self->second_opinion) && self->http != NULL)
+        stream_hub_walk(server_streams(self->http));
     hosts_turn(self->hosts);
     silence_turn(self->silence);
     reach_turn(self->reach);

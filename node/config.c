@@ -70,7 +70,7 @@ struct raw {
     const char *name, *data_dir, *bootstrap, *stay_standby, *replace_dead_after, *remove_dead_after,
         *rejoin_when_removed, *memory_bytes, *insecure, *security, *election_timeout_ms, *heartbeat_ms,
         *snapshot_entries, *trailing_entries, *split_brain_search_ms, *reserve_bytes, *transfer_bytes_per_s,
-        *slow_turn_ms, *log_level;
+        *slow_turn_ms, *log_level, *zone, *leader_priority;
     struct raw_api api;
     struct raw_wire wire;
     struct raw_tls tls;
@@ -119,6 +119,8 @@ static const struct setting settings[] = {
     SETTING("wire.advertise", KIND_ADDRESS, wire.advertise, wire_advertise, 0, 0, NULL, false),
     SETTING("bootstrap", KIND_BOOL, bootstrap, bootstrap, 0, 1, "false", false),
     SETTING("stay_standby", KIND_BOOL, stay_standby, stay_standby, 0, 1, "false", false),
+    SETTING("zone", KIND_NAME, zone, zone, 1, NAME_BYTES_MAX, NULL, false),
+    SETTING("leader_priority", KIND_U32, leader_priority, leader_priority, 0, 100, "1", false),
     SETTING("replace_dead_after", KIND_DURATION, replace_dead_after, replace_dead_after_ms, 0,
             720ull * HOUR_MS, "0", false),
     SETTING("remove_dead_after", KIND_DURATION, remove_dead_after, remove_dead_after_ms, 0, 720ull * HOUR_MS,
@@ -219,6 +221,8 @@ static const struct field raw_fields[] = {
     WRITTEN(raw, memory_bytes),
     WRITTEN(raw, insecure),
     WRITTEN(raw, security),
+    WRITTEN(raw, zone),
+    WRITTEN(raw, leader_priority),
     WRITTEN(raw, election_timeout_ms),
     WRITTEN(raw, heartbeat_ms),
     WRITTEN(raw, snapshot_entries),

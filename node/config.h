@@ -36,6 +36,8 @@ struct config {
     uint64_t replace_dead_after_ms; /* 0: never */
     uint64_t remove_dead_after_ms;  /* 0: never, nor one that has lost its data */
     bool rejoin_when_removed;
+    char *zone; /* NULL: none */
+    uint32_t leader_priority;
     bool insecure;           /* listening beyond loopback without proof of identity is wanted */
     char *security;          /* "on" or "off": see config_is_secure() */
     char *tls_dir;           /* the folder with the cluster's authority; the node writes there, too */

@@ -66,6 +66,7 @@ struct node {
     struct reach *reach;
     struct local_switches *local_switches; /* activated here, and not on record yet */
     struct local_acts *local_acts;
+    struct second_opinion *second_opinion;
     struct damage damage;
     struct removal removal;
     struct applying applying;

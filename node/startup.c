@@ -45,6 +45,7 @@
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
+#include "node/second_opinion.h"
 #include "node/security/identity.h"
 #include "node/split_brain/detect.h"
 #include "node/split_brain/fence.h"
@@ -226,6 +227,8 @@ static enum error_code log_start(struct node *self, struct error *error)
                                         .trailing_entries = config->trailing_entries,
                                         .reserve_bytes = config->reserve_bytes,
                                         .seed = seed,
+                                        .leader_priority = config->leader_priority,
+                                        .zone = config->zone,
                                         .machine = state_machine(service->state),
                                         .set_timer = node_set_timer,
                                         .on_change = consensus_changed,
@@ -521,6 +524,8 @@ static enum error_code fetching_open(struct node *self, struct error *error)
     PART(reach, reach, self->reach = reach_open(service))                                                    \
     PART(shares, shares, self->shares = shares_open(service))                                                \
     PART(local_acts, local_acts, self->local_acts = local_acts_open(service, self->local_switches))          \
+    PART(second_opinion, second_opinion,                                                                     \
+         self->second_opinion = second_opinion_open(service, self->local_switches))                          \
     PART(join, join, self->join = join_open(service, on_joined, self))                                       \
     PART(quorum, quorum, self->quorum = quorum_open(service))                                                \
     PART(skip_report, skip_report, self->skip_report = skip_report_open(service))                            \

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/flags/flags.h"
+#include "agent/sync/node_choice.h"
 #include "agent/sync/sync_text.h"
 #include "agent/sync/token_renewal.h"
 #include "base/backoff.h"
@@ -17,6 +18,7 @@
 #include "base/disk/file.h"
 #include "base/evaluation/flag_file.h"
 #include "base/hash.h"
+#include "base/levels.h"
 #include "base/logger.h"
 #include "base/net/http_call.h"
 
@@ -26,8 +28,9 @@
 #define OFFERED_WAIT_S   1u
 #define MARGIN_MS        10000u /* a control plane that answers nothing so long after the wait is gone */
 #define CONNECT_MS       5000u
-#define CONNECTION_S     600L /* a new one shows who the authority is by now */
-#define AFTER_MIN_MS     50u  /* between two requests, whatever the answer says */
+#define VISIT_MS         3000u /* to another node; meanwhile nothing is heard from the home node */
+#define CONNECTION_S     600L  /* a new one shows who the authority is by now */
+#define AFTER_MIN_MS     50u   /* between two requests, whatever the answer says */
 #define BACKOFF_MIN_MS   1000u
 #define BACKOFF_MAX_MS   30000u
 #define FIRST_LOOK_MS    5000u /* for the workers that ran before this start */
@@ -52,7 +55,8 @@ struct sync {
     char seen_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES], incarnation[17], cluster_id[65];
     struct seen seen;
     uint64_t seq, failures; /* in a row */
-    size_t url;
+    struct node_choice choice;
+    uint64_t pause_ms;      /* that the home node asked for last */
     struct contact contact; /* the exchange under way */
     bool in_touch;          /* the last request was answered: the next one may wait */
     struct host_token token;
@@ -113,7 +117,7 @@ static int check_authority(void *context, char *remote, char *local, int remote_
 
 static bool is_encrypted(const struct sync *self)
 {
-    return strncmp(self->settings->urls[self->url], "https://", 8) == 0;
+    return strncmp(self->settings->urls[self->choice.next], "https://", 8) == 0;
 }
 
 /** A proof never goes where others can read it. */
@@ -155,12 +159,13 @@ enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED, OUTCOME_UNPRO
 
 static void renew_if_due(struct sync *self)
 {
-    if (!token_renewal_is_due(&self->renewal) || !self->in_touch || !shows_token(self))
+    if (!token_renewal_is_due(&self->renewal) || !self->in_touch || !shows_token(self) ||
+        node_choice_is_visit(&self->choice))
         return;
-    struct http_call call = {.url =
-                                 arena_printf(&self->arena, "%s/v1/renewal", self->settings->urls[self->url]),
-                             .agent = "edged/" AUTONOMY_VERSION,
-                             .proxy = true};
+    struct http_call call = {
+        .url = arena_printf(&self->arena, "%s/v1/renewal", self->settings->urls[self->choice.next]),
+        .agent = "edged/" AUTONOMY_VERSION,
+        .proxy = true};
     set_trust(self, &self->renewal_pinned, &call);
     token_renewal_begin(&self->renewal, call);
     self->renewal_pinned.curl = self->renewal.curl;
@@ -206,7 +211,9 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
 static uint32_t wait_s(const struct sync *self)
 {
-    return !self->in_touch ? 0 : sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
+    if (!self->in_touch || node_choice_is_visit(&self->choice))
+        return 0;
+    return sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
 }
 
 /** A request that got no answer. */
@@ -225,7 +232,7 @@ static void note_failure(struct contact *contact, CURLcode result, struct error 
 
 static enum outcome ask(struct sync *self, struct bytes *answer, struct error *error)
 {
-    const char *base = self->settings->urls[self->url];
+    const char *base = self->settings->urls[self->choice.next];
     struct pinned pinned = {0};
     struct bytes body;
     CURLcode result = CURLE_OK;
@@ -247,8 +254,10 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
         .body = bytes_span(&body),
         .proxy = true,
         /* Grows with each failure: a fleet that comes back at once, and gives up at once, would never get in. */
-        .connect_ms = CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
-        .timeout_ms = WAIT_S * 1000 + MARGIN_MS,
+        .connect_ms = node_choice_is_visit(&self->choice)
+                          ? VISIT_MS / 2
+                          : CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
+        .timeout_ms = node_choice_is_visit(&self->choice) ? VISIT_MS : WAIT_S * 1000 + MARGIN_MS,
         .answer = answer};
     set_trust(self, &pinned, &call);
     CURL *curl = pinned.curl = http_call_prepare(NULL, &call);
@@ -364,7 +373,7 @@ static void back_off(struct sync *self, const struct error *error)
     memcpy(self->contact.note, error->message, sizeof self->contact.note);
     agent_note_contact(self->agent, &self->contact);
     random_bytes(&random, sizeof random);
-    self->url = (self->url + 1) % self->settings->url_count;
+    node_choice_note_failure(&self->choice);
     const uint64_t ms = backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures++);
     pause_for(self, backoff_spread(ms, random), agent_changes(self->agent));
 }
@@ -377,14 +386,14 @@ static bool is_foreign(const struct sync *self)
 }
 
 /* Kill switches reach the host here: the flags that they cover arrive with their safe values. */
-static void take_flags(struct sync *self)
+static void take_flags(struct sync *self, bool killed_only)
 {
     const struct sync_answer *answer = &self->answer;
     struct edge_flags *flags = agent_flags(self->agent);
     if (!is_foreign(self)) /* which can't turn anything off here, either */
         edge_flags_heard(flags);
     if (answer->flags.bytes > 0)
-        edge_flags_take(flags, answer->flags, answer->flags_killed_only);
+        edge_flags_take(flags, answer->flags, killed_only || answer->flags_killed_only);
 }
 
 static void take_orders(struct sync *self)
@@ -408,12 +417,49 @@ static void note_answer(struct sync *self)
     const struct sync_answer *answer = &self->answer;
     struct contact *contact = &self->contact;
     contact->answered = true;
-    snprintf(contact->note, sizeof contact->note, "%s", answer->hold ? answer->hold : "");
+    snprintf(contact->note, sizeof contact->note, "%s",
+             answer->hold    ? answer->hold
+             : answer->stale ? "this node is stale"
+                             : "");
     if (is_foreign(self)) {
         contact->fault = CONTACT_CLUSTER;
         snprintf(contact->followed, sizeof contact->followed, "%s", self->seen.cluster_id);
     }
     agent_note_contact(self->agent, contact);
+}
+
+static void take_answer(struct sync *self, uint64_t changes)
+{
+    const struct sync_answer *answer = &self->answer;
+    const bool is_visit = node_choice_is_visit(&self->choice);
+    const bool cannot_tell =
+        is_visit && answer->node_level < LEVEL_4; /* an older node never says that it is stale */
+    const struct node_answer node = {.is_stale = answer->stale || cannot_tell,
+                                     .must_stay = answer->stay,
+                                     .is_held = answer->hold != NULL,
+                                     .has_flags = answer->flags.bytes > 0,
+                                     .generation = answer->seen.generation,
+                                     .index = answer->seen.index};
+    const bool follows = node_choice_note_answer(&self->choice, &node);
+    take_flags(self, !follows);
+    if (!follows)
+        return;
+    if (is_visit)
+        log_info("sync", "moved away from a stale node", "url=%s", self->contact.url);
+    if (self->said[0])
+        log_info("sync", "answered again", "url=%s", self->contact.url);
+    self->said[0] = '\0';
+    self->failures = 0;
+    self->in_touch = true;
+    tell_unread(self);
+    for (uint32_t i = 0; i < answer->relay_order_count && agent_relay(self->agent); i++)
+        relay_fleet_do(agent_relay(self->agent), &answer->relay_orders[i]);
+    if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
+        take_orders(self);
+    note_answer(self); /* after the orders, so that the agent never looks idle before it has taken them */
+    if (!answer->hold)
+        keep_seen(self, &answer->seen);
+    self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
 }
 
 static void turn(struct sync *self)
@@ -427,29 +473,18 @@ static void turn(struct sync *self)
         sync_read(bytes_span(&text), &self->arena, &self->answer, &error) != ERROR_OK)
         outcome = OUTCOME_FAILED;
     bytes_done(&text);
-    if (outcome != OUTCOME_GIVEN_UP)
-        self->in_touch = outcome == OUTCOME_ANSWERED;
-    if (outcome == OUTCOME_FAILED)
-        back_off(self, &error);
-    if (outcome != OUTCOME_ANSWERED)
+    if (outcome == OUTCOME_GIVEN_UP)
         return;
-    if (self->said[0])
-        log_info("sync", "answered again", "url=%s", self->contact.url);
-    self->said[0] = '\0';
-    self->failures = 0;
-    tell_unread(self);
-    for (uint32_t i = 0; i < self->answer.relay_order_count && agent_relay(self->agent); i++)
-        relay_fleet_do(agent_relay(self->agent), &self->answer.relay_orders[i]);
-    take_flags(self);
-    if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
-        take_orders(self);
-    note_answer(self); /* after the orders, so that the agent never looks idle before it has taken them */
-    if (!self->answer.hold)
-        keep_seen(self, &self->answer.seen);
-    else /* another node may know more */
-        self->url = (self->url + 1) % self->settings->url_count;
-    pause_for(self, self->answer.sync_after_ms > AFTER_MIN_MS ? self->answer.sync_after_ms : AFTER_MIN_MS,
-              changes);
+    if (outcome == OUTCOME_FAILED && !node_choice_is_visit(&self->choice)) {
+        self->in_touch = false;
+        back_off(self, &error);
+        return;
+    }
+    if (outcome == OUTCOME_FAILED)
+        node_choice_note_failure(&self->choice);
+    else
+        take_answer(self, changes);
+    pause_for(self, node_choice_is_visit(&self->choice) ? AFTER_MIN_MS : self->pause_ms, changes);
 }
 
 static void ignore(void *context, const struct unit_report *report)
@@ -473,6 +508,8 @@ void sync_run(struct agent *agent)
     self->agent = agent;
     self->settings = agent_settings(agent);
     random_bytes(raw, sizeof raw);
+    self->choice = (struct node_choice){.count = self->settings->url_count,
+                                        .visits = raw[0]}; /* hosts spread over the other nodes */
     hex_encode(raw, sizeof raw, self->incarnation);
     path_join(self->seen_path, self->settings->state_dir, "seen");
     path_join(self->authority_path, self->settings->state_dir, "authority");

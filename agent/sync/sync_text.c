@@ -220,7 +220,7 @@ struct answer_record {
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
     const char *flags;
-    bool flags_killed_only;
+    bool flags_killed_only, stale, stay;
 };
 
 static const char *const actions[] = {"activate", "revert"};
@@ -279,6 +279,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, restarts, FIELD_LIST, .schema = &restart_schema,
         .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
     ROW(answer_record, node_level, FIELD_U64),
+    ROW(answer_record, stale, FIELD_BOOL),
+    ROW(answer_record, stay, FIELD_BOOL),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -366,6 +368,8 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     COPY(out->unread, unread.message);
     out->seen = record.seen;
     out->hold = record.hold;
+    out->stale = record.stale;
+    out->stay = record.stay;
     out->sync_after_ms = record.sync_after_ms;
     out->flags = span_text(record.flags ? record.flags : "");
     out->flags_killed_only = record.flags_killed_only;

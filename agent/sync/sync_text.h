@@ -25,6 +25,7 @@ struct seen {
 
 struct sync_answer {
     struct seen seen;
+    bool stale, stay; /* see struct node_answer */
     const char *hold; /* why nothing new may be activated now; NULL: it may */
     uint64_t sync_after_ms;
     struct offer offers[OFFERS_MAX];

@@ -274,6 +274,7 @@ static enum error_code open_node(struct cluster_node *node, struct error *error)
         .trailing_entries = snapshot_entries == 0 ? UINT32_MAX : self->options.trailing_entries,
         .seed = self->options.seed * 31 + node->number * 7 + node->life * 1009,
         .rules_off = self->options.rules_off,
+        .leader_priority = self->options.leader_priorities[node->number],
         .machine = self->machine->interface(node),
         .set_timer = set_timer,
         .on_change = cluster_check,

@@ -50,6 +50,7 @@ struct cluster_options {
     uint64_t reserve_bytes;
     uint32_t election_timeout_ms, heartbeat_ms; /* 0: 300, 30 */
     uint32_t gather_ms;
+    uint32_t leader_priorities[CLUSTER_NODES_MAX];
     const struct cluster_machine *machine; /* NULL: the tiny one, which remembers every entry */
     struct cluster_watch watch;
 };
@@ -203,4 +204,6 @@ struct cluster_scenario {
 };
 /** NULL past the last. */
 const struct cluster_scenario *cluster_scenario_at(uint32_t position);
+/** The same for those of cluster_lasting.c, which come last there. */
+const struct cluster_scenario *cluster_lasting_at(uint32_t position);
 const struct cluster_scenario *cluster_scenario_find(const char *name);

@@ -571,13 +571,15 @@ static const struct cluster_scenario scenarios[] = {
 
 const struct cluster_scenario *cluster_scenario_at(uint32_t position)
 {
-    return position < sizeof scenarios / sizeof scenarios[0] ? &scenarios[position] : NULL;
+    const uint32_t count = sizeof scenarios / sizeof scenarios[0];
+
+    return position < count ? &scenarios[position] : cluster_lasting_at(position - count);
 }
 
 const struct cluster_scenario *cluster_scenario_find(const char *name)
 {
     for (uint32_t i = 0; cluster_scenario_at(i) != NULL; i++)
-        if (strcmp(scenarios[i].name, name) == 0)
-            return &scenarios[i];
+        if (strcmp(cluster_scenario_at(i)->name, name) == 0)
+            return cluster_scenario_at(i);
     return NULL;
 }

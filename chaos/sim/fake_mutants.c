@@ -116,6 +116,16 @@ static const struct mutant mutants[] = {
          .caught_by = "cluster", .seeds = 1, .scenario = "higher-term-shorter-log"),
     RULE("new-confirmation", NEW_CONFIRMATION, "a read joins a round of confirmation that began before it",
          .caught_by = "cluster", .seeds = 1, .scenario = "read-after-thaw"),
+    RULE("vote-synced", VOTE_SYNCED, "a vote leaves before it is on the disk",
+         .caught_by = "cluster", .seeds = 1, .scenario = "vote-on-a-hung-disk"),
+    RULE("adaptive-timeouts", ADAPTIVE_TIMEOUTS, "elections keep their timeout on slow disks",
+         .caught_by = "cluster", .seeds = 1, .scenario = "slow-disks"),
+    RULE("flow-control", FLOW_CONTROL, "entries are sent again while they are on their way",
+         .caught_by = "cluster", .seeds = 1, .scenario = "narrow-links"),
+    RULE("placement", PLACEMENT, "a slow leader stays in office",
+         .caught_by = "cluster", .seeds = 1, .scenario = "slow-leader"),
+    RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
+         .caught_by = "cluster", .seeds = 1, .scenario = "sick-follower"),
 };
 /* clang-format on */
 #define MUTANTS (sizeof mutants / sizeof mutants[0])

@@ -30,6 +30,8 @@ struct wire {
 struct fake_link { /* from the place that has it to another */
     bool cut, peer, shaken;
     uint64_t last_due_ms;
+    uint32_t delay_ms, bytes_per_ms; /* see fake_network_shape() */
+    uint64_t free_us, sent_bytes;    /* when its queue is empty; all that it has carried */
     uint64_t holds; /* index up to which the other acknowledged what is committed, as this one knows */
 };
 
@@ -180,6 +182,32 @@ void fake_network_cut(struct fake_network *self, uint64_t from, uint64_t to, boo
         drop_link(self, from, to);
 }
 
+void fake_network_shape(struct fake_network *self, uint64_t from, uint64_t to, uint32_t delay_ms,
+                        uint32_t bytes_per_ms)
+{
+    struct fake_link *link = link_of(self, from, to);
+
+    link->delay_ms = delay_ms;
+    link->bytes_per_ms = bytes_per_ms;
+}
+
+uint64_t fake_network_sent_bytes(struct fake_network *self, uint64_t from, uint64_t to)
+{
+    return link_of(self, from, to)->sent_bytes;
+}
+
+/* @return when the last byte has left the link's queue */
+static uint64_t transmit_bytes(struct fake_link *link, uint64_t now_ms, size_t bytes)
+{
+    link->sent_bytes += bytes;
+    if (link->bytes_per_ms == 0)
+        return now_ms;
+    if (link->free_us < now_ms * 1000)
+        link->free_us = now_ms * 1000;
+    link->free_us += bytes * 1000 / link->bytes_per_ms;
+    return link->free_us / 1000;
+}
+
 void fake_network_mend(struct fake_network *self)
 {
     for (uint32_t i = 0; i < self->place_count; i++)
@@ -208,8 +236,8 @@ static void enqueue(struct fake_network *self, enum fake_kind kind, uint64_t fro
     packet->kind = kind;
     packet->from = from;
     packet->to = to;
-    packet->due_ms =
-        options->clock.monotonic_ms(options->clock.context) + options->delay_min_ms + draw(self, spread);
+    packet->due_ms = transmit_bytes(link, clock_now_ms(&options->clock), payload.bytes) + link->delay_ms +
+                     options->delay_min_ms + draw(self, spread);
     if (options->keep_order && packet->due_ms < link->last_due_ms)
         packet->due_ms = link->last_due_ms;
     link->last_due_ms = packet->due_ms;

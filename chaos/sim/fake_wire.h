@@ -35,6 +35,10 @@ struct fake_network_options *fake_network_options(struct fake_network *self); /*
 /** Cuts or mends the way of `from` to `to`. What is under way is lost with a cut. */
 void fake_network_cut(struct fake_network *self, uint64_t from, uint64_t to, bool cut);
 void fake_network_mend(struct fake_network *self); /* all links */
+/** Makes one direction longer and narrower. @param bytes_per_ms  0: unlimited */
+void fake_network_shape(struct fake_network *self, uint64_t from, uint64_t to, uint32_t delay_ms,
+                        uint32_t bytes_per_ms);
+uint64_t fake_network_sent_bytes(struct fake_network *self, uint64_t from, uint64_t to);
 /** What is due for a paused node waits until it goes on, and a little longer. */
 void fake_network_pause(struct fake_network *self, uint64_t node_id, bool pause);
 uint64_t fake_network_next_ms(const struct fake_network *self); /* UINT64_MAX: nothing is under way */

@@ -17,7 +17,8 @@ struct worker {
     struct waiting *first, **end;
     uint32_t count;
     bool held;
-    uint32_t slow_max_ms;
+    uint32_t slow_max_ms, pace_ms;
+    uint64_t free_ms; /* when its last job ends */
 };
 
 static struct worker *workers;
@@ -76,7 +77,9 @@ void worker_submit(struct worker *self, struct worker_job *job)
     uint64_t takes_ms = time_clock.monotonic_ms ? draw(&time_random, (uint64_t)time_duration_max_ms + 1) : 0;
     if (self->slow_max_ms > 0)
         takes_ms += draw(&work_random, (uint64_t)self->slow_max_ms + 1);
-    waiting->due_ms = now_ms() + takes_ms;
+    takes_ms += self->pace_ms;
+    waiting->due_ms = (self->pace_ms > 0 && self->free_ms > now_ms() ? self->free_ms : now_ms()) + takes_ms;
+    self->free_ms = waiting->due_ms;
     waiting->work_ms = waiting->due_ms - (takes_ms > 0 ? draw(&work_random, takes_ms + 1) : 0);
     *self->end = waiting;
     self->end = &waiting->next;
@@ -165,6 +168,11 @@ unsigned fake_worker_run_due(void)
 void fake_worker_slow(struct worker *worker, uint32_t more_max_ms)
 {
     worker->slow_max_ms = more_max_ms;
+}
+
+void fake_worker_pace(struct worker *worker, uint32_t job_ms)
+{
+    worker->pace_ms = job_ms;
 }
 
 void fake_worker_hold(struct worker *worker, bool hold)

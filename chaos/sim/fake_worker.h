@@ -25,6 +25,8 @@ unsigned fake_worker_run_due(void);
 void fake_worker_hold(struct worker *worker, bool hold);
 /** Each job takes up to so much more. */
 void fake_worker_slow(struct worker *worker, uint32_t more_max_ms);
+/** Each job takes this much more, and begins only when the one before it has ended. */
+void fake_worker_pace(struct worker *worker, uint32_t job_ms);
 uint32_t fake_worker_waiting(const struct worker *worker);
 /** A crash: the jobs that wait neither run nor end; closing the worker then runs nothing. */
 void fake_worker_drop(struct worker *worker);

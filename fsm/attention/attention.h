@@ -28,7 +28,9 @@ struct attention_time {
 struct attention_node {
     const char *name;
     bool votes, reachable;
-    uint64_t away_ms; /* since when it isn't reachable, at the latest */
+    bool is_stale;
+    uint64_t sync_ms, commit_ms; /* of a write to its log; of a change, if it led */
+    uint64_t away_ms;            /* since when it isn't reachable, at the latest */
 };
 
 /** The cluster as the node that answers sees it. */
@@ -38,10 +40,12 @@ struct attention_cluster {
     uint32_t node_count;
     const char *outside; /* why this node takes no part any more; NULL: it does */
     bool has_majority, has_leader, takes_changes;
-    uint64_t lost_ms;        /* when it lost the majority; 0: not known */
-    uint64_t leader_ms;      /* when the leader took office; 0: not known */
-    uint64_t stale_after_ms; /* fleet.stale_after */
-    bool is_behind;          /* this node's state may lack what is committed */
+    uint64_t lost_ms;                           /* when it lost the majority; 0: not known */
+    uint64_t leader_ms;                         /* when the leader took office; 0: not known */
+    uint64_t stale_after_ms;                    /* fleet.stale_after */
+    bool is_behind;                             /* this node's state may lack what is committed */
+    bool is_cut_off;                            /* it has no majority, but the other nodes have */
+    struct attention_node leader, faster_voter; /* without a name: unknown; none is much faster */
     bool is_copy, disk_full;
     const struct switch_local *local_acts; /* that hold at this node, and aren't on record */
     uint32_t local_act_count;

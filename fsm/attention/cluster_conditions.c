@@ -7,6 +7,7 @@
 
 #define SCRATCH_BYTES    (4u * 1024u * 1024u)
 #define RESET_WAITS_MS   (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
+#define DISK_STUCK_MS    1000u
 #define SILENCE_PERIODS  5u    /* of fleet.stale_after, that a leader waits: node/fleet/silence.h */
 #define SILENCE_TAKES_MS 1000u /* from there until what it has found is on record */
 
@@ -120,6 +121,8 @@ static bool find_standstill(const struct attention_cluster *cluster, struct aren
     *out = (struct finding){.id = "cluster", .subject = "The cluster"};
     if (!cluster->has_majority) {
         out->condition = CLUSTER_NO_MAJORITY;
+        if (cluster->is_cut_off)
+            *out = node_finding(NODE_IS_CUT_OFF, cluster->name, arena);
         out->since_ms = cluster->lost_ms;
         out->why = say_who_is_missing(cluster, arena);
     } else if (!cluster->has_leader || (cluster->leader_ms == 0 && !cluster->is_behind)) {
@@ -141,11 +144,11 @@ static void find_nodes_away(const struct attention_cluster *cluster, struct aren
     uint32_t voters = 0, present = 0;
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         voters += cluster->nodes[i].votes;
-        present += cluster->nodes[i].votes && cluster->nodes[i].reachable;
+        present += cluster->nodes[i].votes && cluster->nodes[i].reachable && !cluster->nodes[i].is_stale;
     }
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct attention_node *node = &cluster->nodes[i];
-        if (node->reachable)
+        if (node->reachable || node->is_stale)
             continue;
         struct finding finding = node_finding(NODE_IS_AWAY, node->name, arena);
         finding.since_ms = node->away_ms;
@@ -153,6 +156,28 @@ static void find_nodes_away(const struct attention_cluster *cluster, struct aren
             finding.why = "If one more fails, nothing can be changed.";
         found(context, &finding);
     }
+}
+
+/* The answering node has a row of its own for being behind. */
+static void find_sick_nodes(const struct attention_cluster *cluster, struct arena *arena, finding_fn *found,
+                            void *context)
+{
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        const struct attention_node *node = &cluster->nodes[i];
+        if (!node->is_stale || strcmp(node->name, cluster->name) == 0)
+            continue;
+        struct finding finding = node_finding(NODE_IS_STALE, node->name, arena);
+        finding.why = node->sync_ms >= DISK_STUCK_MS ? "Its disk is slow, or hangs."
+                                                     : "Check its link to the leader, and its log.";
+        found(context, &finding);
+    }
+    if (cluster->leader.name == NULL || cluster->faster_voter.name == NULL)
+        return;
+    struct finding finding = node_finding(LEADER_IS_SLOW, cluster->leader.name, arena);
+    finding.why = arena_printf(arena, "As leader it needs %s ms for a change, and %s would need %s ms.",
+                               words_number(cluster->leader.commit_ms, arena), cluster->faster_voter.name,
+                               words_number(cluster->faster_voter.commit_ms, arena));
+    found(context, &finding);
 }
 
 static void find_local_switches(const struct attention_cluster *cluster, struct arena *arena,
@@ -187,6 +212,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
         if (cluster->disk_full || is_behind)
             found(context, &finding);
         find_nodes_away(cluster, &arena, found, context);
+        find_sick_nodes(cluster, &arena, found, context);
     }
     arena_done(&arena);
 }

@@ -9,6 +9,7 @@ struct plan_node;
 /** Within a rank, the worse stands first. */
 enum condition {
     NODE_IS_OUTSIDE,
+    NODE_IS_CUT_OFF,
     CLUSTER_NO_MAJORITY,
     CLUSTER_NO_LEADER,
     CLUSTER_NO_CHANGES,
@@ -30,6 +31,8 @@ enum condition {
     NODE_IS_BEHIND,
     NODE_DISK_FULL,
     NODE_IS_AWAY,
+    NODE_IS_STALE,
+    LEADER_IS_SLOW,
     CLUSTER_IS_COPY,
     SWITCH_RESET_ASKED,
     HOSTS_CHANGED,

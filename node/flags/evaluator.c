@@ -12,6 +12,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/trail/audit.h"
 #include "fsm/view.h"
+#include "node/flags/active_switches.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 
@@ -63,6 +64,7 @@ static void add_flag(struct flag_snapshot *snapshot, const struct flag *flag, st
 
 struct gathering {
     struct view *view;
+    struct local_switches *local;
     const struct flag_snapshot *before;
     struct flag_snapshot *set;
     struct switch_local acts[LOCAL_ACTS_MAX]; /* that hold at this node alone */
@@ -74,7 +76,7 @@ static bool holds_here(const struct gathering *gathering, const char *switch_nam
     for (uint32_t i = 0; i < gathering->act_count; i++)
         if (strcmp(gathering->acts[i].name, switch_name) == 0)
             return true;
-    return false;
+    return local_switches_has_adopted(gathering->local, switch_name, view_index(gathering->view));
 }
 
 static bool take_stored(void *context, struct span key, struct span value)
@@ -121,20 +123,6 @@ static void add_built_in(struct gathering *gathering)
     }
 }
 
-struct switch_names {
-    char names[KILL_SWITCH_ROWS_MAX][NAME_BYTES_MAX + 1];
-    uint32_t count;
-};
-
-static bool take_switch_name(void *context, struct span key, struct span value)
-{
-    struct switch_names *names = context;
-    (void)value;
-    CHECK(key.bytes - 1 <= NAME_BYTES_MAX, "a kill switch's key of %zu bytes", key.bytes);
-    memcpy(names->names[names->count], (const char *)key.data + 1, key.bytes - 1);
-    return ++names->count < KILL_SWITCH_ROWS_MAX;
-}
-
 static bool is_covered(const void *kill_switch, const char *key)
 {
     return kill_switch_covers(kill_switch, key);
@@ -150,23 +138,35 @@ static void cover(struct flag_snapshot *self, struct view *view, const char *nam
     arena_done(&arena);
 }
 
-/* By the switches that are active for all, and those that hold at this node alone. */
+static bool is_covered_by_definition(const void *definition, const char *key)
+{
+    return active_switch_covers(definition, key);
+}
+
+static void cover_by_definition(void *snapshot, const struct switch_define *definition)
+{
+    flag_snapshot_cover(snapshot, definition->name, is_covered_by_definition, definition);
+}
+
+/* By the switches that are active for all, those that hold at this node alone, and those that it has adopted. */
 static void cover_all(const struct gathering *gathering)
 {
-    struct switch_names *names = memory_zero(1, sizeof *names);
-    const struct store_key active = store_key1('K', span_of(NULL, 0));
-    view_scan(gathering->view, &active, false, take_switch_name, names);
-    for (uint32_t i = 0; i < names->count; i++)
-        cover(gathering->set, gathering->view, names->names[i]);
-    free(names);
+    struct active_switches active;
+    struct arena arena;
+    arena_init(&arena, ACTIVE_SWITCHES_BYTES_MAX);
+    active_switches_read(gathering->view, &arena, &active);
+    for (size_t i = 0; i < active.switch_count; i++)
+        cover_by_definition(gathering->set, &active.switches[i]);
+    arena_done(&arena);
     for (uint32_t i = 0; i < gathering->act_count; i++)
         cover(gathering->set, gathering->view, gathering->acts[i].name);
+    local_switches_each_adopted(gathering->local, active.index, cover_by_definition, gathering->set);
 }
 
 static struct flag_snapshot *gather(struct view *view, const struct flag_snapshot *before,
                                     struct local_switches *local)
 {
-    struct gathering gathering = {.view = view, .before = before, .set = flag_snapshot_new()};
+    struct gathering gathering = {.view = view, .local = local, .before = before, .set = flag_snapshot_new()};
     const struct store_key all = store_key1('f', span_of(NULL, 0));
     struct arena arena;
     arena_init(&arena, FLAG_ARENA_BYTES);

@@ -12,18 +12,29 @@
 
 /* Not fuzzed. Input: its own files, which disk_small_read() checks; the table has inputs of `record` */
 
-#define PATH_BYTES      1400u
-#define SUFFIX          ".act"
-#define ACT_ARENA_BYTES (64u * 1024u)
+#define PATH_BYTES          1400u
+#define SUFFIX              ".act"
+#define ADOPTED_ARENA_BYTES (1024u * 1024u)
+#define ACT_ARENA_BYTES     (64u * 1024u)
 
 struct act {
     struct arena arena;
     struct switch_local act;
 };
 
+struct adopted {
+    struct adopted *next;
+    uint64_t index;
+    struct bytes packed;
+    struct arena arena;
+    struct switch_define definition;
+};
+
 struct local_switches {
     char *folder;
-    pthread_mutex_t lock;
+    pthread_mutex_t disk_lock; /* orders the changes of `acts`, and is held while they wait for the disk */
+    pthread_mutex_t lock;      /* guards what follows; never held while waiting */
+    struct adopted *adopted;
     struct act *acts[LOCAL_ACTS_MAX];
     uint32_t count;
     _Atomic uint64_t version;
@@ -34,6 +45,15 @@ static void act_free(struct act *act)
 {
     arena_done(&act->arena);
     free(act);
+}
+
+static void drop_adopted(struct adopted **link)
+{
+    struct adopted *adopted = *link;
+    *link = adopted->next;
+    bytes_done(&adopted->packed);
+    arena_done(&adopted->arena);
+    free(adopted);
 }
 
 /* @return NULL: it isn't one */
@@ -90,6 +110,7 @@ enum error_code local_switches_open(const char *folder, struct local_switches **
     struct local_switches *self = memory_zero(1, sizeof *self);
     self->folder = text_copy(folder);
     pthread_mutex_init(&self->lock, NULL);
+    pthread_mutex_init(&self->disk_lock, NULL);
     enum error_code code = disk_list(folder, read_act, self, error);
     if (code == ERROR_OK && self->unread.code != ERROR_OK)
         code = error_set(error, ERROR_IO,
@@ -111,12 +132,15 @@ void local_switches_close(struct local_switches *self)
         return;
     for (uint32_t i = 0; i < self->count; i++)
         act_free(self->acts[i]);
+    while (self->adopted != NULL)
+        drop_adopted(&self->adopted);
+    pthread_mutex_destroy(&self->disk_lock);
     pthread_mutex_destroy(&self->lock);
     free(self->folder);
     free(self);
 }
 
-/* --- changes (the lock is held while the disk is waited for: they are rare, and in order) --- */
+/* --- changes, under disk_lock --- */
 
 static uint32_t find(const struct local_switches *self, const char *act_id)
 {
@@ -140,7 +164,7 @@ static uint32_t find_repeated(const struct local_switches *self, const struct sw
     return i;
 }
 
-/* Under the lock. @return false: its file can't be deleted */
+/* @return false: its file can't be deleted */
 static bool drop(struct local_switches *self, uint32_t at)
 {
     char path[PATH_BYTES];
@@ -148,8 +172,10 @@ static bool drop(struct local_switches *self, uint32_t at)
     path_of(self, self->acts[at]->act.act_id, path);
     if (disk_remove(path, &error) != ERROR_OK)
         return false;
+    pthread_mutex_lock(&self->lock);
     act_free(self->acts[at]);
     self->acts[at] = self->acts[--self->count];
+    pthread_mutex_unlock(&self->lock);
     atomic_fetch_add(&self->version, 1);
     return true;
 }
@@ -174,7 +200,9 @@ static enum error_code keep(struct local_switches *self, const struct switch_loc
     struct act *act = code == ERROR_OK ? act_read(bytes_span(&packed), error) : NULL;
     CHECK(act != NULL || code != ERROR_OK, "an act that was packed can't be read: %s", error->message);
     if (act != NULL) {
+        pthread_mutex_lock(&self->lock);
         self->acts[self->count++] = act;
+        pthread_mutex_unlock(&self->lock);
         atomic_fetch_add(&self->version, 1);
     }
     bytes_done(&packed);
@@ -188,19 +216,19 @@ enum error_code local_switches_add(struct local_switches *self, const struct swi
 {
     if (self == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "this node keeps no activations");
-    pthread_mutex_lock(&self->lock);
+    pthread_mutex_lock(&self->disk_lock);
     const enum error_code code = find(self, act->act_id) < self->count ? ERROR_OK : keep(self, act, error);
-    pthread_mutex_unlock(&self->lock);
+    pthread_mutex_unlock(&self->disk_lock);
     return code;
 }
 
 void local_switches_remove(struct local_switches *self, const char *act_id)
 {
-    pthread_mutex_lock(&self->lock);
+    pthread_mutex_lock(&self->disk_lock);
     const uint32_t at = find(self, act_id);
     if (at < self->count)
         (void)drop(self, at); /* else it is tried again */
-    pthread_mutex_unlock(&self->lock);
+    pthread_mutex_unlock(&self->disk_lock);
 }
 
 uint64_t local_switches_version(const struct local_switches *self)
@@ -235,4 +263,96 @@ uint32_t local_switches_holding(struct local_switches *self, struct reader reade
         if (switch_local_counts(reader, &out[i]))
             out[count++] = out[i];
     return count;
+}
+
+bool local_switches_any_holds(struct local_switches *self, struct reader reader)
+{
+    struct switch_local acts[LOCAL_ACTS_MAX];
+    struct arena arena;
+    arena_init(&arena, (size_t)LOCAL_ACTS_MAX * ACT_ARENA_BYTES);
+    const bool holds = local_switches_holding(self, reader, &arena, acts) > 0;
+    arena_done(&arena);
+    return holds;
+}
+
+void local_switches_touch(struct local_switches *self)
+{
+    atomic_fetch_add(&self->version, 1);
+}
+
+/* --- switches that other nodes report --- */
+
+static struct adopted *copy_definition(const struct switch_define *definition, uint64_t index)
+{
+    struct adopted *adopted = memory_zero(1, sizeof *adopted);
+    struct error error = {0};
+    adopted->index = index;
+    bytes_init(&adopted->packed, 0);
+    arena_init(&adopted->arena, ADOPTED_ARENA_BYTES);
+    schema_pack(&switch_define_schema, definition, &adopted->packed);
+    const enum error_code code = schema_unpack(&switch_define_schema, bytes_span(&adopted->packed),
+                                               &adopted->arena, &adopted->definition, &error);
+    CHECK(code == ERROR_OK, "a switch that was packed can't be read: %s", error.message);
+    return adopted;
+}
+
+/* A switch that is defined differently later holds with both definitions. */
+bool local_switches_adopt(struct local_switches *self, const struct switch_define *definition, uint64_t index,
+                          uint64_t applied_index)
+{
+    struct adopted *fresh = copy_definition(definition, index), **link = &self->adopted;
+    uint32_t count = 0;
+    pthread_mutex_lock(&self->lock);
+    while (*link != NULL) {
+        if ((*link)->index <= applied_index) {
+            drop_adopted(link);
+            continue;
+        }
+        if (span_equal(bytes_span(&(*link)->packed), bytes_span(&fresh->packed)))
+            break;
+        link = &(*link)->next;
+        count++;
+    }
+    const bool is_new = *link == NULL && count < 2 * KILL_SWITCH_ROWS_MAX;
+    if (is_new)
+        *link = fresh;
+    else if (*link != NULL && (*link)->index < index)
+        (*link)->index = index;
+    pthread_mutex_unlock(&self->lock);
+    if (is_new)
+        local_switches_touch(self);
+    else
+        drop_adopted(&fresh);
+    return is_new;
+}
+
+void local_switches_each_adopted(struct local_switches *self, uint64_t index,
+                                 void (*visit)(void *context, const struct switch_define *definition),
+                                 void *context)
+{
+    if (self == NULL)
+        return;
+    pthread_mutex_lock(&self->lock);
+    for (const struct adopted *adopted = self->adopted; adopted != NULL; adopted = adopted->next)
+        if (index < adopted->index)
+            visit(context, &adopted->definition);
+    pthread_mutex_unlock(&self->lock);
+}
+
+struct search {
+    const char *name;
+    bool found;
+};
+
+static void match_name(void *context, const struct switch_define *definition)
+{
+    struct search *search = context;
+    search->found = search->found || strcmp(definition->name, search->name) == 0;
+}
+
+bool local_switches_has_adopted(struct local_switches *self, const char *name, uint64_t index)
+{
+    struct search search = {.name = name};
+    local_switches_each_adopted(self, index, match_name, &search);
+    return search.found;
 }

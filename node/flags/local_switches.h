@@ -3,7 +3,9 @@
  * Each activation is a file of its own, synced before it counts, and holds here from then on. It can only turn a
  * switch on. The node tells the others of it, and takes it out once it is on record (node/local_acts.h).
  *
- * Threads: any. What changes something waits for the disk. */
+ * A node that is behind also adopts the switches that other nodes report (node/second_opinion.h). Those are in memory only.
+ *
+ * Threads: any. Adding and removing an activation wait for the disk; nothing else does. */
 #pragma once
 
 #include <stdint.h>
@@ -33,3 +35,16 @@ uint32_t local_switches_copy(struct local_switches *self, struct arena *arena, s
 /** The same, but what this state has on record: there the record decides. */
 uint32_t local_switches_holding(struct local_switches *self, struct reader reader, struct arena *arena,
                                 struct switch_local *out);
+
+bool local_switches_any_holds(struct local_switches *self, struct reader reader);
+/** Raises the version, so that hosts and flag streams look again. */
+void local_switches_touch(struct local_switches *self);
+/** This switch is active in the state at `index`, so it holds for every older state here.
+ * @param applied_index  of this node  @return true: it didn't hold like this before */
+bool local_switches_adopt(struct local_switches *self, const struct switch_define *definition, uint64_t index,
+                          uint64_t applied_index);
+/** Visits the adopted switches that hold for the state at `index`. `visit` runs under a lock. */
+void local_switches_each_adopted(struct local_switches *self, uint64_t index,
+                                 void (*visit)(void *context, const struct switch_define *definition),
+                                 void *context);
+bool local_switches_has_adopted(struct local_switches *self, const char *name, uint64_t index);

@@ -25,6 +25,7 @@
 #define REPORT_AGAIN_MS    1000u
 #define EXPIRE_AGAIN_MS    100u   /* between two walks over all waiting hosts */
 #define GONE_MS            45000u /* a host that asks waits 30 s, and pauses up to 10 */
+#define MOVED_MS           4000u  /* a host that was answered by a stale node is back by then, or has moved */
 #define BEHIND_NAMED_MAX   10u
 #define REPORT_ARENA_BYTES (4u * 1024u * 1024u)
 
@@ -40,9 +41,10 @@ struct heard {
     struct link reporting; /* in hosts.reporting */
     uint8_t *report;       /* packed, and not in the log yet; NULL: none */
     size_t report_bytes;
-    bool sent;   /* it is in the command on its way */
-    bool missed; /* the host has said something newer since */
-    bool faulty; /* the log didn't take its last one, which goes by itself from then on */
+    bool sent;             /* it is in the command on its way */
+    bool missed;           /* the host has said something newer since */
+    bool faulty;           /* the log didn't take its last one, which goes by itself from then on */
+    uint64_t sent_away_ms; /* when this node, being stale, last answered it; 0: it was current then */
     bool wants_flags;
     uint64_t flags_change; /* it has all flags up to this one; 0: it never had */
 };
@@ -108,6 +110,7 @@ static void end_wait_with(struct hosts *self, struct heard *host, enum error_cod
     if (link_is_empty(&host->waiting))
         return;
     link_remove(&host->waiting);
+    host->sent_away_ms = self->service->now.stale ? clock_now_ms(&self->service->clock) : 0;
     answer(self, &host->call, code, message);
 }
 
@@ -414,6 +417,12 @@ void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms)
 
 /* --- who has all flags --- */
 
+static bool has_left(const struct heard *host, uint64_t now_ms)
+{
+    return link_is_empty(&host->waiting) &&
+           (host->sent_away_ms != 0 ? host->sent_away_ms + MOVED_MS : host->heard_ms + GONE_MS) < now_ms;
+}
+
 void hosts_reach_run(struct operation *operation)
 {
     struct hosts *self = operation_room(operation);
@@ -421,15 +430,16 @@ void hosts_reach_run(struct operation *operation)
     json_int_t count = 0, behind = 0;
     json_t *names = json_array(), *heard = json_array();
     const bool all = json_is_true(json_object_get(operation->body, "names"));
+    const bool all_behind = json_is_true(json_object_get(operation->body, "all_behind"));
     look_at_switches(self);
     for (uint32_t i = 0; i < BUCKETS; i++)
         for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next) {
-            if (link_is_empty(&host->waiting) && host->heard_ms + GONE_MS < now_ms)
+            if (has_left(host, now_ms))
                 continue;
             count++;
             if (all)
                 json_array_append_new(heard, json_string(host->host_id));
-            if (!host->wants_flags || host->flags_change == self->flags_change)
+            if (!host->wants_flags || (host->flags_change == self->flags_change && !all_behind))
                 continue;
             if (++behind <= BEHIND_NAMED_MAX)
                 json_array_append_new(names, json_string(host->host_id));

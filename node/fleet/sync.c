@@ -13,10 +13,11 @@
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 
-#define SYNC_AFTER_MS  250  /* a host that was answered early asks again so soon at the earliest */
-#define OFFER_AFTER_MS 2000 /* one that installs something; its result ends the pause */
-#define FLAGS_AFTER_MS 1000 /* one that got flags: however often they change, it asks no more often */
-#define TEXT_BYTES_MIN 8u   /* no text is cut to less */
+#define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
+#define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
+#define FLAGS_AFTER_MS  1000  /* one that got flags: however often they change, it asks no more often */
+#define STALE_SPREAD_MS 1000u /* between the waits of hosts at a stale node */
+#define TEXT_BYTES_MIN  8u    /* no text is cut to less */
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
 
@@ -41,6 +42,7 @@ struct host_sync {
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
     uint64_t switches;
+    bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
 };
 
 static const struct field seen_fields[] = {
@@ -182,11 +184,12 @@ struct sync_next sync_next(const struct sync_facts *facts)
     if (!facts->is_heard) { /* whatever it gets: who is there, and what it says */
         next.step = HOST_SYNC_HEAR;
         next.waits = !is_due;
-    } else if ((facts->is_held || facts->has_news) && !facts->is_asked) {
+    } else if ((facts->is_held || facts->has_news) && !facts->is_asked && !facts->is_left_behind) {
         next.step = HOST_SYNC_CONFIRM;
     } else if (facts->is_held) {
         next.orders = SYNC_ORDERS_NONE;
-    } else if (facts->has_news && !facts->is_confirmed) {
+    } else if (facts->is_left_behind ? is_due || facts->time_is_up
+                                     : facts->has_news && !facts->is_confirmed) {
         next.orders = SYNC_ORDERS_REVERTS;
     } else if (!is_due && !facts->time_is_up) {
         next.step = HOST_SYNC_HEAR;
@@ -245,6 +248,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     enum error_code code = view_host_orders(view, &self->report, orders, error);
     self->is_adopted = name_valid(self->seen.cluster_id) && view_host_adopted(view, self->seen.cluster_id);
     self->switches = local_switches_version(self->desk.switches);
+    self->has_local_switch = local_switches_any_holds(self->desk.switches, view_reader(view));
     self->file = self->killed = NULL;
     if (code != ERROR_OK || self->flags == NULL)
         return code;
@@ -259,6 +263,21 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     return code;
 }
 
+static bool sends_host_away(const struct host_sync *self)
+{
+    return self->node->freshness == NODE_LEFT_BEHIND && !self->has_local_switch;
+}
+
+/* Hosts that are still here found no better node. Their waits grow again, and differ, so that there is no storm of requests. */
+static uint64_t wait_ends_ms(const struct host_sync *self)
+{
+    const uint64_t backoff_ms =
+        self->node->consensus.lag_ms / 3 + span_hash(span_text(self->report.host_id)) % STALE_SPREAD_MS;
+    const uint64_t stale_ends_ms = self->began_ms + backoff_ms;
+    return self->node->freshness != NODE_CURRENT && stale_ends_ms < self->until_ms ? stale_ends_ms
+                                                                                   : self->until_ms;
+}
+
 static struct sync_facts facts_of(const struct host_sync *self, const struct host_orders *orders,
                                   uint64_t index, const char **hold)
 {
@@ -267,16 +286,18 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
         .is_heard = self->is_heard,
         .is_asked = self->is_asked,
         .is_confirmed = self->unconfirmed == NULL,
+        .is_left_behind = sends_host_away(self),
         .has_orders = has_work(orders) || orders->withdrawn || json_array_size(orders->relay_orders) > 0,
         .has_news = orders->news,
         .differs = orders->differs,
-        .time_is_up = service_now_ms(service) >= self->until_ms,
+        .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
         .wants_flags = self->flags != NULL,
         .all_flags_known = self->file != NULL,
         .has_all_flags =
             self->flags != NULL && self->file != NULL && strcmp(self->file->tag, self->flags) == 0,
         .lacks_killed = self->killed != NULL && lacks_killed(self),
-        .node_is_fresh = self->node->cluster_write_ready && service_caught_up(service)};
+        .node_is_fresh = self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
+                         service_caught_up(service)};
     *hold = out_of_step(self, index, &facts.follows);
     facts.is_held = *hold != NULL;
     return facts;
@@ -332,23 +353,31 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                    const struct host_orders *orders, struct host_sync_result *out)
 {
     const struct consensus_status *node = &self->node->consensus;
+    const bool is_left_behind = sends_host_away(self), had_work = has_work(orders);
     json_t *relay_orders = orders->relay_orders == NULL ? json_array() : orders->relay_orders;
     if (next->orders == SYNC_ORDERS_NONE) {
         json_array_clear(orders->offers);
         json_array_clear(relay_orders);
     } else if (next->orders == SYNC_ORDERS_REVERTS) {
-        hold = self->unconfirmed;
+        hold = is_left_behind ? self->node->stale_reason
+                              : self->unconfirmed; /* older agents move when they are held */
         drop_new(orders->offers, 0);
     }
     keep_readable(orders->offers, self->desk.arena);
     if (next->orders != SYNC_ORDERS_ALL)
         json_array_clear(orders->restarts);
-    const bool has_offers = has_work(orders);
+    const bool has_offers =
+        is_left_behind ? had_work : has_work(orders); /* or the host would ask for them again at once */
     out->json = json_pack("{s:s, s:I, s:I, s:s?, s:o, s:o, s:o*, s:i, s:i}", "cluster_id", node->cluster_id,
                           "generation", (json_int_t)node->generation, "index", (json_int_t)out->index, "hold",
                           hold, "offers", orders->offers, "relay_orders", relay_orders, "restarts",
                           orders->restarts, "node_level", (int)FSM_LEVEL, "sync_after_ms",
-                          sync_after_ms(hold, has_offers, next->flags));
+                          sync_after_ms(is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
+                                        has_offers, next->flags));
+    if (self->node->freshness != NODE_CURRENT)
+        json_object_set_new(out->json, "stale", json_true());
+    if (self->node->freshness != NODE_CURRENT && self->has_local_switch)
+        json_object_set_new(out->json, "stay", json_true());
     if (next->flags < SYNC_FLAGS_KILLED)
         return;
     json_object_set_new(out->json, "flags_killed_only", json_boolean(next->flags == SYNC_FLAGS_KILLED));
@@ -388,7 +417,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .number = self->number,
             .flags = next.flags == SYNC_FLAGS_HAD && self->flags_unwritten ? SYNC_FLAGS_LACKING : next.flags,
             .switches = self->switches,
-            .deadline_ms = next.waits ? self->until_ms : 0};
+            .deadline_ms = next.waits ? wait_ends_ms(self) : 0};
     if (next.step == HOST_SYNC_ANSWER)
         answer(self, &next, hold, &orders, out);
     else

@@ -5,6 +5,8 @@
  * again. A version is only handed out for activation after the leader has confirmed that this node is up to date: a
  * node that was cut off would else bring back what was rolled back meanwhile.
  *
+ * A stale node says so in its answers, and keeps no host waiting for long, so that the host can look for a current node.
+ *
  * Threads: HTTP's, by host_sync_begin() and host_sync_advance() of node/requests/service.h. */
 #pragma once
 
@@ -14,10 +16,11 @@
 
 /** What is known when a request comes to its next step. */
 struct sync_facts {
-    bool is_heard;     /* by the loop */
-    bool is_asked;     /* the leader, whether this node is up to date, since the request last waited */
-    bool is_confirmed; /* it is */
-    bool is_held;      /* this node can't tell the host anything */
+    bool is_heard;       /* by the loop */
+    bool is_asked;       /* the leader, whether this node is up to date, since the request last waited */
+    bool is_confirmed;   /* it is */
+    bool is_held;        /* this node can't tell the host anything */
+    bool is_left_behind; /* this node is, so no leader would confirm it */
     bool has_orders, has_news; /* there is something to do; and it needs the leader's word */
     bool differs;              /* the record has yet to say what the host says: then its orders may be old */
     bool time_is_up;

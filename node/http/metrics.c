@@ -5,6 +5,7 @@
 
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
+#include "node/requests/margin.h"
 
 enum read {
     READ_WRITE, /* by the row's function */
@@ -306,17 +307,6 @@ static void write_connected(struct metric_writer *writer, const struct metrics *
     write_each_peer(writer, metrics, connected);
 }
 
-static void heard(struct metric_writer *writer, const char *name, const struct consensus_member *member)
-{
-    if (member->heard_ms != UINT64_MAX)
-        sample_with(writer, "peer", name, member->heard_ms, 1000);
-}
-
-static void write_heard(struct metric_writer *writer, const struct metrics *metrics)
-{
-    write_each_peer(writer, metrics, heard);
-}
-
 static void match(struct metric_writer *writer, const char *name, const struct consensus_member *member)
 {
     if (member->match_index != 0)
@@ -326,6 +316,45 @@ static void match(struct metric_writer *writer, const char *name, const struct c
 static void write_match(struct metric_writer *writer, const struct metrics *metrics)
 {
     write_each_peer(writer, metrics, match);
+}
+
+#define PEER_SECONDS(field)                                                                                  \
+    static void sample_##field(struct metric_writer *writer, const char *name,                               \
+                               const struct consensus_member *member)                                        \
+    {                                                                                                        \
+        if (member->field != CONSENSUS_UNKNOWN)                                                              \
+            sample_with(writer, "peer", name, member->field, 1000);                                          \
+    }                                                                                                        \
+    static void write_##field(struct metric_writer *writer, const struct metrics *metrics)                   \
+    {                                                                                                        \
+        write_each_peer(writer, metrics, sample_##field);                                                    \
+    }
+PEER_SECONDS(heard_ms)
+PEER_SECONDS(round_trip_ms)
+PEER_SECONDS(sync_ms)
+PEER_SECONDS(lag_ms)
+
+/* --- health --- */
+
+static void write_stale(struct metric_writer *writer, const struct metrics *metrics)
+{
+    sample(writer, "", "", metrics->node.freshness != NODE_CURRENT, 1);
+}
+
+static void write_voter_margin(struct metric_writer *writer, const struct metrics *metrics)
+{
+    struct margin margin;
+    margin_measure(&metrics->node.consensus, &margin);
+    if (margin.voters != CONSENSUS_UNKNOWN)
+        sample(writer, "", "", margin.voters, 1);
+}
+
+static void write_zone_margin(struct metric_writer *writer, const struct metrics *metrics)
+{
+    struct margin margin;
+    margin_measure(&metrics->node.consensus, &margin);
+    for (uint32_t i = 0; i < margin.zone_count; i++)
+        sample_with(writer, "zone", margin.zones[i].name, margin.zones[i].can_be_lost, 1);
 }
 
 /* --- the table --- */
@@ -416,7 +445,13 @@ static const struct metric table[] = {
           BY(write_queued_bytes)),
     GAUGE("peer_connected", "", "peer", "1 while this member is in contact.", BY(write_connected)),
     GAUGE("peer_heard_age_seconds", "seconds", "peer",
-          "Time since this member was last heard; absent: never.", BY(write_heard)),
+          "Time since this member was last heard; absent: never.", BY(write_heard_ms)),
+    GAUGE("peer_round_trip_seconds", "seconds", "peer", "Round trip to this member; absent: unknown.",
+          BY(write_round_trip_ms)),
+    GAUGE("peer_sync_seconds", "seconds", "peer", "Time of a write to this member's log; absent: unknown.",
+          BY(write_sync_ms)),
+    GAUGE("peer_lag_seconds", "seconds", "peer",
+          "How far this member's state may be behind; absent: unknown.", BY(write_lag_ms)),
     GAUGE("peer_match_index", "", "peer", "On the leader: what this member is known to have in its log.",
           BY(write_match)),
 
@@ -478,6 +513,11 @@ static const struct metric table[] = {
           "split_brain_search_ms.",
           FIELD(READ_U32, node.counts.split_brain_findings)),
     GAUGE("members", "", "role", "Members of the cluster, as this node knows it.", BY(write_members)),
+    GAUGE("stale", "", "", "1 while this node hears no leader, or is seconds behind it.", BY(write_stale)),
+    GAUGE("can_lose_voters", "", "", "Voters that may still fail without stopping changes; absent: unknown.",
+          BY(write_voter_margin)),
+    GAUGE("can_lose_zone", "", "zone", "1 if this zone may fail without stopping changes.",
+          BY(write_zone_margin)),
     GAUGE("sync_replicas", "", "", "Voters beside the leader that are in contact and close behind.",
           FIELD(READ_U32, node.sync_replica_count)),
     GAUGE("write_lag_seconds", "seconds", "",

@@ -187,7 +187,7 @@ static void report(struct quorum *self, const struct loss *loss)
 
 static bool is_present(const struct service *service, const struct consensus_member *member, uint64_t lost_ms)
 {
-    uint64_t silent_ms = (uint64_t)SILENT_TIMEOUTS * service->config->election_timeout_ms;
+    uint64_t silent_ms = (uint64_t)SILENT_TIMEOUTS * service->now.election_timeout_ms;
     if (member->node_id == service->now.node_id)
         return true;
     return member->connected && (lost_ms < silent_ms || member->heard_ms < silent_ms);

@@ -98,6 +98,9 @@ struct service {
     /* This node's place in its cluster. */
     char own_key[2 * DIGEST_BYTES + 1]; /* by which the others know it, as hex; "" with `security: off` */
     bool joined;                        /* consensus_start() has been called */
+    struct {
+        uint64_t node_id, until_ms;
+    } current_peer; /* has told node/second_opinion.c that it is current */
     bool stopping, consensus_closed;
     _Atomic bool status_outdated;   /* set by the loop; cleared with the next published status */
     _Atomic bool caught_up;         /* see service_caught_up() */

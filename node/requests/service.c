@@ -301,6 +301,9 @@ void service_status(struct service *self, struct service_status *out)
     out->quorum_health = "lost";
     snprintf(out->quorum_loss_reason, sizeof out->quorum_loss_reason, "this node has hung for %llu ms",
              (unsigned long long)age_ms);
+    if (out->freshness == NODE_CURRENT)
+        out->freshness = NODE_STALE;
+    memcpy(out->stale_reason, out->quorum_loss_reason, sizeof out->stale_reason);
 }
 
 void service_witness(struct service *self, struct detect_witness *out)

@@ -191,6 +191,13 @@ struct service_counts {
     "other nodes. If it "                                                                                    \
     "is the cluster now: autonomy ha backup activate --reason REASON"
 
+/** Whether clients should trust this node's state. Health checks, hosts, flag streams and `attention` all go by this. */
+enum node_freshness {
+    NODE_CURRENT,
+    NODE_STALE,      /* see consensus/freshness.h; perhaps no node is current */
+    NODE_LEFT_BEHIND /* stale, and it knows of a node that is current */
+};
+
 /** This node's view of itself and of the cluster, as the loop last published it (at most 100 ms old, at once
  * on a change). */
 struct service_status {
@@ -220,6 +227,8 @@ struct service_status {
     uint64_t detected_loss_count;
     bool write_ready;         /* this node leads and is ready, and may write */
     bool cluster_write_ready; /* a leader is known here, in contact with a quorum as far as this node knows */
+    enum node_freshness freshness;
+    char stale_reason[256]; /* "" while it is current */
     bool joined;
     bool settled; /* since its start it has once been in contact with a leader, caught up, and in its role */
     uint64_t hang_ms;    /* a loop or a write to the disk that takes this long hangs; 0: nobody has said */

@@ -241,7 +241,7 @@ static void lag_on_leader(const struct service *self, struct service_status *out
             continue;
         uint64_t write = lag_of(self->status, member->match_index, out->monotonic_ms, false);
         uint64_t replay = lag_of(self->status, member->applied_index, out->monotonic_ms, true);
-        if (member->match_index + CONSENSUS_LAG_ENTRIES_MAX >= self->now.commit_index)
+        if (!member->stale && member->match_index + CONSENSUS_LAG_ENTRIES_MAX >= self->now.commit_index)
             out->sync_replica_count++;
         if (write < out->write_lag_ms) {
             out->write_lag_ms = write;
@@ -255,7 +255,7 @@ static void lag_on_leader(const struct service *self, struct service_status *out
 static bool leader_is_heard(const struct service *self)
 {
     const struct consensus_member *leader = member_configured(self, self->now.leader_id);
-    return leader && leader->heard_ms < 2ull * self->config->election_timeout_ms;
+    return leader && leader->heard_ms < 2ull * self->now.election_timeout_ms;
 }
 
 /** A follower knows of itself, and of the others only whether they are in contact. */
@@ -263,7 +263,8 @@ static void lag_elsewhere(const struct service *self, struct service_status *out
 {
     for (uint32_t i = 0; i < self->now.member_count; i++) {
         const struct consensus_member *member = &self->now.members[i];
-        if (is_replica(self, member) && (member->connected || member->node_id == self->now.node_id))
+        if (is_replica(self, member) && !(member->stale && self->now.quorum) &&
+            (member->connected || member->node_id == self->now.node_id))
             out->sync_replica_count++;
     }
     if (!leader_is_heard(self))
@@ -290,6 +291,8 @@ static const char *quorum_health(const struct service *self, char *why, size_t w
                                       *missed = member_configured(self, member->misses_id);
         if (out_of_contact(self, member))
             snprintf(why, why_bytes, "%s is out of contact", member_name(self, member->node_id));
+        else if (member->role == MEMBER_VOTER && member->stale && self->now.quorum)
+            snprintf(why, why_bytes, "%s is stale", member_name(self, member->node_id));
         else if (member->role == MEMBER_VOTER && missed && !out_of_contact(self, missed) && why[0] == '\0')
             snprintf(why, why_bytes, "%s can't reach %s: without this leader they may not find another",
                      member_name(self, member->node_id), member_name(self, missed->node_id));
@@ -318,6 +321,37 @@ static void fill_quorum(struct service *self, struct service_status *out)
     out->write_ready = leads(self) && self->now.quorum && !self->quorum.missing[0] && !self->now.disk_full &&
                        !self->stopping && out->monotonic_ms >= self->status->doubt_until_ms;
     out->cluster_write_ready = cluster_can_write(self, out);
+}
+
+/* --- freshness --- */
+
+/** @return 0: none is known */
+static uint64_t find_current_peer(const struct service *self)
+{
+    for (uint32_t i = 0; i < self->now.member_count; i++)
+        if (self->now.members[i].current)
+            return self->now.members[i].node_id;
+    return clock_now_ms(&self->clock) < self->current_peer.until_ms ? self->current_peer.node_id : 0;
+}
+
+static void fill_freshness(const struct service *self, struct service_status *out)
+{
+    if (!self->now.stale)
+        return;
+    const bool is_left_behind = find_current_peer(self) != 0;
+    const char *why = !self->now.quorum ? (is_left_behind ? "is cut off from the leader" : "hears no leader")
+                      : self->now.disk_full                      ? "has a full disk"
+                      : self->now.fetching                       ? "is fetching the state from another node"
+                      : self->now.disk_busy_ms >= LAG_WARNING_MS ? "is waiting for its disk"
+                                                                 : "hasn't applied the latest changes";
+    out->freshness = is_left_behind ? NODE_LEFT_BEHIND : NODE_STALE;
+    snprintf(out->stale_reason, sizeof out->stale_reason, "%s %s%s", self->config->name, why,
+             is_left_behind ? "; the other nodes have a quorum" : "");
+}
+
+enum node_freshness status_freshness(const struct service *self)
+{
+    return self->status->published.freshness;
 }
 
 /* --- publishing --- */
@@ -497,6 +531,7 @@ void status_publish(struct service *self)
                                                           : "ok";
     self->describe(self->describe_context, &out);
     fill_quorum(self, &out);
+    fill_freshness(self, &out);
     struct detect_witness witness = {0};
     if (self->consensus && !self->consensus_closed)
         consensus_witness(self->consensus, &witness);

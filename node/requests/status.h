@@ -30,6 +30,8 @@ void status_witness(const struct service *self, struct detect_witness *out);
 
 /** Whether the last published one says that the cluster takes changes, and this state had all of them. The loop thread. */
 bool status_cluster_ready(const struct service *self);
+/** As it was last published. The loop thread. */
+enum node_freshness status_freshness(const struct service *self);
 /** This node leads, and is ready. */
 bool leads(const struct service *self);
 /** A leader is known, and its first command is applied here. */

@@ -15,6 +15,7 @@
 #include "fsm/trail/audit_store.h"
 #include "fuzz/commands.h"
 #include "fuzz/fuzz.h"
+#include "node/flags/active_switches.h"
 
 #define ARENA_BYTES (16u * 1024u * 1024u)
 
@@ -26,6 +27,8 @@ static const struct schema *const stored[] = {&audit_schema,       &plan_schema,
 
 static const struct schema *choose(uint8_t byte)
 {
+    if (byte == UINT8_MAX)
+        return &active_switches_schema;
     return byte < STORED ? stored[byte] : fuzz_command_type((uint8_t)(byte - STORED))->schema;
 }
 

@@ -68,7 +68,8 @@ WATCH_SETTINGS = [0, 1000, 1000, 2000, 500, 2, 1, 1, 1000]
 # One request for each row of the route table, in an order in which they succeed: (line, headers, body).
 ROUTES = [
     ("GET /v1/health", "", ""), ("GET /health", "", ""), ("HEAD /v1/health/read-ready", "", ""),
-    ("GET /v1/health/live", "", ""), ("GET /v1/health/joined", "", ""),
+    ("GET /v1/health/live", "", ""), ("GET /v1/health/joined", "", ""), ("GET /v1/health/current", "", ""),
+    ("GET /v1/internal/active-switches", "", ""),
     ("GET /v1/health/read-ready", "", ""), ("GET /v1/health/write-ready", "", ""), ("GET /v1/health/quorum", "", ""),
     ("GET /v1/health/leader", "", ""), ("GET /v1/health/audit", "", ""), ("GET /v1/version", "", ""),
     ("GET /v1/support/configuration", "", ""), ("GET /metrics", "", ""), ("GET /v1/ha/status?timeout=1s", "", ""),
@@ -498,6 +499,8 @@ def write_all(build, corpus):
         write(corpus / "record", name, content)
     for i, content in enumerate(STORED_JSON):
         write(corpus / "record", f"stored-{i}", bytes([i]) + content.encode())
+    write(corpus / "record", "active-switches", b'\xff{"cluster_id":"c","index":9,"current":true,"switches":[{"name":"s","flags":["f"]}]}')
+    write(corpus / "message", "pulse", b"\xdc\x00\x10\x0b\x00" + bytes(range(1, 11)) + b"\xc3\xc3\xc2\xa2eu")
     write(corpus / "state", "cursor", b"c\0pa")
     write(corpus / "state", "cursor-flag", b"c\x016631")
     write(corpus / "state", "cursor-other", b"c\0zzz")

@@ -46,8 +46,9 @@ static void on_synced(void *context, uint64_t operation)
 
 static void on_failed(void *context, const struct error *error)
 {
-    (void)context;
-    CHECK(false, "%s", error->message);
+    struct bench *bench = context;
+    CHECK(bench->expects_failure, "%s", error->message);
+    bench->expects_failure = false;
 }
 
 void bench_encode(uint32_t first, uint32_t last, struct bytes *out)
@@ -202,6 +203,7 @@ void bench_become_leader(struct bench *bench)
     CHECK(bench_state(bench).role == CONSENSUS_CANDIDATE, "it does not stand");
     bench_vote_result(bench, 2, term + 1, true, true);
     CHECK(bench_state(bench).term == term + 1, "no term of its own");
+    fake_worker_run(bench->worker, 100); /* its vote */
     bench_vote_result(bench, 2, term + 1, true, false);
     CHECK(bench_state(bench).role == CONSENSUS_LEADER, "it does not lead");
 }

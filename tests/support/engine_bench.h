@@ -27,6 +27,7 @@ struct bench {
     struct sent sent[BENCH_SENT_MAX];
     uint32_t sent_count;
     uint32_t rules_off;
+    bool expects_failure; /* of the log; cleared when it comes */
 };
 
 /** Node 1 whose log begins with voters 1 .. `voters`, in term 1. */

@@ -18,8 +18,7 @@
 
 /* Not fuzzed. Input: a time that the node has written itself */
 
-#define PAGES_KEPT     4u    /* of artifacts: people search for different things */
-#define BEHIND_MS      2000u /* a state that may be older isn't the cluster's any more */
+#define PAGES_KEPT     4u /* of artifacts: people search for different things */
 #define SWITCHES_BYTES (LOCAL_ACTS_MAX * 1024u * 1024u)
 
 /* Which state a walk has seen, and when. */
@@ -122,17 +121,23 @@ static void see_nodes(struct request *request, const struct service_status *stat
             .name = status_name(request, status, member->node_id),
             .votes = member->role == MEMBER_VOTER,
             .reachable = member->node_id == status->consensus.node_id || member->connected,
+            .is_stale = member->stale && member->role != MEMBER_SPARE,
+            .sync_ms = member->sync_ms,
+            .commit_ms = member->commit_ms,
             .away_ms =
                 (was_heard ? status->wall_ms - member->heard_ms : status->started_wall_ms) / 1000 * 1000};
+        if (member->commit_ms != CONSENSUS_UNKNOWN && member->node_id == status->consensus.leader_id)
+            out->leader = out->nodes[i];
+        if (member->commit_ms != CONSENSUS_UNKNOWN && member->node_id == status->consensus.faster_id)
+            out->faster_voter = out->nodes[i];
     }
 }
 
 static bool is_behind(struct request *request, const struct service_status *status)
 {
     const struct consensus_status *consensus = &status->consensus;
-    const bool lags = consensus->role != CONSENSUS_LEADER && status->replay_lag_ms > BEHIND_MS;
-    return consensus->fetching || consensus->state_lost || lags || !service_caught_up(request->service) ||
-           flow_age_ms(request) > BEHIND_MS;
+    return consensus->fetching || consensus->state_lost || status->freshness != NODE_CURRENT ||
+           !service_caught_up(request->service);
 }
 
 static struct attention_cluster see_cluster(struct request *request, struct view *view, struct arena *arena)
@@ -152,6 +157,7 @@ static struct attention_cluster see_cluster(struct request *request, struct view
         .lost_ms = status->last_lost_ms > status->last_restored_ms ? status->last_lost_ms : 0,
         .stale_after_ms = server_surveys(request->server)->stale_after_ms,
         .is_behind = is_behind(request, status),
+        .is_cut_off = status->freshness == NODE_LEFT_BEHIND,
         .is_copy = status->copy,
         .disk_full = status->consensus.disk_full,
         .local_acts = acts,

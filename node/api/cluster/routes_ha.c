@@ -16,6 +16,7 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 #include "node/http/status.h"
+#include "node/requests/margin.h"
 
 static const char *role_of(const struct service_status *node)
 {
@@ -94,7 +95,15 @@ static json_t *replication(const struct service_status *node)
         status_u64(self || row->applied_index != 0 ? row->applied_index : UINT64_MAX),                       \
         .help = "null: this node doesn't know", OR_NULL)                                                     \
     ROW(YES_NO, "leader", json_boolean(row->node_id == node->consensus.leader_id))                           \
-    ROW(TEXT, "version", status_text(version), OR_NULL)
+    ROW(TEXT, "version", status_text(version), OR_NULL)                                                      \
+    ROW(TEXT, "zone", status_text(row->zone), OR_NULL)                                                       \
+    ROW(COUNT, "leader_priority", status_u64(row->leader_priority), OR_NULL)                                 \
+    ROW(COUNT, "round_trip_ms", status_u64(row->round_trip_ms), .help = "from the node that answers",        \
+        OR_NULL)                                                                                             \
+    ROW(COUNT, "sync_ms", status_u64(row->sync_ms), .help = "of a write to its log", OR_NULL)                \
+    ROW(COUNT, "commit_ms", status_u64(row->commit_ms), .help = "of a change, if it led", OR_NULL)           \
+    ROW(COUNT, "lag_ms", status_u64(row->lag_ms), .help = "how far its state may be behind", OR_NULL)        \
+    ROW(YES_NO, "stale", row->lag_ms == CONSENSUS_UNKNOWN ? json_null() : json_boolean(row->stale), OR_NULL)
 static const struct field member_fields[] = {MEMBER(DESCRIBED)};
 static const struct schema member_shape = SHAPE("member", member_fields);
 static const struct field member_page_fields[] = SHAPE_PAGE(member_shape);
@@ -121,6 +130,31 @@ static json_t *members(struct request *request, const struct service_status *nod
     for (uint32_t i = 0; i < node->consensus.member_count; i++)
         json_array_append_new(list, member(request, node, &node->consensus.members[i]));
     return list;
+}
+
+static json_t *list_zones(const struct margin *margin, bool can_be_lost)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < margin->zone_count; i++)
+        if (margin->zones[i].can_be_lost == can_be_lost)
+            json_array_append_new(list, json_string(margin->zones[i].name));
+    return list;
+}
+
+#define MARGIN(ROW)                                                                                          \
+    ROW(COUNT, "voters", status_u64(margin.voters), .help = "null: this node sees no healthy majority",      \
+        OR_NULL)                                                                                             \
+    ROW(TEXTS, "zones", list_zones(&margin, true), .help = "any one of them")                                \
+    ROW(TEXTS, "critical_zones", list_zones(&margin, false), .help = "losing one of these stops all changes")
+static const struct field margin_fields[] = {MARGIN(DESCRIBED)};
+static const struct schema margin_shape = SHAPE("margin", margin_fields);
+static json_t *show_margin(const struct service_status *node)
+{
+    struct margin margin;
+    margin_measure(&node->consensus, &margin);
+    json_t *json = json_object();
+    MARGIN(SHOWN)
+    return json;
 }
 
 #define STATUS(ROW)                                                                                          \
@@ -151,6 +185,9 @@ static json_t *members(struct request *request, const struct service_status *nod
     ROW(YES_NO, "disk_full", json_boolean(status->disk_full), .help = "so that it refuses changes")          \
     ROW(TIME, "certificate_ends_at", status_time(server_certificate_end_ms(request->server)), OR_NULL,       \
         .help = "of tls.certificate; without one, of the node's own, which it renews")                       \
+    ROW(TEXT, "stale", status_text(node->stale_reason), OR_NULL,                                             \
+        .help = "why this node is; null: it is current")                                                     \
+    ROW(STRUCT, "can_lose", show_margin(node), margin_shape)                                                 \
     ROW(STRUCT, "leader", holder(node), holder_shape)                                                        \
     ROW(STRUCT, "quorum", authority(node), authority_shape)                                                  \
     ROW(STRUCT, "replication", replication(node), replication_shape)                                         \
@@ -254,7 +291,7 @@ static const struct field failover_fields[] = {
     {.name = "target_node",
      .type = FIELD_NAME,
      .offset = AT(target_node),
-     .help = "the voter to hand over to; absent: whoever is furthest"},
+     .help = "the voter to hand over to; absent: the best one"},
     {.name = "rollback", .type = FIELD_BOOL, .offset = AT(rollback)}, /* between nodes only */
 };
 static const struct schema forwarded_schema = SCHEMA("failover", struct failover_body, failover_fields);

@@ -69,12 +69,25 @@ static const char *read_obstacle(struct request *request, const struct service_s
         return arena_printf(&request->arena, "%s", error.message);
     service_view_close(request->service, view);
     /* Until then it evaluates no flags: a load balancer has to know. */
-    return service_caught_up(request->service) ? "" : "this node has started and is still catching up";
+    if (!service_caught_up(request->service))
+        return "this node has started and is still catching up";
+    return node->freshness == NODE_LEFT_BEHIND ? node->stale_reason : "";
 }
 
 static void health_read_ready(struct request *request)
 {
     answer_ready(request, read_obstacle(request, status_take(request)));
+}
+
+/* A node that is cut off from everything can't tell that from a lost quorum. Only this check fails there. */
+static void health_current(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    const char *obstacle = read_obstacle(request, node);
+    if (obstacle[0] == '\0')
+        obstacle = node->consensus.had_quorum ? node->stale_reason
+                                              : "no leader has reached this node since it started";
+    answer_ready(request, obstacle);
 }
 
 /* A lost quorum doesn't end it: an orchestrator would take every node out of service, though each can still be read. */
@@ -225,6 +238,9 @@ const struct route health_routes[] = {
           ANSWERS(&ready_shape), .not_yet = true),
     LOCAL("/v1/health/read-ready", health_read_ready, .open = true, .id = "get_read_ready",
           .about = "Whether this node has a state to read from.", ANSWERS(&ready_shape), .not_yet = true),
+    LOCAL("/v1/health/current", health_current, .open = true, .id = "get_current",
+          .about = "Whether this node is read-ready and not stale; without a quorum none is.",
+          ANSWERS(&ready_shape), .not_yet = true),
     LOCAL("/v1/health/write-ready", health_write_ready, .open = true, .id = "get_write_ready",
           .about = "Whether this node is the write authority.", ANSWERS(&ready_shape), .not_yet = true),
     LOCAL("/v1/health/leader", health_leader, .id = "get_health_leader",

@@ -44,7 +44,7 @@ static const struct schema ofrep_answer_shape = SHAPE("evaluation", answer_field
 
 static const struct field answers_fields[] = {
     SHAPE_LIST("flags", ofrep_answer_shape),
-    SHAPE_ANY("metadata", .help = "index, and age_ms where that is known"),
+    SHAPE_ANY("metadata", .help = "index; age_ms where that is known; stale, if this node is"),
     SHAPE_ANY("eventStreams", .help = "where changes are told"),
 };
 static const struct schema ofrep_answers_shape = SHAPE("evaluations", answers_fields);
@@ -113,14 +113,25 @@ static bool take_flags(struct request *request, struct ofrep_question *question,
     return error.code == ERROR_OK;
 }
 
-/* {index, age_ms}, without braces: how old the answer may be, where that is known. */
-static const char *freshness(struct request *request)
+struct age {
+    const char *metadata; /* {index, age_ms, stale}, without braces */
+    bool is_stale;
+};
+
+/* How old the answer may be. */
+static struct age describe_age(struct request *request)
 {
-    const uint64_t age_ms = flow_age_ms(request);
-    const unsigned long long index = request->answer.index;
-    return age_ms == UINT64_MAX ? arena_printf(&request->arena, "\"index\":%llu", index)
-                                : arena_printf(&request->arena, "\"index\":%llu,\"age_ms\":%llu", index,
-                                               (unsigned long long)age_ms);
+    struct service_status *node = arena_new(&request->arena, sizeof *node);
+    service_status(request->service, node);
+    const uint64_t age_ms = flow_age_of(node, service_now_ms(request->service));
+    const char *age = age_ms == UINT64_MAX
+                          ? ""
+                          : arena_printf(&request->arena, ",\"age_ms\":%llu", (unsigned long long)age_ms);
+    const bool is_stale = node->freshness != NODE_CURRENT;
+    return (struct age){.metadata = arena_printf(&request->arena, "\"index\":%llu%s%s",
+                                                 (unsigned long long)request->answer.index, age,
+                                                 is_stale ? ",\"stale\":true" : ""),
+                        .is_stale = is_stale};
 }
 
 /* @param key  NULL: all flags  @return the status; 500: answered */
@@ -131,7 +142,7 @@ static uint32_t ask(struct request *request, const char *key, struct bytes *out)
         .key = key, .body = bytes_span(&request->body), .wall_s = service_wall_ms(request->service) / 1000};
     if (!take_flags(request, &question, &flags))
         return 500;
-    question.metadata = freshness(request);
+    question.metadata = describe_age(request).metadata;
     const uint32_t status = ofrep_answer(flags, &question, out);
     flag_snapshot_release(flags);
     return status;
@@ -151,10 +162,11 @@ static void ofrep_evaluate(struct request *request)
 
 /* A client that lost its stream asks with the tag of its last answer, and needs a new ticket then: so the tag ends with
  * the ticket. */
-static const char *tag_of(struct request *request, struct span flags)
+static const char *tag_of(struct request *request, struct span flags, bool is_stale)
 {
-    char tag[OFREP_TAG_BYTES];
-    ofrep_tag(flags, tag);
+    char digest[OFREP_TAG_BYTES];
+    ofrep_tag(flags, digest);
+    const char *tag = is_stale ? arena_printf(&request->arena, "stale-%s", digest) : digest;
     if (server_authority(request->server) == NULL)
         return arena_printf(&request->arena, "\"%s\"", tag);
     return arena_printf(&request->arena, "\"%s-%llu\"", tag,
@@ -191,14 +203,15 @@ static void append_streams(struct request *request, struct bytes *out)
 
 static void answer_all(struct request *request, struct bytes *out)
 {
-    const char *tag = tag_of(request, bytes_span(out));
+    const struct age age = describe_age(request);
+    const char *tag = tag_of(request, bytes_span(out), age.is_stale);
     answer_header(request, "ETag", tag);
     if (ofrep_knows(request_header(request, "If-None-Match"), tag)) {
         bytes_clear(out);
         answer_raw(request, 304, NULL, out);
         return;
     }
-    bytes_printf(out, ",\"metadata\":{%s},", freshness(request));
+    bytes_printf(out, ",\"metadata\":{%s},", age.metadata);
     append_streams(request, out);
     bytes_append_text(out, "}");
     answer_raw(request, 200, CONTENT_TYPE, out);

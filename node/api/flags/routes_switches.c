@@ -7,6 +7,7 @@
 #include "fsm/answers.h"
 #include "fsm/flags/kill_switch.h"
 #include "node/api/routes.h"
+#include "node/flags/active_switches.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
 #include "node/http/access.h"
@@ -55,6 +56,7 @@ static const struct field reach_fields[] = {
     SHAPE_COUNT("hosts_behind", .help = "of them: lack the latest flags"),
     SHAPE_TEXTS("lagging", .help = "up to ten of those"),
     SHAPE_TEXTS("heard", .help = "with names=true: all hosts that ask this node"),
+    SHAPE_TEXT("stale", .help = "why this node may lack changes", OR_LEFT_OUT),
     SHAPE_COUNT("index"),
 };
 static const struct schema switch_reach_shape = SHAPE("kill switch reach", reach_fields);
@@ -82,7 +84,7 @@ struct seen {
 };
 
 /* @return false: answered */
-static bool read_switch(struct request *request, const char *name, struct seen *seen)
+static bool read_switch(struct request *request, const char *name, bool needs_record, struct seen *seen)
 {
     struct error error = {0};
     struct view *view = NULL;
@@ -93,8 +95,12 @@ static bool read_switch(struct request *request, const char *name, struct seen *
         return false;
     }
     arena_init(&arena, SWITCH_ARENA_BYTES);
-    const bool exists = name_valid(name) && kill_switch_read(view_reader(view), name, &arena, &found);
-    seen->active = found.active || (exists && holds_here(request, view, name));
+    /* An activation at this node needs the switch's record; a report doesn't. */
+    const bool is_adopted =
+        local_switches_has_adopted(server_local_switches(request->server), name, view_index(view));
+    const bool exists = (name_valid(name) && kill_switch_read(view_reader(view), name, &arena, &found)) ||
+                        (is_adopted && !needs_record);
+    seen->active = found.active || is_adopted || (exists && holds_here(request, view, name));
     seen->reset_asked_ms = found.reset_asked_ms;
     seen->level = reader_meta(view_reader(view))->level;
     arena_done(&arena);
@@ -110,7 +116,7 @@ static void activate(struct request *request)
     const struct local_activation *given = request->parsed;
     struct seen seen;
     struct error error = {0};
-    if (!read_switch(request, given->name, &seen) ||
+    if (!read_switch(request, given->name, true, &seen) ||
         !access_covers(request, &switch_activate_command, &(struct switch_activate){.name = given->name}))
         return;
     if (seen.level < LEVEL_2) {
@@ -186,6 +192,12 @@ static void internal_switches(struct request *request)
 
 static void ask_hosts(struct request *request);
 
+/* What a stale node has told its hosts and clients proves nothing, unless that was the switch. */
+static bool may_lack_switch(const json_t *answer)
+{
+    return json_object_get(answer, "stale") != NULL && !json_is_true(json_object_get(answer, "active"));
+}
+
 /* The loop may know of less than the view had: then the hosts are counted again. */
 static void on_hosts(struct request *request)
 {
@@ -205,13 +217,15 @@ static void on_hosts(struct request *request)
     json_object_update(answer, hosts);
     json_object_set_new(answer, "node", json_string(status_take(request)->name));
     json_object_set_new(answer, "clients", json_integer(reach.clients));
-    json_object_set_new(answer, "behind", json_integer(reach.behind));
+    json_object_set_new(answer, "behind",
+                        json_integer(may_lack_switch(answer) ? reach.clients : reach.behind));
     answer_json(request, 200, json_incref(answer));
 }
 
 static void ask_hosts(struct request *request)
 {
-    json_t *body = json_pack("{s:b}", "names", (int)(request->parsed != NULL));
+    json_t *body = json_pack("{s:b, s:b}", "names", (int)(request->parsed != NULL), "all_behind",
+                             (int)may_lack_switch(request->json));
     request_act(request, SERVICE_REACH, body, on_hosts);
     json_decref(body);
 }
@@ -226,12 +240,39 @@ static void switch_reach(struct request *request)
         problem_error(request, &error);
         return;
     }
-    if (!read_switch(request, name, &seen))
+    if (!read_switch(request, name, false, &seen))
         return;
     request->parsed = names ? name : NULL;
     request->json = json_pack("{s:s, s:b, s:I}", "name", name, "active", (int)seen.active, "index",
                               (json_int_t)request->answer.index);
+    const struct service_status *node = status_take(request);
+    if (node->freshness != NODE_CURRENT)
+        json_object_set_new(request->json, "stale", json_string(node->stale_reason));
     ask_hosts(request);
+}
+
+static void tell_active_switches(struct request *request)
+{
+    const struct service_status *node = status_take(request);
+    struct active_switches answer = {.cluster_id = node->consensus.cluster_id,
+                                     .generation = node->consensus.generation,
+                                     .current = node->cluster_write_ready && node->freshness == NODE_CURRENT};
+    struct error error = {0};
+    struct view *view = NULL;
+    struct arena arena;
+    if (service_view(request->service, &view, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    arena_init(&arena, ACTIVE_SWITCHES_BYTES_MAX);
+    active_switches_read(view, &arena, &answer);
+    const enum error_code code = view_result(view, &error);
+    service_view_close(request->service, view);
+    if (code == ERROR_OK)
+        answer_json(request, 200, schema_to_json(&active_switches_schema, &answer));
+    else
+        problem_error(request, &error);
+    arena_done(&arena);
 }
 
 bool switch_answer_fate(struct request *request)
@@ -324,6 +365,9 @@ const struct route switches_routes[] = {
            .id = "approve_kill_switch_reset",
            .about = "Approves a reset that someone else requested, which turns the switch off.",
            EXAMPLE("{}")),
+    LOCAL(ACTIVE_SWITCHES_PATH, tell_active_switches, .id = "get_active_switches",
+          .about = "Between nodes: the active kill switches, for a node that has fallen behind.",
+          ANSWERS(&active_switches_schema)),
     {.method = "POST",
      .path = "/v1/internal/local-switches",
      .kind = ROUTE_LOCAL,

@@ -42,6 +42,9 @@ static void sync_answer(struct request *request, const struct host_sync_result *
     struct flag_text *flags = result->flags;
     struct bytes head;
     request->answer.index = result->index;
+    /* A load balancer may then choose another node. */
+    if (json_object_get(result->json, "stale") != NULL && json_object_get(result->json, "stay") == NULL)
+        answer_header(request, "Connection", "close");
     if (flags == NULL) {
         answer_json(request, 200, result->json);
         return;

@@ -335,8 +335,8 @@ def test_a_stream_ends_with_its_token():
 
 ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "blocked",
          "limited", None, "responder")
-OPEN = {"get_health", "get_health_alias", "get_live", "get_joined", "get_read_ready", "get_write_ready", "get_login", "log_in",
-        "get_console", "get_console_file", "find_console"}
+OPEN = {"get_health", "get_health_alias", "get_live", "get_joined", "get_read_ready", "get_write_ready", "get_current",
+        "get_login", "log_in", "get_console", "get_console_file", "find_console"}
 
 
 def test_a_long_poll_ends_with_its_token():

@@ -336,7 +336,7 @@ def use_the_rest(judge):
     ask("PUT", "/v1/roles/ann@example.com/admin", {"reason": "r"}, 409)
     ask("DELETE", "/v1/roles/ann@example.com/admin?reason=r", None, 409)
     for path in ("/health", "/v1/health", "/v1/health/read-ready", "/v1/health/write-ready", "/v1/health/quorum", "/v1/health/leader",
-                 "/v1/health/live", "/v1/health/joined",
+                 "/v1/health/live", "/v1/health/joined", "/v1/health/current",
                  "/v1/health/audit", "/v1/version", "/v1/support/configuration", "/metrics", "/openapi.json", "/v1/ha/status",
                  "/v1/ha/quorum", "/v1/ha/members", "/v1/ha/epochs?limit=1", "/v1/audit/verify", "/v1/cluster",
                  "/console", "/console/", "/console/main.js"):
@@ -377,6 +377,7 @@ def use_the_rest(judge):
     ask("POST", "/v1/ha/split-brain/detect", {}, 200)
     ask("GET", "/v1/internal/statement?digest_to=5000", status=200)
     ask("GET", "/v1/internal/addresses", status=200)
+    ask("GET", "/v1/internal/active-switches", status=200)
     judge.until("DELETE", "/v1/ha/members/ghost", {"reason": "r"}, 200)
 
 

@@ -54,6 +54,8 @@ static void vote_is_durable_before_it_leaves(void **state)
     message.vote.last_term = 4;
     uint64_t syncs = fake_disk_syncs("/bench/");
     engine_receive(bench->engine, &message, "n3:1", false);
+    assert_int_equal(bench->sent_count, 0);
+    fake_worker_run(bench->worker, 100);
     const struct sent *sent = bench_last_sent(bench, MESSAGE_VOTE_RESULT);
     assert_true(sent->message.vote_result.granted);
     assert_int_equal(sent->vote_at, 3);
@@ -404,6 +406,7 @@ static void answer_to_a_lower_term_has_no_index(void **state)
 
     (void)state;
     bench_append(bench, 3, 1, 1, 0, 0, 0, 0);
+    fake_worker_run(bench->worker, 100);
     bench_append(bench, 1, 1, 1, 1, 0, 0, 0);
     const struct sent *sent = bench_last_sent(bench, MESSAGE_APPEND_RESULT);
     assert_int_equal(sent->message.term, 3);
@@ -452,8 +455,10 @@ static void failed_vote_is_not_given(void **state)
     message.vote.last_term = 4;
     fake_disk_fail_syncs("/bench/", 1, ERROR_IO);
     engine_receive(bench->engine, &message, "n3:1", false);
+    bench->expects_failure = true;
+    fake_worker_run(bench->worker, 100);
+    assert_false(bench->expects_failure);
     assert_int_equal(bench_count_sent(bench, MESSAGE_VOTE_RESULT), 0);
-    assert_non_null(engine_failure(bench->engine));
     bench_free(bench);
 }
 
@@ -471,6 +476,7 @@ static uint64_t term_in_refused_pre_vote(uint32_t rules_off)
     message.vote.last_term = 3;
     message.vote.pre_vote = true;
     bench_append(bench, 6, 1, 1, 0, 0, 0, 0);
+    fake_worker_run(bench->worker, 100);
     bench->now_ms += 700;
     engine_tick(bench->engine); /* no leader any more, a candidate itself */
     engine_receive(bench->engine, &message, "n3:1", false);
@@ -490,9 +496,9 @@ static void refused_pre_vote_tells_the_term(void **state)
     assert_int_equal(term_in_refused_pre_vote(RULE_PRE_VOTE_TERMS), 4);
 }
 
-static uint32_t entries_after_late_rejection(uint32_t rules_off)
+static uint32_t entries_after_late_rejection(void)
 {
-    struct bench *bench = bench_new(3, rules_off);
+    struct bench *bench = bench_new(3, 0);
     struct span command = span_of("x", 1);
     uint64_t index, term;
 
@@ -525,38 +531,57 @@ static uint32_t entries_after_late_rejection(uint32_t rules_off)
 static void late_rejection_is_ignored(void **state)
 {
     (void)state;
-    assert_true(entries_after_late_rejection(0) > 0);
-    assert_int_equal(entries_after_late_rejection(RULE_STALE_REJECTIONS), 0);
+    assert_true(entries_after_late_rejection() > 0);
 }
 
 /* --- others
  * -----------------------------------------------------------------------------------------------------------------
  */
 
-/* Goal: a follower that answers and doesn't get on is not sent the same entries with every submit.
- * Method: five submits within a heartbeat; then a heartbeat later. */
-static void probed_follower_gets_entries_once_a_heartbeat(void **state)
+static struct bench *lead_and_submit(struct span command, uint32_t count)
 {
     struct bench *bench = bench_new(3, 0);
-    struct span command = span_of("x", 1);
     uint64_t index, term;
-    uint32_t early = 0, all = 0;
+
+    bench_become_leader(bench);
+    bench_append_result(bench, 2, 0, 1);
+    for (uint32_t i = 0; i < count; i++)
+        assert_int_equal(engine_submit(bench->engine, &command, 1, &index, &term), ERROR_OK);
+    return bench;
+}
+
+/* Goal: silence sends nothing again; a loss does so once, however many frames are rejected; so does a new connection. */
+static void entries_are_sent_again_only_after_a_loss(void **state)
+{
+    struct bench *bench = lead_and_submit(span_of("x", 1), 5);
 
     (void)state;
-    bench_become_leader(bench);
     for (int i = 0; i < 5; i++) {
-        bench->now_ms += 3;
-        assert_int_equal(engine_submit(bench->engine, &command, 1, &index, &term), ERROR_OK);
-        bench_append_result(bench, 2, 0, 0);
+        bench->now_ms += 30;
+        engine_tick(bench->engine);
     }
-    for (uint32_t i = 0; i < bench->sent_count; i++)
-        early += bench->sent[i].to == 2 && bench->sent[i].entry_count > 0;
-    assert_int_equal(early, 1);
+    assert_int_equal(entries_sent(bench, 2), 5);
+    for (uint64_t rejected = 2; rejected <= 6; rejected++)
+        bench_append_result(bench, 2, rejected, 1);
+    assert_int_equal(entries_sent(bench, 2), 10);
+    bench_append_result(bench, 2, 0, 4);
+    engine_note_connection(bench->engine, 2);
     bench->now_ms += 30;
     engine_tick(bench->engine);
-    for (uint32_t i = 0; i < bench->sent_count; i++)
-        all += bench->sent[i].to == 2 && bench->sent[i].entry_count > 0;
-    assert_int_equal(all, 2);
+    assert_int_equal(entries_sent(bench, 2), 12);
+    bench_free(bench);
+}
+
+/* Goal: a follower gets one window of bytes, and then as many as it acknowledges. */
+static void bytes_in_flight_are_bounded(void **state)
+{
+    static const uint8_t command[ENGINE_INFLIGHT_BYTES_MAX / 8];
+    struct bench *bench = lead_and_submit(span_of(command, sizeof command), 12);
+
+    (void)state;
+    assert_int_equal(entries_sent(bench, 2), 8);
+    bench_append_result(bench, 2, 0, 3);
+    assert_int_equal(entries_sent(bench, 2), 10);
     bench_free(bench);
 }
 
@@ -568,6 +593,7 @@ static void hastened_candidacy_is_a_pre_vote(void **state)
 
     (void)state;
     bench_append(bench, 4, 1, 1, 0, 0, 0, 0);
+    fake_worker_run(bench->worker, 100);
     assert_false(engine_hasten(bench->engine));
     bench->now_ms += 3;
     assert_true(engine_hasten(bench->engine));
@@ -594,6 +620,9 @@ static void old_entries_are_read_from_the_disk(void **state)
     bench_reopen(bench);
     bench_become_leader(bench);
     bench_append_result(bench, 2, 201, 50);
+    assert_int_equal(bench_last_sent(bench, MESSAGE_APPEND)->message.append.prev_index, 50);
+    assert_int_equal(bench_last_sent(bench, MESSAGE_APPEND)->entry_count, 0); /* a probe is empty */
+    bench_append_result(bench, 2, 0, 50);
     fake_worker_run(bench->worker, 100);
     uint64_t next = 51; /* the first one it lacks */
     for (uint32_t i = 0; i < bench->sent_count; i++) {
@@ -628,7 +657,8 @@ int main(void)
         cmocka_unit_test(failed_vote_is_not_given),
         cmocka_unit_test(refused_pre_vote_tells_the_term),
         cmocka_unit_test(late_rejection_is_ignored),
-        cmocka_unit_test(probed_follower_gets_entries_once_a_heartbeat),
+        cmocka_unit_test(entries_are_sent_again_only_after_a_loss),
+        cmocka_unit_test(bytes_in_flight_are_bounded),
         cmocka_unit_test(hastened_candidacy_is_a_pre_vote),
         cmocka_unit_test(old_entries_are_read_from_the_disk),
     };

@@ -144,6 +144,11 @@ static void small_kinds_arrive_as_they_were_sent(void **state)
     m = (struct message){.kind = MESSAGE_CLOCK, .term = 6, .clock = {.time_ms = 1700000000000}};
     assert_int_equal(round_trip(self, &m), ERROR_OK);
     assert_int_equal(self->decoded.clock.time_ms, 1700000000000);
+
+    m = (struct message){.kind = MESSAGE_PULSE, .pulse = {.echo_ms = 7, .stale = true, .zone = "eu-1"}};
+    assert_int_equal(round_trip(self, &m), ERROR_OK);
+    assert_true(self->decoded.pulse.stale && self->decoded.pulse.echo_ms == 7);
+    assert_string_equal(self->decoded.pulse.zone, "eu-1");
 }
 
 /* Goal: the largest group arrives whole, numbered from prev_index + 1, its data not copied.
@@ -286,7 +291,7 @@ static void other_bytes_are_refused(void **state)
         {"\x07", 1, "aren't a message"},
         {"\x90", 1, "aren't a message"},
         {"\x93\x00\x01\x01", 4, "kind 0 are unknown"},
-        {"\x93\x0b\x01\x01", 4, "kind 11 are unknown"},
+        {"\x93\x0c\x01\x01", 4, "kind 12 are unknown"},
         {"\x94\x07\x01\x01\x05\x00", 6, "1 bytes follow"},
         {"\x95\x07\x01\x01\x05\x00", 6, "newer version"},
         {"\x93\x07\x01\x01", 4, "confirm.round: missing"},

@@ -141,10 +141,46 @@ static void print_group(struct cli *cli, const json_t *answer, size_t group)
         fprintf(cli->out, "  ... and %" PRIu64 " more\n", count_of(answer, group) - printed);
 }
 
+/* @return what is wrong with the answering node, if another one may know better; else NULL */
+static const char *find_doubt(struct cli *cli, const json_t *answer)
+{
+    size_t i;
+    json_t *row;
+    json_array_foreach(json_object_get(answer, "items"), i, row)
+    {
+        const char *condition = member_text(cli, row, "condition");
+        if (strcmp(condition, "no_majority") == 0 || strcmp(condition, "node_cut_off") == 0)
+            return "cut off";
+        if (strcmp(condition, "node_behind") == 0)
+            return "behind";
+    }
+    return NULL;
+}
+
+/* One node's view isn't the cluster's: replaces the answer of a sick node with that of a current one, if there is one. */
+static void prefer_current_node(struct cli *cli, json_t **answer)
+{
+    struct cluster_client *client = cli_client(cli);
+    struct cluster_answer second;
+    const char *doubt = find_doubt(cli, *answer), *first_url = client->answered_url;
+    const char *url = doubt != NULL ? members_find_current(client, first_url) : NULL;
+    if (url == NULL)
+        return;
+    cluster_client_send_to(client, url, "GET", ATTENTION_PATH, NULL, client->timeout_ms, &second);
+    if (second.exit == CLI_DONE && second.json != NULL) {
+        fprintf(cli->err, "note: the node at %s is %s; this is what %s says\n", first_url, doubt, url);
+        json_decref(*answer);
+        *answer = json_incref(second.json);
+    }
+    cluster_answer_done(&second);
+}
+
 static enum cli_exit run_attention(struct cli *cli)
 {
     json_t *answer = NULL;
     const enum cli_exit exit = cli_call(cli, "GET", ATTENTION_PATH, NULL, &answer);
+    if (exit == CLI_DONE)
+        prefer_current_node(cli, &answer);
     if (exit == CLI_DONE && cli->json) {
         json_print(cli, answer);
     } else if (exit == CLI_DONE) {
@@ -183,6 +219,7 @@ static bool greet_with(struct cli *cli, struct cluster_client *client)
     const bool is_unknown =
         answer.exit != CLI_DONE && answer.status != 404; /* an older node has no such route */
     if (has_verdict) {
+        prefer_current_node(cli, &answer.json);
         attention_print_brief(cli, answer.json, GREET_LINES, true);
         fputc('\n', cli->out);
     } else if (is_unknown) {

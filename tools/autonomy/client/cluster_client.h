@@ -113,6 +113,9 @@ void members_recall(struct cluster_client *self);
 void members_remember(struct cluster_client *self,
                       const struct json_t *status);    /* an `ha status` or `ha members list` answer */
 bool members_stale(const struct cluster_client *self); /* older than five minutes or not there */
+/** One node sees no quorum: asks the other known URLs whether their cluster takes changes.
+ * @return the URL of a current node that says so; NULL: none did */
+const char *members_find_current(struct cluster_client *self, const char *except_url);
 /** $<variable>/autonomy, else ~/<fallback>/autonomy. NULL when there is no home. */
 const char *user_folder(struct arena *arena, const char *variable, const char *fallback);
 /** Makes the folders that lead to `path`; what can't be made shows when the file is opened. */

@@ -17,6 +17,7 @@
 
 /* Fuzzed by: cli */
 
+#define SECOND_OPINION_MS      1500u /* for each node */
 #define MEMBERS_FILE_BYTES_MAX (256u * 1024u)
 #define MEMBERS_CLUSTERS_MAX   64u     /* the file starts anew past it */
 #define MEMBERS_FRESH_MS       300000u /* five minutes */
@@ -127,4 +128,26 @@ void members_remember(struct cluster_client *self, const json_t *status)
         json_pack("{s:s, s:I, s:o}", "cluster_id", id, "seen_at", (json_int_t)clock_utc_ms(), "urls", urls));
     write_file(self->arena, file);
     json_decref(file);
+}
+
+static bool says_current(struct cluster_client *self, const struct cluster_url *node)
+{
+    struct cluster_answer answer;
+    cluster_client_send_to(self, node->url, "GET", "/v1/ha/status", NULL, SECOND_OPINION_MS, &answer);
+    const char *cluster_id = json_string_value(json_object_get(answer.json, "cluster_id"));
+    const bool is_current =
+        answer.exit == CLI_DONE && cluster_id != NULL &&
+        (!node->remembered || strcmp(cluster_id, self->cluster_id) == 0) &&
+        json_is_true(json_object_get(json_object_get(answer.json, "quorum"), "write_ready")) &&
+        !json_is_string(json_object_get(answer.json, "stale"));
+    cluster_answer_done(&answer);
+    return is_current;
+}
+
+const char *members_find_current(struct cluster_client *self, const char *except_url)
+{
+    for (uint32_t i = 0; except_url != NULL && i < self->url_count; i++)
+        if (strcmp(self->urls[i].url, except_url) != 0 && says_current(self, &self->urls[i]))
+            return self->urls[i].url;
+    return NULL;
 }

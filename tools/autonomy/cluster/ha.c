@@ -42,6 +42,46 @@ static void print_members(struct cli *cli, const json_t *members)
     rows_print(cli, members, names, keys, "no members");
 }
 
+static void print_zones(struct cli *cli, const char *before, const json_t *zones)
+{
+    for (size_t i = 0; i < json_array_size(zones); i++) {
+        const char *zone = json_string_value(json_array_get(zones, i));
+        fprintf(cli->out, "%s%s%s", i == 0 ? before : " or ", printable(cli, zone != NULL ? zone : "?"),
+                i + 1 == json_array_size(zones) ? ".\n" : "");
+    }
+}
+
+static void print_health(struct cli *cli, const json_t *status)
+{
+    static const char *const names[] = {"NAME",   "ZONE", "PRIORITY", "ROUND TRIP", "SYNC",
+                                        "COMMIT", "LAG",  "STALE",    NULL};
+    static const char *const keys[] = {
+        "name", "zone", "leader_priority", "round_trip_ms", "sync_ms", "commit_ms", "lag_ms", "stale", NULL};
+    const json_t *margin = json_object_get(status, "can_lose"), *voters = json_object_get(margin, "voters");
+    if (margin == NULL) /* an older node */
+        return;
+    fputs("\nHealth (times in ms):\n", cli->out);
+    rows_print(cli, json_object_get(status, "members"), names, keys, "no members");
+    if (!json_is_integer(voters))
+        return;
+    if (json_integer_value(voters) == 0)
+        fputs("If one more voter fails, nothing can be changed.\n", cli->out);
+    else
+        fprintf(cli->out, "The cluster can lose %" JSON_INTEGER_FORMAT " voter%s.\n",
+                json_integer_value(voters), json_integer_value(voters) == 1 ? "" : "s");
+    print_zones(cli, "It survives the loss of zone ", json_object_get(margin, "zones"));
+    print_zones(cli, "It does not survive the loss of zone ", json_object_get(margin, "critical_zones"));
+}
+
+/** The answering node sees no quorum. @return true: other nodes have one, and this has said so */
+static bool print_cut_off(struct cli *cli, const char *node)
+{
+    const char *url = members_find_current(cli->client, cli->client->answered_url);
+    if (url != NULL)
+        fprintf(cli->out, "\n%s is cut off. The cluster takes changes: ask %s\n", node, url);
+    return url != NULL;
+}
+
 static void print_status(struct cli *cli, const json_t *status)
 {
     static const struct label node[] = {{"Role", "role", NULL},
@@ -71,6 +111,9 @@ static void print_status(struct cli *cli, const json_t *status)
     const char *removed = json_string_value(json_object_get(status, "removed"));
     if (removed)
         fprintf(cli->out, "\nREMOVED: %s\n", printable(cli, removed));
+    const char *stale = json_string_value(json_object_get(status, "stale"));
+    if (stale && !removed)
+        fprintf(cli->out, "\nSTALE: %s\n", printable(cli, stale));
     fputs("\nLeader:\n", cli->out);
     labels_print(cli, json_object_get(status, "leader"), "  ", LABEL_WIDTH, leader, COUNT(leader));
     fputs("\nQuorum:\n", cli->out);
@@ -80,10 +123,11 @@ static void print_status(struct cli *cli, const json_t *status)
                  COUNT(replication));
     fputs("\nNode:\n", cli->out);
     labels_print(cli, status, "  ", LABEL_WIDTH, ours, COUNT(ours));
+    print_health(cli, status);
     fputs("\nMembers:\n", cli->out);
     print_members(cli, json_object_get(status, "members"));
     const char *advice = removed ? NULL : quorum_advice(cli, json_object_get(status, "members"), "role");
-    if (advice)
+    if (advice && !print_cut_off(cli, printable(cli, member_text(cli, status, "node_id"))))
         fprintf(cli->out, "\nno writes: %s\n", advice);
 }
 
@@ -152,7 +196,8 @@ static enum cli_exit run_ha_quorum(struct cli *cli)
         fputs("Quorum Status\n", cli->out);
         labels_print(cli, quorum, "  ", LABEL_WIDTH, labels, COUNT(labels));
         const bool lost = strcmp(member_text(cli, quorum, "quorum_health"), "lost") == 0;
-        if (!json_is_true(json_object_get(quorum, "write_ready")))
+        if (!json_is_true(json_object_get(quorum, "write_ready")) &&
+            !(lost && print_cut_off(cli, "This node")))
             fprintf(cli->out, "\nWarning: %s; protected writes are blocked.\n",
                     lost ? "quorum is not met"
                          : "quorum is met, but no leader takes writes (is its disk full?)");

@@ -185,6 +185,11 @@ static void print(struct cli *cli, const struct answers *answers)
         return;
     }
     sentences_print(cli, answers->rows, names, members, "no members");
+    for (size_t i = 0; i < json_array_size(answers->rows); i++) {
+        const char *stale = json_string_value(json_object_get(json_array_get(answers->rows, i), "stale"));
+        if (stale != NULL)
+            fprintf(cli->out, "stale: %s\n", printable(cli, stale));
+    }
     for (size_t i = 0; i < json_array_size(answers->missing); i++)
         fprintf(cli->out, "%s is on record, and no node hears it; it should ask within half a minute\n",
                 json_string_value(json_array_get(answers->missing, i)));

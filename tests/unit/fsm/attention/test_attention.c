@@ -597,12 +597,30 @@ static void verdict_is_not_calm_while_silence_is_unknown(void **state)
     assert_string_equal(answer_at(self, "verdict"), "No problems");
     assert_string_equal(answer_at(self, "hosts"),
                         "{\"total\":2,\"silent\":0,\"known\":true,\"silent_known_at\":null}");
-    cluster.nodes[2] = (struct attention_node){"n3", true, false, FIXTURE_START_MS + 6 * MINUTE_MS};
+    cluster.nodes[2] =
+        (struct attention_node){.name = "n3", .votes = true, .away_ms = FIXTURE_START_MS + 6 * MINUTE_MS};
     assert_string_equal(answer_at(self, "hosts.silent_known_at"), "2026-01-01T00:11:01.000Z");
     cluster.nodes[2].reachable = cluster.is_behind = true;
     assert_row("node/n1",
                "waits: Node n1 is behind the others | What it shows may be out of date. Ask another node.");
     assert_string_equal(answer_at(self, "verdict"), "No known problems");
+}
+
+static void sick_nodes_are_named(void **state)
+{
+    struct fixture *self = *state;
+    cluster.nodes[2].is_stale = true;
+    cluster.nodes[2].sync_ms = 5000;
+    assert_row("node/n3", "waits: Node n3 is stale: it lacks recent changes | Its disk is slow, or hangs. "
+                          "Its hosts move to other nodes.");
+    cluster.leader = (struct attention_node){.name = "n2", .commit_ms = 400};
+    cluster.faster_voter = (struct attention_node){.name = "n1", .commit_ms = 3};
+    assert_row("node/n2", "waits: Node n2 slows down every change | As leader it needs 400 ms for a change, "
+                          "and n1 would need 3 ms. If this lasts, it hands over leadership.");
+    cluster.has_majority = cluster.nodes[1].reachable = false;
+    cluster.is_cut_off = true;
+    assert_row("node/n1", "harm: Node n1 is cut off: ask another node | The other nodes have a majority, and "
+                          "take changes. Node n1 can't reach n2.");
 }
 
 static void failed_read_is_no_answer(void **state)
@@ -751,6 +769,7 @@ int main(void)
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),
         attention_test(verdict_is_not_calm_while_silence_is_unknown),
+        attention_test(sick_nodes_are_named),
         attention_test(failed_read_is_no_answer),
         attention_test(many_rows_hide_no_worse_one_and_no_kill_switch),
         attention_test(artifacts_come_from_hosts_and_plans_page_by_page),

@@ -39,6 +39,12 @@ static const struct {
     {"this node may only be late", {HEARD, .is_held = true}, {.step = HOST_SYNC_CONFIRM}},
     {"it isn't", {ASKED, NEWS, .is_held = true, .is_confirmed = true}, {ANSWER(NONE)}},
 
+    {"a node that is left behind asks no leader", {HEARD, NEWS, .is_left_behind = true}, {ANSWER(REVERTS)}},
+    {"it holds even an idle host, so that an older agent moves",
+     {HEARD, .is_left_behind = true, .time_is_up = true},
+     {ANSWER(REVERTS)}},
+    {"but doesn't make the host spin", {HEARD, .is_left_behind = true}, {WAITS}},
+
     {"flags that it has are no news", {FLAGS, .has_all_flags = true}, {WAITS, .flags = SYNC_FLAGS_HAD}},
     {"all flags", {FLAGS, .node_is_fresh = true}, {ANSWER(ALL), .flags = SYNC_FLAGS_ALL}},
     {"what is killed goes ahead",

@@ -1,0 +1,169 @@
+/* Which voter should lead: a healthy one, then the highest leader_priority, then the one that commits fastest.
+ *
+ * Each voter estimates its own commit time in the same way, whether it leads or not (pulse.c). A handover therefore doesn't
+ * change the order, and leadership doesn't flap. */
+#include <inttypes.h>
+
+#include "consensus/consensus_internal.h"
+
+#define PRIORITY_DEFAULT    1u /* also of an older build, which sends no pulses */
+#define FASTER_FACTOR       3u
+#define SUCCESSOR_MARGIN_MS 5u  /* a smaller difference is noise */
+#define LEADER_MARGIN_MS    25u /* a smaller one isn't worth a handover */
+#define REPORT_AFTER_MS     10000u
+#define MOVE_AFTER_MS       30000u
+#define RELUCTANT_AFTER_MS  5000u /* for a leader with priority 0 */
+
+/* --- comparing voters --- */
+
+static uint64_t priority_of(const struct consensus *self, uint64_t node_id)
+{
+    const struct pulse *pulse = pulse_of(self, node_id);
+
+    return pulse != NULL ? pulse->leader_priority : PRIORITY_DEFAULT;
+}
+
+/* Has this node said lately that it is current, and reaches a majority? */
+static bool reports_health(const struct consensus *self, uint64_t node_id)
+{
+    const struct pulse *pulse = pulse_of(self, node_id);
+
+    return pulse != NULL && pulse->reaches_majority && !pulse->stale;
+}
+
+static bool is_faster(const struct consensus *self, uint64_t node_id, uint64_t other_id, uint64_t margin_ms)
+{
+    const struct pulse *pulse = pulse_of(self, node_id), *other = pulse_of(self, other_id);
+
+    return pulse != NULL && other != NULL && reports_health(self, node_id) && other->reaches_majority &&
+           FASTER_FACTOR * pulse->commit_ms + margin_ms <= other->commit_ms && rule_on(self, RULE_PLACEMENT);
+}
+
+/* Would this node refuse writes for lack of space, or take long to apply its log before it takes office? */
+static bool would_hesitate(const struct consensus *self, uint64_t node_id)
+{
+    const struct contact_peer *peer = contact_find(&self->contact, node_id);
+    const struct pulse *pulse = pulse_of(self, node_id);
+
+    return peer == NULL || peer->disk_full ||
+           peer->applied_index + CONSENSUS_LAG_ENTRIES_MAX < self->applied_index ||
+           (pulse != NULL && pulse->stale);
+}
+
+static bool is_better_successor(const struct consensus *self, uint64_t node_id, uint64_t other_id)
+{
+    if (would_hesitate(self, node_id) != would_hesitate(self, other_id))
+        return would_hesitate(self, other_id);
+    if (priority_of(self, node_id) != priority_of(self, other_id))
+        return priority_of(self, node_id) > priority_of(self, other_id);
+    if (is_faster(self, other_id, node_id, SUCCESSOR_MARGIN_MS))
+        return false;
+    return is_faster(self, node_id, other_id, SUCCESSOR_MARGIN_MS) ||
+           engine_match_index(self->engine, node_id) > engine_match_index(self->engine, other_id);
+}
+
+/* --- successors --- */
+
+/* Was this node heard within an election timeout, on a connection that is still open? A node that has just
+ * died was heard, too, but its connection is closed. */
+static bool in_contact(const struct consensus *self, uint64_t node_id)
+{
+    uint64_t now_ms = consensus_now(self);
+    return contact_recent(&self->contact, node_id, now_ms) &&
+           contact_reachable(&self->contact, node_id, self->seen.role, now_ms);
+}
+
+enum error_code placement_check_successor(const struct consensus *self, uint64_t node_id, struct error *error)
+{
+    uint64_t last = log_last_index(self->log), match = engine_match_index(self->engine, node_id);
+
+    if (node_id == self->identity.node_id)
+        return error_set(error, ERROR_INVALID, "node %016" PRIx64 " leads already", node_id);
+    if (!configuration_is_voter(self->seen.configuration, node_id))
+        return error_set(error, ERROR_INVALID, "node %016" PRIx64 " isn't a voter of this cluster", node_id);
+    if (!in_contact(self, node_id))
+        return error_set(error, ERROR_CONFLICT,
+                         "node %016" PRIx64 " isn't connected, or hasn't answered within an election timeout",
+                         node_id);
+    if (match + CONSENSUS_LAG_ENTRIES_MAX < last)
+        return error_set(error, ERROR_CONFLICT,
+                         "node %016" PRIx64 " lacks %" PRIu64 " entries; at most %u are allowed", node_id,
+                         last - match, CONSENSUS_LAG_ENTRIES_MAX);
+    return ERROR_OK;
+}
+
+uint64_t placement_choose_successor(const struct consensus *self)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    uint64_t best = 0;
+
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        const uint64_t node_id = configuration->members[i].node_id;
+        if (placement_check_successor(self, node_id, NULL) == ERROR_OK &&
+            (best == 0 || is_better_successor(self, node_id, best)))
+            best = node_id;
+    }
+    return best;
+}
+
+bool placement_yields(const struct consensus *self)
+{
+    const struct configuration *configuration = self->seen.configuration;
+
+    for (uint32_t i = 0; i < configuration->count && self->options.leader_priority == 0; i++) {
+        const struct pulse *pulse = pulse_of(self, configuration->members[i].node_id);
+        if (configuration->members[i].role == MEMBER_VOTER && pulse != NULL && pulse->leader_priority > 0)
+            return true;
+    }
+    return false;
+}
+
+/* --- moving a leader that works --- */
+
+/* Every node can tell this, so each can report it. @return 0: none */
+static uint64_t find_faster_voter(const struct consensus *self)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    const uint64_t leader_id = self->seen.leader_id;
+
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        const uint64_t node_id = configuration->members[i].node_id;
+        if (configuration->members[i].role == MEMBER_VOTER &&
+            is_faster(self, node_id, leader_id, LEADER_MARGIN_MS) &&
+            priority_of(self, node_id) >= priority_of(self, leader_id))
+            return node_id;
+    }
+    return 0;
+}
+
+/* @return 0: this node doesn't lead, or should keep leading */
+static uint64_t find_better_leader(const struct consensus *self, uint64_t faster_id)
+{
+    const uint64_t best = consensus_ready(self) ? placement_choose_successor(self) : 0;
+
+    if (best == 0 || would_hesitate(self, best) || !reports_health(self, best))
+        return 0;
+    if (priority_of(self, best) != self->options.leader_priority)
+        return priority_of(self, best) > self->options.leader_priority ? best : 0;
+    if (is_faster(self, best, self->identity.node_id, LEADER_MARGIN_MS))
+        return best;
+    return would_hesitate(self, faster_id) ? 0 : faster_id;
+}
+
+void placement_review(struct consensus *self)
+{
+    struct placement *placement = &self->placement;
+    const uint64_t now_ms = consensus_now(self), faster_id = find_faster_voter(self),
+                   better_id = find_better_leader(self, faster_id);
+
+    if (faster_id == 0 || placement->term != self->seen.term)
+        placement->faster_since_ms = now_ms;
+    if (better_id == 0 || placement->term != self->seen.term)
+        placement->better_since_ms = now_ms;
+    placement->term = self->seen.term;
+    placement->faster_id = now_ms >= placement->faster_since_ms + REPORT_AFTER_MS ? faster_id : 0;
+    if (now_ms < placement->better_since_ms + (placement_yields(self) ? RELUCTANT_AFTER_MS : MOVE_AFTER_MS))
+        return;
+    placement->better_since_ms = now_ms; /* a handover that fails isn't repeated at once */
+    handover_try(self, better_id);
+}

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 
 from catalog import fault
 from common import Environment, Violation, wait_for
+from nodes import RECOVERY_S
 from world import command
 
 FIU = "/usr/lib/fiu"
@@ -71,6 +72,54 @@ def disk_full(run):
 
 def preload(node, libraries, **environment):
     node.environment = {"LD_PRELOAD": ":".join(libraries), **environment}
+
+
+@contextmanager
+def slow_syncs(run, name, nodes, delay_ms):
+    """Restarts the nodes with slow_disk.c, and lets each of their syncs take this long."""
+    control = nodes[0].folder / "sync-ms"
+    for node in nodes:
+        preload(node, (str(node.program.parent / "slow-disk.so"),), SLOW_DISK_FILE=str(control))
+        node.end(signal.SIGTERM)
+        node.start()
+        node.environment = {}
+        run.cluster.wait_well(f"the restart of {node.name}", RECOVERY_S)
+    try:
+        with run.fault(name, *nodes):
+            control.write_text(str(delay_ms))
+            yield
+    finally:
+        control.unlink(missing_ok=True)
+
+
+def expect_commits(run, meanwhile):
+    def applied():
+        return max((node.status() or {}).get("applied_index", 0) for node in run.cluster.nodes)
+    before = applied()
+    wait_for(f"changes while {meanwhile}", lambda: applied() > before + 3, RECOVERY_S)
+
+
+@fault("hung-disk", "disk", "a node's syncs don't return: it must say that it is stale, and changes must continue", mixes=False)
+def hung_disk(run):
+    if len(run.cluster.nodes) < 3:
+        raise Environment("a majority needs every node")
+    with run.take() as node, slow_syncs(run, "hung-disk", [node], 3_600_000):
+        wait_for(f"{node.name} to say that it is stale", lambda: (node.status() or {}).get("stale"), RECOVERY_S)
+        run.hold(1, 5)
+        expect_commits(run, f"the disk of {node.name} hangs")
+
+
+@fault("slow-disks", "disk", "every sync of every node takes 400 ms, and the leader is killed: changes must resume", mixes=False)
+def slow_disks(run):
+    if len(run.cluster.nodes) < 3:
+        raise Environment("a majority needs every node")
+    with slow_syncs(run, "slow-disks", run.cluster.nodes, 400):
+        run.hold(1, 4)
+        with run.take(leader=True) as leader:
+            leader.end()
+            run.hold(2, 3)
+            expect_commits(run, "all disks are slow")
+            leader.start()
 
 
 def fail_by_libfiu(node, point, chance):

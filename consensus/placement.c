@@ -11,8 +11,8 @@
 #define SUCCESSOR_MARGIN_MS 5u  /* a smaller difference is noise */
 #define LEADER_MARGIN_MS    25u /* a smaller one isn't worth a handover */
 #define REPORT_AFTER_MS     10000u
-#define MOVE_AFTER_MS       30000u
-#define RELUCTANT_AFTER_MS  5000u /* for a leader with priority 0 */
+#define MOVE_AFTER_MS       25000u /* with the time to measure, half a minute */
+#define RELUCTANT_AFTER_MS  5000u  /* for a leader with priority 0 */
 
 /* --- comparing voters --- */
 

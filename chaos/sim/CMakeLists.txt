@@ -20,7 +20,17 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 list(REMOVE_ITEM sim_sources ${fake_sources} ${cluster_sources} ${CMAKE_CURRENT_SOURCE_DIR}/operator.c)
 # Its nodes run the next build (tests/next), so that there is a level to raise.
 add_executable(sim ${sim_sources} ${CMAKE_SOURCE_DIR}/tests/next/build.c)
-target_link_libraries(sim PRIVATE autonomy_check autonomy_operator autonomy_cluster autonomy_fakes autonomy_consensus autonomy_fsm autonomy_base)
-foreach(function wanted_version plan_room plan_round_begin plan_host_settle_all host_offer) # fleet_mutants.c
-  target_link_options(sim PRIVATE "LINKER:--wrap=${function}")
+target_link_libraries(sim PRIVATE autonomy_check autonomy_cluster autonomy_fakes autonomy_consensus autonomy_fsm autonomy_base)
+
+# The same frame around whole nodes. Its objects take the place of the libraries' members, and WRAP() replaces single functions.
+file(GLOB whole_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/whole/*.c)
+add_executable(sim-whole ${whole_sources} main.c children.c commands.c mutants_table.c trace.c ${CMAKE_SOURCE_DIR}/agent/sync/node_choice.c)
+target_link_libraries(sim-whole PRIVATE autonomy_operator autonomy_fakes autonomy_node)
+foreach(source ${whole_sources})
+  file(STRINGS ${source} wraps REGEX "^WRAP\\(")
+  if(wraps)
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${source})
+    list(TRANSFORM wraps REPLACE "^WRAP\\(([A-Za-z_0-9]+).*" "LINKER:--wrap=\\1")
+    target_link_options(sim-whole PRIVATE ${wraps})
+  endif()
 endforeach()

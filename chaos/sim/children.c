@@ -50,14 +50,11 @@ static void take_signals(void)
         signal(signals[i], on_end);
 }
 
-/* The cluster of a scenario says what is wrong on stderr only. */
-static void play(const struct sim_options *options, struct sim_report *report)
+void child_exit(const struct sim_report *report)
 {
-    *report = (struct sim_report){.seed = options->seed};
-    if (options->scenario != NULL)
-        report->violated = !options->scenario->play(options->rules_off, options->seed);
-    else
-        sim_run(options, report);
+    const ssize_t written = write(report_to, report, sizeof *report);
+    fflush(NULL);
+    _exit(written == (ssize_t)sizeof *report ? EXIT_CLEAN : EXIT_ENVIRONMENT);
 }
 
 void child_start(const struct sim_options *options, struct child *out)
@@ -81,10 +78,8 @@ void child_start(const struct sim_options *options, struct child *out)
         report_to = ends[1];
         take_signals();
         limit_time(options);
-        play(options, &report);
-        ssize_t written = write(ends[1], &report, sizeof report);
-        fflush(NULL);
-        _exit(written == (ssize_t)sizeof report ? 0 : EXIT_ENVIRONMENT);
+        (void)sim_run(options, &report);
+        child_exit(&report);
     }
     close(ends[1]);
     out->pipe = ends[0];

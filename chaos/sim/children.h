@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <sys/types.h>
 
+#include "base/process/exit_code.h"
 #include "chaos/sim/sim.h"
 
-enum { EXIT_CLEAN = 0, EXIT_VIOLATION = 1, EXIT_USAGE = 2, EXIT_ENVIRONMENT = 3 };
+enum { EXIT_VIOLATION = EXIT_REFUSED };
 
 struct child {
     pid_t pid;
@@ -17,6 +18,8 @@ struct child {
 };
 
 void child_start(const struct sim_options *options, struct child *out);
+/** In the child: hands the report to the parent. */
+_Noreturn void child_exit(const struct sim_report *report);
 /** Waits. @return false: there was a violation */
 bool child_end(struct child *child, struct sim_report *report);
 /** What it said, on stderr. */

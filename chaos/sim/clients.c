@@ -142,8 +142,7 @@ static const char *report_command(struct random *random, uint64_t plan, char jso
     return "rollout.node";
 }
 
-static const char *plan_command(const struct sim *self, struct random *random, uint64_t number,
-                                char json[JSON_BYTES])
+static const char *plan_command(struct random *random, uint64_t number, char json[JSON_BYTES])
 {
     static const char *const verbs[] = {"rollout.publish", "rollout.pause", "rollout.resume",
                                         "rollout.cancel"};
@@ -171,9 +170,8 @@ static const char *plan_command(const struct sim *self, struct random *random, u
     case 5:
         snprintf(json, JSON_BYTES, "{\"plan_id\": \"p%" PRIu64 "\", \"stage_id\": \"s0\"}", plan);
         return "rollout.gate.approve";
-    case 6: /* the leader's duty (fleet_duties.c): soaks, waves, a migration go on with it */
-        if (self->fleet.count > 0)
-            return report_command(random, plan, json);
+    case 6: /* the leader's duty: soaks, waves, a migration go on with it */
+
         snprintf(json, JSON_BYTES, "{\"stuck_after_ms\": 30000}");
         return "tick";
     default:
@@ -285,7 +283,7 @@ static void encode(const struct sim *self, uint64_t number, uint64_t time_ms, st
     case OPERATION_PLAN:
         name = random_chance(&random, self->config.big_percent) ? big_command(&random, json)
                : random_chance(&random, 4) ? level_command(self->cluster->cluster_id, &random, json)
-                                           : plan_command(self, &random, number, json);
+                                           : plan_command(&random, number, json);
         break;
     default:
         name = set_command(operation, json);

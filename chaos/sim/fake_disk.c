@@ -454,14 +454,60 @@ enum error_code disk_remove(const char *path, struct error *error)
     return ERROR_OK;
 }
 
+enum error_code disk_folders_make(const char *path, struct error *error)
+{
+    return disk_folder_make(path, error);
+}
+
+static void move_path(char **path, const char *from, const char *to)
+{
+    char moved[1024];
+    if (!is_at_or_below(*path, from))
+        return;
+    snprintf(moved, sizeof moved, "%s%s", to, *path + strlen(from));
+    free(*path);
+    *path = text_copy(moved);
+}
+
+enum error_code fake_disk_move(const char *from, const char *to, struct error *error)
+{
+    if (disk_exists(to))
+        return error_set(error, ERROR_EXISTS, "%s exists", to);
+    for (struct fake_store *store = stores; store; store = store->next)
+        move_path(&store->path, from, to);
+    for (struct small_file *file = files; file; file = file->next)
+        move_path(&file->path, from, to);
+    return ERROR_OK;
+}
+
+/* Folders exist only as parts of paths. @param names  each between slashes */
+static void note_name(struct bytes *names, const char *path, const char *folder)
+{
+    char name[256];
+    if (!is_at_or_below(path, folder) || strcmp(path, folder) == 0)
+        return;
+    const char *rest = path + strlen(folder) + 1;
+    snprintf(name, sizeof name, "/%.*s/", (int)strcspn(rest, "/"), rest);
+    if (names->length == 0 || memmem(names->data, names->length, name, strlen(name)) == NULL)
+        bytes_append_text(names, name);
+}
+
 enum error_code disk_list(const char *folder, void (*visit)(void *context, const char *name), void *context,
                           struct error *error)
 {
+    struct bytes names;
+    char *rest = NULL;
     (void)error;
-    for (struct fake_store *store = stores; store; store = store->next)
-        if (store->exists && is_at_or_below(store->path, folder) && strlen(store->path) > strlen(folder) &&
-            !strchr(store->path + strlen(folder) + 1, '/'))
-            visit(context, store->path + strlen(folder) + 1);
+    bytes_init(&names, 0);
+    for (const struct fake_store *store = stores; store; store = store->next)
+        if (store->exists)
+            note_name(&names, store->path, folder);
+    for (const struct small_file *file = files; file; file = file->next)
+        note_name(&names, file->path, folder);
+    bytes_append(&names, "", 1);
+    for (const char *name = strtok_r((char *)names.data, "/", &rest); name; name = strtok_r(NULL, "/", &rest))
+        visit(context, name);
+    bytes_done(&names);
     return ERROR_OK;
 }
 

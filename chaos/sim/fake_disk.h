@@ -45,3 +45,6 @@ bool fake_disk_flip_bit(const char *store, const void *key, size_t key_bytes,
                         size_t at); /* false: no such value */
 bool fake_disk_delete_key(const char *store, const void *key, size_t key_bytes);
 bool fake_disk_delete_small(const char *path);
+
+/** disk_move(), which is no part of the library that this one replaces. */
+enum error_code fake_disk_move(const char *from, const char *to, struct error *error) MUST_USE;

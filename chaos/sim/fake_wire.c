@@ -9,7 +9,7 @@
 
 #define SPOILT_WORDS   1024u
 #define FAKE_NODES_MAX 32u
-#define PAUSE_STEP_MS  5u /* how often a paused node's frames are looked at */
+#define THAW_MS        5u /* a node that was paused gets its frames within this time */
 
 enum fake_kind { FAKE_FRAME, FAKE_UP, FAKE_REFUSED, FAKE_ROLLED_BACK };
 
@@ -261,7 +261,21 @@ uint64_t fake_network_delivered(const struct fake_network *self)
 
 void fake_network_pause(struct fake_network *self, uint64_t node_id, bool pause)
 {
-    place_of(self, node_id)->paused = pause;
+    struct fake_place *place = place_of(self, node_id);
+    const bool thaws = place->paused && !pause;
+
+    place->paused = pause;
+    if (!thaws)
+        return;
+    const uint64_t due_ms = clock_now_ms(&self->options.clock) + draw(self, THAW_MS);
+    struct fake_packet *packet = self->first;
+    self->first = NULL;
+    for (struct fake_packet *next; packet != NULL; packet = next) {
+        next = packet->next;
+        if (packet->to == node_id && packet->due_ms == UINT64_MAX)
+            packet->due_ms = due_ms;
+        insert(self, packet);
+    }
 }
 
 /* Memory on the stack that nobody has written to is not zero by chance: a frame's handling finds this there.
@@ -284,7 +298,7 @@ uint64_t fake_network_deliver(struct fake_network *self)
     self->first = packet->next;
     uint64_t to = packet->to;
     if (place_of(self, to)->paused) {
-        packet->due_ms += PAUSE_STEP_MS;
+        packet->due_ms = UINT64_MAX;
         insert(self, packet);
         return to;
     }
@@ -446,4 +460,12 @@ void wire_close(struct wire *self, void (*on_closed)(void *context), void *conte
     free(self);
     if (on_closed != NULL)
         on_closed(context);
+}
+
+void fake_network_unplug(struct fake_network *self, uint64_t node_id)
+{
+    struct wire *wire = wire_of(self, node_id);
+
+    if (wire != NULL)
+        wire_close(wire, NULL, NULL);
 }

@@ -41,6 +41,8 @@ void fake_network_shape(struct fake_network *self, uint64_t from, uint64_t to, u
 uint64_t fake_network_sent_bytes(struct fake_network *self, uint64_t from, uint64_t to);
 /** What is due for a paused node waits until it goes on, and a little longer. */
 void fake_network_pause(struct fake_network *self, uint64_t node_id, bool pause);
+/** Closes the wire of a node whose process has died. */
+void fake_network_unplug(struct fake_network *self, uint64_t node_id);
 uint64_t fake_network_next_ms(const struct fake_network *self); /* UINT64_MAX: nothing is under way */
 /** Delivers the next thing that is due. @return the node that heard it, 0: nothing is due */
 uint64_t fake_network_deliver(struct fake_network *self);

@@ -1,6 +1,7 @@
 #include "chaos/sim/fake_worker.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 
@@ -14,6 +15,8 @@ struct waiting {
 
 struct worker {
     struct worker *next;
+    struct uv_loop_s *loop;
+    const char *name;
     struct waiting *first, **end;
     uint32_t count;
     bool held;
@@ -22,6 +25,7 @@ struct worker {
 };
 
 static struct worker *workers;
+static void (*on_done)(struct uv_loop_s *loop);
 static uint64_t numbers;
 static struct clock time_clock;
 static uint64_t time_random, work_random;
@@ -58,11 +62,12 @@ static uint64_t draw(uint64_t *random, uint64_t limit)
 enum error_code worker_open(struct uv_loop_s *loop, const char *name, struct worker **out,
                             struct error *error)
 {
-    (void)loop;
-    (void)name;
+
     (void)error;
     struct worker *self = memory_zero(1, sizeof(*self));
     self->end = &self->first;
+    self->loop = loop;
+    self->name = name;
     self->next = workers;
     workers = self;
     *out = self;
@@ -108,6 +113,8 @@ static void run_first(struct worker *self)
     struct worker_job *job = self->first->job;
     run_work(self->first);
     pop(self);
+    if (on_done != NULL)
+        on_done(self->loop);
     job->done(job);
 }
 
@@ -189,6 +196,38 @@ void fake_worker_drop(struct worker *worker)
 {
     while (worker->first)
         pop(worker);
+}
+
+void fake_worker_on_done(void (*notify)(struct uv_loop_s *loop))
+{
+    on_done = notify;
+}
+
+struct worker *fake_worker_find(const struct uv_loop_s *loop, const char *name)
+{
+    struct worker *at = workers;
+    while (at && (at->loop != loop || strcmp(at->name, name) != 0))
+        at = at->next;
+    CHECK(at, "no worker is called %s", name);
+    return at;
+}
+
+void fake_worker_hold_all(const struct uv_loop_s *loop, bool hold)
+{
+    for (struct worker *at = workers; at; at = at->next)
+        if (at->loop == loop)
+            at->held = hold;
+}
+
+void fake_worker_abandon(const struct uv_loop_s *loop)
+{
+    for (struct worker *at = workers, *next; at; at = next) {
+        next = at->next;
+        if (at->loop == loop) {
+            fake_worker_drop(at);
+            worker_close(at);
+        }
+    }
 }
 
 void worker_drain(struct worker *self)

@@ -30,3 +30,11 @@ void fake_worker_pace(struct worker *worker, uint32_t job_ms);
 uint32_t fake_worker_waiting(const struct worker *worker);
 /** A crash: the jobs that wait neither run nor end; closing the worker then runs nothing. */
 void fake_worker_drop(struct worker *worker);
+
+/* For the workers of one node: */
+struct worker *fake_worker_find(const struct uv_loop_s *loop, const char *name);
+void fake_worker_hold_all(const struct uv_loop_s *loop, bool hold);
+/** Its process has died: they are closed, and their jobs are dropped. */
+void fake_worker_abandon(const struct uv_loop_s *loop);
+/** @param notify  hears on which loop a job ends */
+void fake_worker_on_done(void (*notify)(struct uv_loop_s *loop));

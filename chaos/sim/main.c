@@ -38,32 +38,39 @@ struct totals {
 
 static void help(void)
 {
-    printf("sim: nodes of the real consensus and state machine in one thread and virtual time\n\n"
-           "  sim --seed N | --seeds A..B | --fresh N | --mutants  [--minutes M] [--nodes N]\n"
-           "      [--faults LIST|all|none] [--only LIST] [--trace] [--shrink] [--mutant NAME] [--jobs N] "
-           "[--each]\n\n"
-           "  --seed N          play one seed; the last line is its trace's hash, the same on every run\n"
-           "  --seeds A..B      play many, each in a process of its own\n"
-           "  --fresh N         play N seeds that nobody has played, and say which\n"
-           "  --minutes M       virtual minutes before everything is mended (3)\n"
-           "  --nodes N         1 to 7 (each seed draws its own)\n"
-           "  --faults LIST     names with commas; each seed draws among them (all)\n"
-           "  --only LIST       of the seed's faults only these, by number; or none\n"
-           "  --trace           print every event\n"
-           "  --shrink          leave out faults of a failing seed as long as it fails; says how to play the "
-           "rest\n"
-           "  --mutant NAME     plant a bug: it must be found\n"
-           "  --mutants         each of them (or the one): which check finds it, at which seed\n"
-           "  --jobs N          processes at a time (1)\n"
-           "  --each            a line for each seed that holds, too\n\n"
-           "Exit 0: clean; 1: a violation, with its seed; 2: usage; 3: the environment.\n\n"
-           "  sim --seed 7 --minutes 10\n"
-           "  sim --seeds 1..500 --jobs 2\n"
-           "  sim --fresh 1000 --minutes 5 --jobs 2\n"
-           "  sim --seed 7 --faults crash,partition --nodes 3 --trace\n\n"
-           "Faults:");
+    printf(
+        "%s: %s\n\n"
+        "  sim --seed N | --seeds A..B | --fresh N | --mutants  [--minutes M] [--nodes N]\n"
+        "      [--faults LIST|all|none] [--only LIST] [--trace] [--shrink] [--mutant NAME] [--jobs N] "
+        "[--each]\n\n"
+        "  --whole           as the first argument of tools/sim: run whole nodes, and hosts that ask them\n"
+        "  --scenario NAME   play this one with every seed\n"
+        "  --seed N          play one seed; the last line is its trace's hash, the same on every run\n"
+        "  --seeds A..B      play many, each in a process of its own\n"
+        "  --fresh N         play N seeds that nobody has played, and say which\n"
+        "  --minutes M       virtual minutes before everything is mended (3)\n"
+        "  --nodes N         1 to 7 (each seed draws its own)\n"
+        "  --faults LIST     names with commas; each seed draws among them (all)\n"
+        "  --only LIST       of the seed's faults only these, by number; or none\n"
+        "  --trace           print every event\n"
+        "  --shrink          leave out faults of a failing seed as long as it fails; says how to play the "
+        "rest\n"
+        "  --mutant NAME     plant a bug: it must be found\n"
+        "  --mutants         each of them (or the one): which check finds it, at which seed\n"
+        "  --jobs N          processes at a time (1)\n"
+        "  --each            a line for each seed that holds, too\n\n"
+        "Exit 0: clean; 1: a violation, with its seed; 2: usage; 3: the environment.\n\n"
+        "  sim --seed 7 --minutes 10\n"
+        "  sim --seeds 1..500 --jobs 2\n"
+        "  sim --fresh 1000 --minutes 5 --jobs 2\n"
+        "  sim --seed 7 --faults crash,isolate --nodes 3 --trace\n\n"
+        "Faults:",
+        sim_program, sim_summary);
     for (uint32_t kind = 0; sim_fault_name(kind) != NULL; kind++)
         printf(" %s", sim_fault_name(kind));
+    printf("\nScenarios:");
+    for (uint32_t i = 0; sim_scenario_name(i) != NULL; i++)
+        printf(" %s", sim_scenario_name(i));
     printf("\nMutants:\n");
     for (uint32_t i = 0; mutant_at(i) != NULL; i++)
         printf("  %-28s %s\n", mutant_at(i)->name, mutant_at(i)->how);
@@ -145,14 +152,22 @@ static void take_mutant(const char *name, struct arguments *out)
     mutant_plant(mutant);
 }
 
+static const char *find_scenario(const char *name)
+{
+    for (uint32_t i = 0; sim_scenario_name(i) != NULL; i++)
+        if (strcmp(sim_scenario_name(i), name) == 0)
+            return name;
+    usage("no scenario is called \"%s\"", name);
+}
+
+static const struct option known[] = {
+    {"seed", 1, NULL, 's'},    {"seeds", 1, NULL, 'S'}, {"minutes", 1, NULL, 'm'},  {"nodes", 1, NULL, 'n'},
+    {"faults", 1, NULL, 'f'},  {"trace", 0, NULL, 't'}, {"shrink", 0, NULL, 'k'},   {"mutant", 1, NULL, 'u'},
+    {"jobs", 1, NULL, 'j'},    {"fresh", 1, NULL, 'F'}, {"each", 0, NULL, 'e'},     {"help", 0, NULL, 'h'},
+    {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},  {"scenario", 1, NULL, 'c'}, {NULL, 0, NULL, 0}};
+
 static void parse(int argc, char **argv, struct arguments *out)
 {
-    static const struct option known[] = {
-        {"seed", 1, NULL, 's'},    {"seeds", 1, NULL, 'S'},  {"minutes", 1, NULL, 'm'},
-        {"nodes", 1, NULL, 'n'},   {"faults", 1, NULL, 'f'}, {"trace", 0, NULL, 't'},
-        {"shrink", 0, NULL, 'k'},  {"mutant", 1, NULL, 'u'}, {"jobs", 1, NULL, 'j'},
-        {"fresh", 1, NULL, 'F'},   {"each", 0, NULL, 'e'},   {"help", 0, NULL, 'h'},
-        {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},   {NULL, 0, NULL, 0}};
     bool seeded = false;
 
     *out = (struct arguments){.options = {.minutes = 3, .faults = UINT32_MAX, .mutant = ""}, .jobs = 1};
@@ -170,6 +185,9 @@ static void parse(int argc, char **argv, struct arguments *out)
             out->first = (uint64_t)time(NULL) * 10000;
             out->last = out->first + number(optarg, 1, 1000000) - 1;
             seeded = true;
+            break;
+        case 'c':
+            out->options.scenario = find_scenario(optarg);
             break;
         case 'e':
             out->each = true;
@@ -283,7 +301,9 @@ static bool same_check(const char *one, const char *other)
 /* The command that plays these faults again. */
 static void print_command(const struct arguments *arguments, const struct sim_options *options)
 {
-    printf("sim --seed %" PRIu64 " --minutes %" PRIu64, options->seed, options->minutes);
+    printf("%s --seed %" PRIu64 " --minutes %" PRIu64, sim_program, options->seed, options->minutes);
+    if (options->scenario != NULL)
+        printf(" --scenario %s", options->scenario);
     if (options->nodes != 0)
         printf(" --nodes %u", options->nodes);
     if (arguments->faults != NULL)

@@ -3,11 +3,13 @@
  * A mutant is either a rule of consensus/rules.h that is switched off, or a hook at one of the simulator's
  * seams, which asks mutant_is() whether it shall misbehave: the disk and the store (fake_disk.c, fake_kv.c),
  * the worker (fake_worker.c), the wire (fake_wire.c), and what lies between consensus and the state machine
- * (machine_fsm.c), and functions that decide what hosts run (fleet_mutants.c). The product itself has no mutants in it. */
+ * (machine_fsm.c), and functions that decide what hosts run (whole/mutants.c). The product itself has no mutants in it. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "consensus/rules.h"
 
 struct mutant {
     const char *name;
@@ -17,8 +19,20 @@ struct mutant {
     uint32_t seeds;        /* seeds 1 to this one: one of them must catch it */
     const char *faults;    /* that help; NULL: all */
     uint32_t nodes;        /* 0: drawn */
-    const char *scenario;  /* of cluster_scenarios.c, played where random seeds need many; NULL: none */
+    const char *scenario;  /* played where random seeds need many; NULL: none */
 };
+
+#define HOOK(mutant_name, text, ...)                                                                         \
+    {                                                                                                        \
+        .name = mutant_name, .how = text, __VA_ARGS__                                                        \
+    }
+#define RULE(rule_name, rule, text, ...)                                                                     \
+    {                                                                                                        \
+        .name = "rule-" rule_name, .how = text, .rules_off = RULE_##rule, __VA_ARGS__                        \
+    }
+
+/** Each of the two programs has its own list, which ends with a row without a name. */
+extern const struct mutant sim_mutants[];
 
 /** By position; NULL past the last. */
 const struct mutant *mutant_at(uint32_t position);

@@ -18,6 +18,19 @@ struct hunt { /* of one mutant */
     uint64_t start_us;
 };
 
+const struct mutant *mutant_at(uint32_t position)
+{
+    return sim_mutants[position].name != NULL ? &sim_mutants[position] : NULL;
+}
+
+const struct mutant *mutant_find(const char *name)
+{
+    for (const struct mutant *mutant = sim_mutants; mutant->name != NULL; mutant++)
+        if (strcmp(mutant->name, name) == 0)
+            return mutant;
+    return NULL;
+}
+
 /* Flipped bits of the state are left out where nothing is said: they end in state transfers of their own. */
 static uint32_t faults_of(const struct mutant *mutant)
 {
@@ -36,14 +49,13 @@ static uint32_t faults_of(const struct mutant *mutant)
 
 static void play(struct hunt *hunt)
 {
-    const struct sim_options options = {
-        .seed = ++hunt->seed,
-        .minutes = MINUTES,
-        .nodes = hunt->mutant->nodes,
-        .faults = faults_of(hunt->mutant),
-        .rules_off = hunt->mutant->rules_off,
-        .mutant = hunt->mutant->name,
-        .scenario = hunt->mutant->scenario == NULL ? NULL : cluster_scenario_find(hunt->mutant->scenario)};
+    const struct sim_options options = {.seed = ++hunt->seed,
+                                        .minutes = MINUTES,
+                                        .nodes = hunt->mutant->nodes,
+                                        .faults = faults_of(hunt->mutant),
+                                        .rules_off = hunt->mutant->rules_off,
+                                        .mutant = hunt->mutant->name,
+                                        .scenario = hunt->mutant->scenario};
     mutant_plant(hunt->mutant);
     child_start(&options, &hunt->child);
     mutant_plant(NULL);

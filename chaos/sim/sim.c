@@ -13,8 +13,10 @@
 
 #define STREAM_KEEPER     4u
 #define REST_MS           60000u
-#define FLEET_REST_MS     300000u
 #define EVENTS_PER_MS_MAX 20000u /* more is going in circles */
+
+const char sim_program[] = "sim";
+const char sim_summary[] = "the real consensus and state machine in one thread and virtual time";
 
 static struct sim *running; /* for whoever is told of a signal */
 
@@ -95,8 +97,7 @@ static uint64_t least(uint64_t a, uint64_t b)
 static void run_until(struct sim *self, uint64_t end_ms)
 {
     while (sim_now(self) < end_ms && !sim_failed(self)) {
-        uint64_t at_ms = least(least(clients_next_ms(self), faults_next_ms(self)),
-                               least(fleet_next_ms(self), self->keeper_ms));
+        uint64_t at_ms = least(least(clients_next_ms(self), faults_next_ms(self)), self->keeper_ms);
         self->poked = false;
         if (at_ms > sim_now(self))
             cluster_run_until(self->cluster, poked, self, least(at_ms, end_ms) - sim_now(self));
@@ -105,7 +106,6 @@ static void run_until(struct sim *self, uint64_t end_ms)
         faults_run(self);
         keeper_run(self);
         clients_run(self);
-        fleet_run(self);
     }
 }
 
@@ -161,20 +161,6 @@ static const char *unrest(struct sim *self)
     return NULL;
 }
 
-/* What is being rolled out goes on, a few hosts at a time, and may be taken back yet. */
-static void let_fleet_rest(struct sim *self)
-{
-    const uint64_t end_ms = sim_now(self) + FLEET_REST_MS;
-
-    while (!fleet_rests(self) && sim_now(self) < end_ms && !sim_failed(self))
-        run_until(self, sim_now(self) + 100);
-    if (!fleet_rests(self) && !sim_failed(self))
-        sim_fail(self, "fleet", "%u s after the last fault a host has yet to do what it should",
-                 FLEET_REST_MS / 1000);
-    if (!sim_failed(self))
-        fleet_check(self);
-}
-
 /* After the last fault there must be a leader, whoever waits is answered, and everybody catches up. */
 static void come_to_rest(struct sim *self)
 {
@@ -183,12 +169,10 @@ static void come_to_rest(struct sim *self)
     self->calm = true;
     sim_note(self, "calm", CLUSTER_NODES_MAX, 0, 0);
     faults_end(self);
-    fleet_calm(self);
     while (unrest(self) != NULL && sim_now(self) < end_ms && !sim_failed(self))
         run_until(self, sim_now(self) + 100);
     if (!sim_failed(self) && unrest(self) != NULL)
         sim_fail(self, "availability", "%u s after the last fault %s", REST_MS / 1000, unrest(self));
-    let_fleet_rest(self);
     run_until(self, sim_now(self) + 2000);
     if (!sim_failed(self) && !cluster_settle(self->cluster, REST_MS) && !sim_failed(self))
         sim_fail(self, "availability", "not all nodes caught up within %u s", REST_MS / 1000);
@@ -200,7 +184,6 @@ static void print_failure(struct sim *self)
             (double)sim_now(self) / 1000, cluster_violation(self->cluster));
     config_print(&self->config);
     faults_print(self);
-    fleet_print(self);
     trace_print_last(&self->trace);
 }
 
@@ -237,7 +220,7 @@ bool sim_interrupted(bool whole, struct sim_report *report)
     return true;
 }
 
-bool sim_run(const struct sim_options *options, struct sim_report *report)
+static bool play_random_schedule(const struct sim_options *options, struct sim_report *report)
 {
     struct sim *self = memory_zero(1, sizeof *self);
 
@@ -250,16 +233,11 @@ bool sim_run(const struct sim_options *options, struct sim_report *report)
     running = self;
     open_cluster(self);
     clients_open(self);
-    fleet_open(self);
-    const uint32_t rests = fleet_rest_count(self);
-    for (uint32_t i = 0; i < rests && !sim_failed(self); i++) {
-        const uint64_t end_ms = sim_now(self) + self->options.minutes * 60000 / rests;
-        self->calm = false;
-        faults_draw(self, end_ms);
-        run_until(self, end_ms);
-        if (!sim_failed(self))
-            come_to_rest(self);
-    }
+    const uint64_t end_ms = sim_now(self) + self->options.minutes * 60000;
+    faults_draw(self, end_ms);
+    run_until(self, end_ms);
+    if (!sim_failed(self))
+        come_to_rest(self);
     if (!sim_failed(self))
         checks_end(self);
     fill_report(self, report);
@@ -274,5 +252,20 @@ bool sim_run(const struct sim_options *options, struct sim_report *report)
     free(self->operations);
     free(self->faults);
     free(self);
+    return !report->violated;
+}
+
+const char *sim_scenario_name(uint32_t position)
+{
+    return cluster_scenario_at(position) != NULL ? cluster_scenario_at(position)->name : NULL;
+}
+
+/* The cluster of a scenario says what is wrong on stderr only. */
+bool sim_run(const struct sim_options *options, struct sim_report *report)
+{
+    if (options->scenario == NULL)
+        return play_random_schedule(options, report);
+    *report = (struct sim_report){.seed = options->seed};
+    report->violated = !cluster_scenario_find(options->scenario)->play(options->rules_off, options->seed);
     return !report->violated;
 }

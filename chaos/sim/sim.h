@@ -2,12 +2,8 @@
  * that use them, faults that meet them, checks that look at all of it. One thread, virtual time, and one seed
  * that decides everything.
  *
- * Files: sim.c (a run from beginning to end), config.c (what a seed draws), clients.c (what clients ask and
- * are told), fleet.c and its neighbours (hosts that follow plans), operator.c (who makes the plans), model.c
- * (what was committed, and what it means), faults.c (what goes wrong, and when), keeper.c (who starts nodes
- * again), wire_watch.c (what nodes promise each other), checks.c (what can only be told at the end), judge.c
- * (a second opinion), aims.c (faults at the right moment), recovery.c (a majority that is lost for good),
- * trace.c (what happened, and its hash), main.c (arguments and processes). */
+ * Two programs implement this header, and share main.c. sim.c drives consensus and the state machine directly, with faults
+ * down to single bits. whole/run.c runs whole nodes, which clients and hosts reach over HTTP. */
 #pragma once
 
 #include "base/hash.h"
@@ -23,13 +19,13 @@
 
 struct sim_options {
     uint64_t seed;
-    uint64_t minutes;                        /* of virtual time, before everything is mended; 0: 3 */
-    uint32_t nodes;                          /* 0: the seed draws it */
-    uint32_t faults;                         /* bits by fault_names(): the seed draws among them */
-    uint32_t rules_off;                      /* of consensus/rules.h */
-    const char *mutant;                      /* "": none */
-    const struct cluster_scenario *scenario; /* play this instead */
-    bool trace;                              /* print every event */
+    uint64_t minutes;     /* of virtual time, before everything is mended; 0: 3 */
+    uint32_t nodes;       /* 0: the seed draws it */
+    uint32_t faults;      /* bits by fault_names(): the seed draws among them */
+    uint32_t rules_off;   /* of consensus/rules.h */
+    const char *mutant;   /* "": none */
+    const char *scenario; /* its name; NULL: the seed decides */
+    bool trace;           /* print every event */
     const uint32_t *only; /* the faults to play, by their numbers in the schedule; NULL: all */
     uint32_t only_count;
 };
@@ -71,3 +67,9 @@ bool sim_interrupted(bool whole, struct sim_report *report);
 
 /** The faults by name; NULL past the last. */
 const char *sim_fault_name(uint32_t kind);
+
+/** The same for scenarios. */
+const char *sim_scenario_name(uint32_t position);
+
+/** For the help. */
+extern const char sim_program[], sim_summary[];

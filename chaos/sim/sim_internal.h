@@ -5,29 +5,7 @@
 #include "chaos/sim/cluster_internal.h"
 #include "chaos/sim/machine_fsm.h"
 #include "chaos/sim/sim.h"
-#include "fsm/fleet/host.h"
-
-/* --- trace.c: everything that happens, in order
- * ---------------------------------------------------------------------- */
-
-struct event {
-    uint64_t ms;
-    const char *kind; /* a literal: its text is hashed, not its address */
-    uint32_t node;    /* CLUSTER_NODES_MAX: none */
-    uint64_t a, b;
-};
-
-struct trace {
-    struct hash *hash;
-    bool print;
-    uint64_t count;
-    struct event last[SIM_EVENTS_SHOWN];
-};
-
-void trace_init(struct trace *self, bool print);
-void trace_add(struct trace *self, uint64_t ms, const char *kind, uint32_t node, uint64_t a, uint64_t b);
-void trace_print_last(const struct trace *self);
-void trace_done(struct trace *self, uint8_t out[DIGEST_BYTES]);
+#include "chaos/sim/trace.h"
 
 /* --- model.c: what was committed
  * ------------------------------------------------------------------------------------ */
@@ -110,69 +88,6 @@ struct client {
     uint32_t liked;
 };
 
-/* --- fleet.c and the others of this name
- * --------------------------------------------------------------------------- */
-
-#define FLEET_HOSTS_MAX    8u
-#define FLEET_REPORT_BYTES 700u
-
-enum sim_program_kind {
-    PROGRAM_WEB,
-    PROGRAM_APP,
-    SIM_PROGRAMS
-}; /* of the fleet's operator, and of clients */
-
-struct sim_program {
-    char version[16];                    /* "": none */
-    char offer_id[HOST_OFFER_BYTES + 1]; /* the newest that the host has dealt with */
-    bool failed, by_hand;                /* as the host says it */
-    bool activated;                      /* an offer brought it, which wasn't one to go back */
-    bool unwell;
-    char before[16];    /* it goes back there if the version dies; "": it doesn't */
-    uint64_t change_ms; /* when the version dies, or what follows from that; 0: never */
-    uint64_t gave_up;   /* versions, as bits */
-};
-
-struct sim_host {
-    uint32_t number;
-    const char *site; /* its label; NULL: none */
-    struct sim_program programs[SIM_PROGRAMS];
-    bool switching, goes_back; /* this program, to: */
-    uint32_t program;
-    struct sim_program next;
-    uint64_t next_ms;  /* when it does something */
-    uint64_t heard_ms; /* by any node */
-    bool gone;         /* for good: it asks nobody any more */
-    uint32_t node;     /* that it asked last */
-    uint64_t attempt;  /* counts, to tell late answers */
-    bool waiting;      /* for the leader's word */
-    bool keeps;        /* an offer for later: a planted bug */
-    uint64_t seen_generation, seen_index;
-    bool rests; /* the leader had nothing for it, and knew everything */
-};
-
-struct sim_desk {                    /* what a host has said to a node, and the log has yet to take */
-    char report[FLEET_REPORT_BYTES]; /* "": nothing */
-    uint64_t send_ms;
-    bool sent;
-};
-
-struct fleet {
-    struct random random;
-    struct sim_host hosts[FLEET_HOSTS_MAX];
-    struct sim_desk desks[CLUSTER_NODES_MAX][FLEET_HOSTS_MAX];
-    uint32_t count;            /* 0: this seed plays none */
-    uint32_t ask_ms;           /* how often they ask, about */
-    uint64_t shipped;          /* plans */
-    uint64_t ship_ms, duty_ms; /* when the operator, and the leader, look again */
-    uint64_t accident_ms;
-    bool busy;         /* a duty's command is on its way */
-    uint32_t level;    /* of the cluster, as its leader knows it */
-    bool watched;      /* a monitor may still take something back */
-    bool compared;     /* hosts are still compared with what they should run */
-    uint64_t moved_ms; /* when something was last to be done */
-};
-
 /* --- faults.c, keeper.c
  * --------------------------------------------------------------------------------------------- */
 
@@ -199,7 +114,6 @@ struct sim {
     struct cluster *cluster;
     struct trace trace;
     struct model model;
-    struct fleet fleet;
     struct random client_random, keeper_random;
     struct client clients[SIM_CLIENTS_MAX];
     struct operation *operations; /* from 1 */
@@ -257,22 +171,6 @@ void clients_wake(struct sim *self);
 uint64_t clients_next_ms(const struct sim *self);
 /** The operation of a request id; NULL: not a client's. */
 struct operation *clients_operation(struct sim *self, const char *request_id);
-
-/* fleet.c */
-void fleet_open(struct sim *self);
-/** How often everything is mended and comes to rest in this run. */
-uint32_t fleet_rest_count(struct sim *self);
-uint64_t fleet_next_ms(const struct sim *self);
-void fleet_run(struct sim *self);
-/** From now on no versions are shipped, and every host asks. */
-void fleet_calm(struct sim *self);
-/** Has every host done what it should? */
-bool fleet_rests(const struct sim *self);
-/* fleet_check.c */
-void fleet_check(struct sim *self);
-
-/* fleet_print.c */
-void fleet_print(struct sim *self);
 
 /* reads.c */
 /** What the register holds in the state of this node now; false: nothing. */

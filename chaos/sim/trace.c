@@ -1,9 +1,8 @@
-/* The trace: what happened, hashed as it happens, so that two runs can be compared by one line. */
+#include "chaos/sim/trace.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-
-#include "chaos/sim/sim_internal.h"
 
 void trace_init(struct trace *self, bool print)
 {

@@ -576,11 +576,11 @@ static void open_door(struct door *door)
     more[count] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
     door->daemon = MHD_start_daemon(
         mode | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG, 0, NULL,
-        NULL, handle, self, MHD_OPTION_EXTERNAL_LOGGER, log_line, self, MHD_OPTION_CONNECTION_LIMIT, UINT_MAX,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
-        on_completed, self, MHD_OPTION_NOTIFY_CONNECTION, on_connection, door, MHD_OPTION_URI_LOG_CALLBACK,
-        on_request_line, self, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, self, MHD_OPTION_STRICT_FOR_CLIENT,
-        0, MHD_OPTION_ARRAY, more, MHD_OPTION_END);
+        NULL, handle, self, MHD_OPTION_EXTERNAL_LOGGER, log_line, self, MHD_OPTION_NOTIFY_COMPLETED,
+        on_completed, self, MHD_OPTION_NOTIFY_CONNECTION, on_connection, door, MHD_OPTION_CONNECTION_LIMIT,
+        UINT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES,
+        MHD_OPTION_URI_LOG_CALLBACK, on_request_line, self, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, self,
+        MHD_OPTION_STRICT_FOR_CLIENT, 0, MHD_OPTION_ARRAY, more, MHD_OPTION_END);
     CHECK(door->daemon != NULL, "libmicrohttpd did not start: errno %d", errno);
 }
 

@@ -44,9 +44,11 @@ def list_cmake_jobs(preset: str) -> dict[str, Job]:
 
 def list_simulator_jobs(seed: int) -> dict[str, Job]:
     first = 1000 + seed * 50
-    arguments = {"sim/few_seeds": "--seeds 1..8 --minutes 1 --each", "sim/fixed_seeds": "--seeds 1..130 --minutes 2 --each",
-                 "sim/fresh_seeds": f"--seeds {first}..{first + 49} --minutes 3 --each", "sim/mutants": "--mutants"}
-    return {name: Job(name, [str(ROOT / "build/release/bin/sim"), *words.split()], {}) for name, words in arguments.items()}
+    commands = {"sim/few_seeds": "sim --seeds 1..8 --minutes 1 --each", "sim/fixed_seeds": "sim --seeds 1..130 --minutes 2 --each",
+                "sim/fresh_seeds": f"sim --seeds {first}..{first + 49} --minutes 3 --each", "sim/mutants": "sim --mutants",
+                "sim/whole_seeds": "sim-whole --seeds 1..150 --minutes 2 --each", "sim/whole_mutants": "sim-whole --mutants",
+                "sim/whole_fresh_seeds": f"sim-whole --seeds {first}..{first + 49} --minutes 3 --each"}
+    return {name: Job(name, [str(ROOT / "build/release/bin" / line.split()[0]), *line.split()[1:]], {}) for name, line in commands.items()}
 
 
 def list_end_to_end_programs() -> list[str]:

@@ -15,8 +15,8 @@ from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pu
 
 SEED_FOLDERS = ["agent", "base", "consensus", "fsm", "node", "tools/autonomy"]
 QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
-RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench", "state_edit",
-                    "slow-disk"]
+RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "sim-whole", "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench",
+                    "state_edit", "slow-disk"]
 
 
 class Run(NamedTuple):

@@ -29,7 +29,8 @@ MAY_INCLUDE = {
     "agent/relay/": ["agent/serve/"],
     "agent/serve/": [],
     "base/": [],
-    "chaos/": ["fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h"],
+    "chaos/": ["fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h",
+               "agent/sync/node_choice.h"],
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",
                "fsm/rollout/health/monitor_rule.h", "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h"],
@@ -63,7 +64,7 @@ OWNERS = {
                     "fsm/rollout/rollback/targets.c", "node/*.c", "node/http/*", "node/api/*", "agent/*.c", "tools/autonomy/*", "chaos/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
     r"uv\.h": ["base/process/*.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/node_internal.h", "chaos/*"],
-    r"microhttpd\.h": ["node/http/*", "node/api/*", "agent/serve/*.c"],
+    r"microhttpd\.h": ["node/http/*", "node/api/*", "agent/serve/*.c", "chaos/sim/whole/fake_daemon.c"],
     r"curl/.*|base/net/http_call\.h": ["base/net/http_call.?", "node/client/*", "node/state/transfer_http.c", "agent/*", "tools/autonomy/*"],
     r"yaml\.h": ["base/document/*.c"],
     r"zlib\.h": ["base/archive/gzip.c"],
@@ -71,7 +72,7 @@ OWNERS = {
     r"archive(_entry)?\.h|base/archive/tarball_internal\.h": ["base/archive/tarball*"],
     r"nghttp2/.*": ["tools/load/grpc.c"],
     r"gnutls/.*": ["base/hash.c", "base/crypto/*.c", "tools/load/channel.c"],
-    r"pthread\.h|threads\.h": ["base/*.c", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c"],
+    r"pthread\.h|threads\.h": ["base/*.c", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
 }
 
 # Calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002).

@@ -1,10 +1,5 @@
 """Who votes: promoting, demoting, replacing, through dead nodes and leaders that die in the middle."""
-import http.client
 import json
-import signal
-import threading
-import time
-import uuid
 
 from harness import Cluster, cli, cli_env, main, wait_for
 
@@ -131,51 +126,6 @@ def test_a_dead_voter_is_replaced():
         now = roles(cluster)
         assert dead.name not in now, now
         assert not dead.status()["write_ready"], dead.status()
-
-
-def test_a_change_survives_the_leader_that_makes_it():
-    """The leader is killed at some moment after the request; whoever leads then finishes, and the asker's retry hears it."""
-    with Cluster(4) as cluster:
-        for round_number in range(6):
-            leader = cluster.wait_leader()
-            now = roles(cluster)
-            name = next((n for n in now if now[n] == "standby"), None) or next(n for n in now if n != leader.name)
-            role = "standby" if now[name] == "voter" else "voter"
-            key = uuid.uuid4().hex
-            body = {"role": role, "reason": f"round {round_number}", "force": True}  # the dead leader leaves nobody to spare
-
-            def ask():
-                try:
-                    leader.ask("PATCH", f"/v1/ha/members/{name}", body, {"Idempotency-Key": key}, timeout_s=10)
-                except (OSError, http.client.HTTPException):
-                    pass
-
-            asking = threading.Thread(target=ask)
-            asking.start()
-            time.sleep(0.004 * round_number)
-            leader.kill()
-            asking.join()
-            leader.start()
-            answer = cluster.client().change("PATCH", f"/v1/ha/members/{name}", body, key=key)
-            assert answer.status == 200 and answer.json()["role"] == role, answer
-            wait_for("the new leader to list it so", lambda: roles(cluster).get(name) == role)
-        cluster.wait_equal()
-        changes = cluster.wait_leader().ask("GET", "/v1/audit?event_type=ha.member.change&limit=1000").json()["items"]
-        assert len([c for c in changes if c["outcome"] == "pending"]) == 6, changes
-
-
-def test_who_stays_away_is_replaced_where_that_is_configured():
-    with Cluster(3, extra="election_timeout_ms: 300\nreplace_dead_after: 10s\n") as cluster:
-        new = cluster.grow(STANDBY)
-        wait_for("a standby that stays one", lambda: roles(cluster).get(new.name) == "standby")
-        gone = next(n for n in cluster.nodes if n is not cluster.wait_leader() and n is not new)
-        gone.kill(signal.SIGSTOP)
-        try:
-            wait_for("its replacement", lambda: roles(cluster).get(new.name) == "voter" and gone.name not in roles(cluster))
-        finally:
-            gone.kill(signal.SIGCONT)
-        resource, actor, reason = records(cluster, "ha.member.removed")[0]
-        assert (resource, actor) == (gone.name, "system") and "replace_dead_after" in reason, (resource, actor, reason)
 
 
 main(globals())

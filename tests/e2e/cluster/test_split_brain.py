@@ -1,11 +1,5 @@
-"""Each class of split brain is made for real, and found from the right nodes with the right evidence; healthy clusters are never accused.
-
-DETECTIONS=1000 makes that many healthy ones, under load and with leader changes; the gate makes some dozens.
-"""
-import collections
+"""Each class of split brain is made for real, and found from the right nodes with the right evidence."""
 import glob
-import http.client
-import itertools
 import json
 import os
 import shutil
@@ -14,12 +8,11 @@ import subprocess
 import threading
 import time
 
-from harness import BIN, Client, Cluster, Node, cli, cli_env, main, wait_for
+from harness import BIN, Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
 
 KEYS = {"split_brain_detected", "detected_at", "complete", "risk", "recommended_action", "epoch_divergence", "holder_mismatch",
         "unclosed_epochs", "state_divergence", "cluster_id_mismatch", "membership_mismatch", "evidence", "unanswered", "committed"}
-DETECTIONS = int(os.environ.get("DETECTIONS", "40"))
 
 
 def look(node):
@@ -196,43 +189,6 @@ def test_healthy_cluster_is_clean():
         cluster.nodes[1].kill()  # and without a quorum it answers, too
         run = cli(env, "ha", "split-brain", "detect", check=False)
         assert run.returncode == 6 and "unknown: " in run.stdout, run
-
-
-def test_healthy_nodes_are_never_accused():
-    """Detections from all nodes, while clients write and leadership goes round."""
-    with Cluster(3) as cluster:
-        stop = threading.Event()
-
-        def write(i):
-            while not stop.is_set():
-                Client(cluster).change("PUT", "/v1/flags/SANDBOX_MODE", {"value": "none", "reason": "load"}, start=i)
-
-        def move():
-            for i in itertools.count():
-                try:  # one that fails is followed by the next
-                    cluster.nodes[i % 3].ask("POST", "/v1/ha/failover", {"reason": "round"}, timeout_s=5)
-                except (OSError, http.client.HTTPException):
-                    pass
-                if stop.wait(0.3):
-                    return
-
-        threads = [threading.Thread(target=write, args=(i,)) for i in range(3)] + [threading.Thread(target=move)]
-        for thread in threads:
-            thread.start()
-        unknown = collections.Counter()
-        try:
-            for i in range(DETECTIONS):
-                seen = look(cluster.nodes[i % 3])
-                assert seen["risk"] == "none", f"detection {i}: {json.dumps(seen)}"
-                assert seen["unclosed_epochs"] <= 1 and not seen["epoch_divergence"], seen
-                unknown.update([u["reason"].split(": ")[-1] for u in seen["unanswered"]][:1])
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
-        terms = cluster.wait_leader().status()["term"]
-        assert terms > 1, "no leader changed"
-        print(f"{DETECTIONS} healthy detections, none accused; unknown: {dict(unknown) or 'none'}; term {terms} at the end")
 
 
 def test_cloned_folder():

@@ -225,4 +225,5 @@ def test_wrong_usage_and_a_missing_server_are_told_apart():
     assert "tools/bench" in bench("--help").stdout
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

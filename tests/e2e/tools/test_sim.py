@@ -32,6 +32,17 @@ def test_a_seed_plays_the_same_in_every_build():
             assert trace(sim("--seed", seed, "--minutes", "1", binary=other)[1]) == mine, f"{other} plays seed {seed} differently"
 
 
+def test_whole_nodes_pass_each_scenario_under_the_sanitizers_and_replay_it():
+    whole = BIN / "sim-whole"
+    scenarios = re.search(r"(?m)^Scenarios: (.+)", sim("--help", binary=whole)[1])[1].split()
+    for scenario in scenarios:
+        arguments = ("--seed", "7", "--minutes", "1", "--scenario", scenario)
+        code, out, err = sim(*arguments, binary=whole)
+        assert code == 0, out + err
+        if scenario == scenarios[0]:
+            assert trace(sim(*arguments, binary=whole)[1]) == trace(out)
+
+
 def test_many_seeds_are_counted():
     code, out, err = sim("--seeds", "1..4", "--minutes", "1", "--jobs", "2")
     assert code == 0, out + err

@@ -4,22 +4,26 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "chaos/sim/fleet_internal.h"
+#include "base/check.h"
 #include "chaos/sim/mutants.h"
+#include "chaos/sim/whole/fleet.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
 
-bool fleet_plan(struct sim *self, uint64_t number, struct arena *arena, struct plan *out)
+#define QUIET_MS     (8 * SECOND_MS) /* by then soaks and deadlines are over, and a monitor has begun */
+#define REST_LOOK_MS 500u
+#define REST_MAX_MS  (5 * MINUTE_MS)
+
+bool fleet_plan(struct view *view, uint64_t number, struct arena *arena, struct plan *out)
 {
     char plan_id[24];
     snprintf(plan_id, sizeof plan_id, "h%" PRIu64, number);
-    struct view *view = view_open(self->model.fsm);
-    const bool there = plan_read(view_reader(view), plan_id, arena, out);
-    view_close(view);
-    return there;
+    return plan_read(view_reader(view), plan_id, arena, out);
 }
 
 /* Before level 3, hosts keep the version of a plan that is cancelled, and one without a previous version. */
@@ -32,14 +36,15 @@ static bool was_taken_back(const struct plan *plan)
 }
 
 /* Was every plan taken back that shipped the version? */
-static bool is_taken_back(struct sim *self, const char *version)
+static bool is_taken_back(const char *version)
 {
     bool shipped = false, holds = false;
     struct arena arena;
     struct plan plan;
     arena_init(&arena, FLEET_ARENA);
-    for (uint64_t number = 1; number <= self->fleet.shipped && !holds; number++) {
-        if (fleet_plan(self, number, &arena, &plan) && version_same(plan.artifact.version, version)) {
+    for (uint64_t number = 1; number <= fleet.shipped && !holds; number++) {
+        if (fleet_plan(reference_view(), number, &arena, &plan) &&
+            version_same(plan.artifact.version, version)) {
             shipped = true;
             holds = !was_taken_back(&plan);
         }
@@ -55,8 +60,7 @@ static bool is_taken_back(struct sim *self, const char *version)
 static bool may_have(const struct plan_stage *stage, const struct sim_host *host)
 {
     const struct plan_target *target = &stage->spec.target;
-    char host_id[16];
-    fleet_host_id(host, host_id);
+    const char *host_id = host->name;
     for (size_t i = 0; i < target->node_count; i++)
         if (strcmp(target->nodes[i], host_id) == 0)
             return true;
@@ -73,22 +77,20 @@ static bool offers_to(const struct plan *plan, const struct sim_host *host)
 }
 
 /* Until all are compared, an offer may stand that is a rollback's by now. */
-bool fleet_is_offered(struct sim *self, const struct sim_host *host, const char *version)
+static bool is_offered(struct view *view, const struct sim_host *host, const char *version)
 {
-    struct view *view = view_open(self->model.fsm);
     const bool compares = plan_rounds_wait(view);
     bool is = false;
     struct arena arena;
     struct plan plan;
     arena_init(&arena, FLEET_ARENA);
-    for (uint64_t number = self->fleet.shipped; number > 0 && !is; number--) {
-        is = fleet_plan(self, number, &arena, &plan) &&
+    for (uint64_t number = fleet.shipped; number > 0 && !is; number--) {
+        is = fleet_plan(view, number, &arena, &plan) &&
              ((version_same(plan.artifact.version, version) && offers_to(&plan, host)) ||
               (compares && version_same(plan.artifact.previous_version, version) && was_taken_back(&plan)));
         arena_clear(&arena);
     }
     arena_done(&arena);
-    view_close(view);
     return is;
 }
 
@@ -96,12 +98,11 @@ bool fleet_is_offered(struct sim *self, const struct sim_host *host, const char 
 static bool takes_turn(struct reader reader, const struct sim_host *host, struct arena *arena,
                        const char **plan_id)
 {
-    char host_id[16];
     struct host known;
     struct plan plan;
     struct plan_node node;
-    fleet_host_id(host, host_id);
-    if (!host->switching || host->goes_back || host->program != PROGRAM_WEB ||
+    const char *host_id = host->name;
+    if (!alarm_is_set(&host->switching) || host->goes_back || host->program != PROGRAM_WEB ||
         !host_read(reader, host_id, arena, &known))
         return false;
     const struct host_artifact *row = host_artifact(&known, fleet_program_names[PROGRAM_WEB]);
@@ -113,9 +114,8 @@ static bool takes_turn(struct reader reader, const struct sim_host *host, struct
     return !node.ran && node.late_ms == 0;
 }
 
-void fleet_check_turns(struct sim *self, const struct sim_host *host)
+static void check_turns(struct view *view, const struct sim_host *host)
 {
-    struct view *view = view_open(self->model.fsm);
     const struct reader reader = view_reader(view);
     const char *plan_id, *other_id;
     struct arena arena;
@@ -125,17 +125,15 @@ void fleet_check_turns(struct sim *self, const struct sim_host *host)
     if (takes_turn(reader, host, &arena, &plan_id) && plan_read(reader, plan_id, &arena, &plan) &&
         plan.phase == PLAN_ACTIVE) {
         for (uint64_t i = 0; i <= plan.current; i++)
-            room += plan.stages[i].spec.max_parallel;
-        for (uint32_t i = 0; i < self->fleet.count; i++)
-            count += takes_turn(reader, &self->fleet.hosts[i], &arena, &other_id) &&
-                     version_same(plan_id, other_id);
+            room += plan.stages[i].spec.max_parallel != 0 ? plan.stages[i].spec.max_parallel : fleet.count;
+        for (uint32_t i = 0; i < fleet.count; i++)
+            count +=
+                takes_turn(reader, &fleet.hosts[i], &arena, &other_id) && version_same(plan_id, other_id);
         if (count > room)
-            sim_fail(self, "fleet",
-                     "%" PRIu64 " hosts change at the same time by plan %s, which lets %" PRIu64, count,
-                     plan_id, room);
+            world_fail("fleet", "%" PRIu64 " hosts change at the same time by plan %s, which lets %" PRIu64,
+                       count, plan_id, room);
     }
     arena_done(&arena);
-    view_close(view);
 }
 
 static uint64_t latest(const struct plan *plan)
@@ -147,36 +145,46 @@ static uint64_t latest(const struct plan *plan)
     return last_ms;
 }
 
-void fleet_check_hand(struct sim *self, const struct sim_host *host)
+static void check_hand(struct view *view, const struct sim_host *host)
 {
-    struct view *view = view_open(self->model.fsm);
     const struct reader reader = view_reader(view);
     struct arena arena;
     struct host known;
     struct plan plan;
-    char host_id[16];
     arena_init(&arena, PLAN_LINEUP_BYTES);
-    fleet_host_id(host, host_id);
+    const char *host_id = host->name;
     const struct host_artifact *row = host_read(reader, host_id, &arena, &known)
                                           ? host_artifact(&known, fleet_program_names[PROGRAM_WEB])
                                           : NULL;
     if (row != NULL && row->by_hand_ms != 0) {
         const uint64_t by_hand_ms = store_wall_ms(reader_meta(reader), row->by_hand_ms);
-        uint64_t number = self->fleet.shipped;
-        while (number > 0 && !(fleet_plan(self, number, &arena, &plan) && latest(&plan) >= by_hand_ms))
+        uint64_t number = fleet.shipped;
+        while (number > 0 &&
+               !(fleet_plan(reference_view(), number, &arena, &plan) && latest(&plan) >= by_hand_ms))
             number--;
         if (number == 0)
-            sim_fail(self, "fleet",
-                     "host %s was changed by hand, and is changed again though no plan was since", host_id);
+            world_fail("fleet", "host %s was changed by hand, and is changed again though no plan was since",
+                       host_id);
     }
     arena_done(&arena);
-    view_close(view);
+}
+
+void fleet_check_switch(const struct sim_host *host, uint64_t index)
+{
+    struct view *view = reference_view_at(index);
+    check_hand(view, host);
+    if (host->goes_back)
+        return;
+    REQUIRE(index >= host->asked_index, "fleet",
+            "%s gets version %s from a state that is older than its request", host->name, host->next.version);
+    REQUIRE(is_offered(view, host, host->next.version), "fleet",
+            "%s gets version %s, which no plan has for it", host->name, host->next.version);
+    check_turns(view, host);
 }
 
 /* --- at rest: what the state wants --- */
 
 struct fleet_look { /* at the reference */
-    struct sim *sim;
     struct reader reader;
     struct arena *arena;
     const char *artifact;
@@ -217,19 +225,15 @@ static bool is_excused(const struct fleet_look *look, const struct seats *seats,
 
 static void check_version(const struct fleet_look *look, const struct sim_host *host, const char *version)
 {
-    char host_id[16];
     struct seats seats;
-    fleet_host_id(host, host_id);
+    const char *host_id = host->name;
     if (!seats_read(look->reader, look->arena, look->artifact, look->plans, look->plan_count, host_id,
-                    &seats)) {
-        sim_fail(look->sim, "fleet", "host %s asks, and is not on record", host_id);
-        return;
-    }
+                    &seats))
+        world_fail("fleet", "host %s asks, and is not on record", host_id);
     const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, true);
     if (wanted.version != NULL && strcmp(wanted.version, version) != 0 && !is_excused(look, &seats, &wanted))
-        sim_fail(look->sim, "fleet", "host %s runs %s %s and should run %s, by plan %s", host_id,
-                 look->artifact, version[0] == '\0' ? "not at all" : version, wanted.version,
-                 wanted.by->plan_id);
+        world_fail("fleet", "host %s runs %s %s and should run %s, by plan %s", host_id, look->artifact,
+                   version[0] == '\0' ? "not at all" : version, wanted.version, wanted.by->plan_id);
 }
 
 /* --- at rest: what plans wait for --- */
@@ -237,18 +241,17 @@ static void check_version(const struct fleet_look *look, const struct sim_host *
 static void check_waiting(const struct fleet_look *look, const struct plan *plan, const struct sim_host *host,
                           const char *version)
 {
-    char host_id[16];
     struct plan_node node;
     if (waits_for_wave(look, version))
         return;
-    fleet_host_id(host, host_id);
+    const char *host_id = host->name;
     if (!plan_node_read(look->reader, plan, host_id, look->arena, &node))
         return;
     const bool offers = !plan_halted(plan) && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED);
     if ((node.state == NODE_OFFERED && offers) || node.state == NODE_REVERT_OFFERED ||
         (node.state == NODE_PENDING && node.queued && offers))
-        sim_fail(look->sim, "fleet", "plan %s waits for ever for host %s, which is %s", plan->plan_id,
-                 host_id, node_state_names[node.state]);
+        world_fail("fleet", "plan %s waits for ever for host %s, which is %s", plan->plan_id, host_id,
+                   node_state_names[node.state]);
 }
 
 /* All its hosts run the version, and no gate is for people: it goes on, unless its version was taken back elsewhere. */
@@ -258,20 +261,19 @@ static void check_progress(const struct fleet_look *look, const struct plan *pla
     uint32_t good = 0, others = 0;
     if (plan->phase != PLAN_ACTIVE || open->phase != STAGE_OPEN || plan->doubted ||
         plan->monitor.gate != PLAN_UNWATCHED || stage_gate(open, GATE_MANUAL) != NULL ||
-        plan->node_count > look->sim->fleet.count) /* some that it names may not exist */
+        plan->node_count > fleet.count) /* some that it names may not exist */
         return;
-    for (uint32_t i = 0; i < look->sim->fleet.count; i++) {
-        char host_id[16];
+    for (uint32_t i = 0; i < fleet.count; i++) {
         struct plan_node node;
-        fleet_host_id(&look->sim->fleet.hosts[i], host_id);
+        const char *host_id = fleet.hosts[i].name;
         if (!plan_node_read(look->reader, plan, host_id, look->arena, &node) || node.stage != plan->current)
             continue;
         good += node.state == NODE_ACTIVATED && !node.unproven;
         others += (node.state != NODE_ACTIVATED && node.state != NODE_SUPERSEDED) || node.unproven;
     }
     if (good > 0 && others == 0)
-        sim_fail(look->sim, "fleet", "plan %s stays in stage %s, though all its hosts run the version",
-                 plan->plan_id, open->spec.stage_id);
+        world_fail("fleet", "plan %s stays in stage %s, though all its hosts run the version", plan->plan_id,
+                   open->spec.stage_id);
 }
 
 /* Another plan of the version was taken back while a stage was open: the next one doesn't open by itself. */
@@ -289,15 +291,14 @@ static void check_doubts(const struct fleet_look *look, const struct plan *plan)
             if (before->phase == STAGE_PROMOTED && !before->forced && before->opened_ms < other->ended_ms &&
                 plan->stages[next].opened_ms >
                     other->repeated_ms) /* before, its hosts may have kept the version */
-                sim_fail(look->sim, "fleet", "plan %s opened stage %s after plan %s took its version back",
-                         plan->plan_id, plan->stages[next].spec.stage_id, other->plan_id);
+                world_fail("fleet", "plan %s opened stage %s after plan %s took its version back",
+                           plan->plan_id, plan->stages[next].spec.stage_id, other->plan_id);
         }
     }
 }
 
 static void look_at_artifact(struct fleet_look *look, enum sim_program_kind program)
 {
-    struct sim *sim = look->sim;
     const char *plan_ids[PLAN_STARTED_MAX];
     look->artifact = fleet_program_names[program];
     const uint32_t count =
@@ -306,14 +307,14 @@ static void look_at_artifact(struct fleet_look *look, enum sim_program_kind prog
     look->plan_count = 0;
     for (uint32_t i = 0; i < count; i++)
         look->plan_count += plan_read(look->reader, plan_ids[i], look->arena, &look->plans[look->plan_count]);
-    for (uint32_t i = 0; i < sim->fleet.count && !sim_failed(sim); i++) {
-        const struct sim_host *host = &sim->fleet.hosts[i];
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        const struct sim_host *host = &fleet.hosts[i];
         if (!host->gone)
             check_version(look, host, host->programs[program].version);
-        for (uint32_t plan = 0; plan < look->plan_count && !sim_failed(sim); plan++)
+        for (uint32_t plan = 0; plan < look->plan_count; plan++)
             check_waiting(look, &look->plans[plan], host, host->programs[program].version);
     }
-    for (uint32_t i = 0; i < look->plan_count && !sim_failed(sim); i++) {
+    for (uint32_t i = 0; i < look->plan_count; i++) {
         check_doubts(look, &look->plans[i]);
         if (program == PROGRAM_WEB) /* others have nodes without an agent, too */
             check_progress(look, &look->plans[i]);
@@ -333,19 +334,18 @@ static bool reached_nobody(const struct plan *plan)
 }
 
 /* Is there a version that came before this one, and that nothing speaks against? */
-static bool has_way_back(struct sim *self, const struct sim_program *program)
+static bool has_way_back(const struct sim_program *program)
 {
     bool has = false;
     struct arena arena;
     struct plan plan;
     arena_init(&arena, FLEET_ARENA);
-    for (uint64_t number = 1; number <= self->fleet.shipped && !has; number++) {
+    for (uint64_t number = 1; number <= fleet.shipped && !has; number++) {
         const char *back = NULL;
-        if (fleet_plan(self, number, &arena, &plan) &&
+        if (fleet_plan(reference_view(), number, &arena, &plan) &&
             version_same(plan.artifact.version, program->version) && !reached_nobody(&plan))
             back = plan.artifact.previous_version;
-        has = back != NULL && !is_taken_back(self, back) &&
-              (program->gave_up >> fleet_number(back) % 64 & 1) == 0;
+        has = back != NULL && !is_taken_back(back) && (program->gave_up >> fleet_number(back) % 64 & 1) == 0;
         arena_clear(&arena);
     }
     arena_done(&arena);
@@ -353,45 +353,94 @@ static bool has_way_back(struct sim *self, const struct sim_program *program)
 }
 
 /* An offer brought it, and all plans that did so were taken back. */
-static void check_stray(struct sim *self, const struct sim_host *host)
+static void check_stray(const struct sim_host *host)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
-    if (!host->gone && program->activated && !program->failed && is_taken_back(self, program->version) &&
-        has_way_back(self, program))
-        sim_fail(self, "fleet", "host w%u stays on version %s, which was taken back", host->number,
-                 program->version);
+    if (!host->gone && program->activated && !program->failed && is_taken_back(program->version) &&
+        has_way_back(program))
+        world_fail("fleet", "host %s stays on version %s, which was taken back", host->name,
+                   program->version);
 }
 
 /* Nobody has ever seen its version run, and gates that ask for that let it pass. */
-static void check_gates(struct sim *self, uint64_t number, struct arena *arena)
+static void check_gates(uint64_t number, struct arena *arena)
 {
     struct plan plan;
-    if (!fleet_plan(self, number, arena, &plan) || fleet_number(plan.artifact.version) % 10 != FLEET_BROKEN)
+    if (!fleet_plan(reference_view(), number, arena, &plan) ||
+        fleet_number(plan.artifact.version) % 10 != FLEET_BROKEN)
         return;
     for (size_t i = 0; i < plan.stage_count; i++) {
         const struct plan_stage *stage = &plan.stages[i];
         if (stage->phase == STAGE_PROMOTED && !stage->forced && stage_gate(stage, GATE_HEALTH) != NULL)
-            sim_fail(self, "fleet", "plan %s left stage %s, and its version runs nowhere", plan.plan_id,
-                     stage->spec.stage_id);
+            world_fail("fleet", "plan %s left stage %s, and its version runs nowhere", plan.plan_id,
+                       stage->spec.stage_id);
     }
 }
 
-void fleet_check(struct sim *self)
+/* --- coming to rest --- */
+
+static bool has_work(const struct sim_host *host, struct arena *arena)
+{
+    struct error error = {0};
+    struct host_report report;
+    struct host_orders orders;
+    json_t *said = programs_describe(host);
+    CHECK(schema_from_json(&host_report_schema, said, arena, &report, &error) == ERROR_OK &&
+              view_host_orders(reference_view(), &report, &orders, &error) == ERROR_OK,
+          "%s", error.message);
+    const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
+    json_decref(orders.offers);
+    json_decref(orders.relay_orders);
+    json_decref(orders.restarts);
+    json_decref(said);
+    return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->in_touch;
+}
+
+static bool is_fleet_busy(void)
 {
     struct arena arena;
+    arena_init(&arena, 4 * FLEET_ARENA);
+    struct monitor_task *tasks = arena_new(&arena, MONITOR_TASKS_MAX * sizeof *tasks);
+    bool is_busy = world_leader() == NULL || plan_rounds_wait(reference_view());
+    for (uint32_t i = view_monitor_tasks(reference_view(), "", &arena, tasks); i-- > 0;)
+        is_busy |= !tasks[i].over && !tasks[i].passed && tasks[i].hosts > 0;
+    EACH_HOST (host)
+        is_busy = is_busy || (!host->gone && has_work(host, &arena));
+    arena_done(&arena);
+    return is_busy;
+}
+
+static void await_rest(void)
+{
+    const uint64_t end_ms = world.now_ms + REST_MAX_MS;
+    EACH_HOST (host)
+        agent_reconnect(host);
+    for (uint64_t busy_ms = world.now_ms, index = 0;
+         world.now_ms < busy_ms + QUIET_MS || index != reference_index();) {
+        index = reference_index();
+        fleet_remove_gone();
+        world_run(REST_LOOK_MS);
+        busy_ms = is_fleet_busy() ? world.now_ms : busy_ms;
+        REQUIRE(world.now_ms < end_ms, "fleet", "the fleet doesn't come to rest after the last fault");
+    }
+}
+
+void fleet_check_at_rest(void)
+{
+    struct arena arena;
+    await_rest();
     mutant_plant(NULL); /* the judge makes no planted mistakes */
-    struct view *view = view_open(self->model.fsm);
+    struct view *view = reference_view();
     arena_init(&arena, 2 * PLAN_LINEUP_BYTES);
-    struct fleet_look look = {.sim = self, .reader = view_reader(view), .arena = &arena};
-    for (uint32_t i = 0; i < self->fleet.count && !sim_failed(self); i++)
-        check_stray(self, &self->fleet.hosts[i]);
-    for (uint32_t i = 0; i < SIM_PROGRAMS && self->fleet.level >= LEVEL_3 && !sim_failed(self); i++)
+    struct fleet_look look = {.reader = view_reader(view), .arena = &arena};
+    for (uint32_t i = 0; i < fleet.count; i++)
+        check_stray(&fleet.hosts[i]);
+    for (uint32_t i = 0; i < SIM_PROGRAMS && reader_meta(look.reader)->level >= LEVEL_3; i++)
         look_at_artifact(&look, i);
-    for (uint64_t i = 1; i <= self->fleet.shipped && !sim_failed(self); i++) {
-        check_gates(self, i, &arena);
+    for (uint64_t i = 1; i <= fleet.shipped; i++) {
+        check_gates(i, &arena);
         arena_clear(&arena);
     }
     arena_done(&arena);
-    view_close(view);
-    mutant_plant(mutant_find(self->options.mutant));
+    mutant_plant(mutant_find(world.options.mutant));
 }

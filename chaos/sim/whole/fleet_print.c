@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "chaos/sim/fleet_internal.h"
+#include "chaos/sim/whole/fleet.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/storage/storage.h"
@@ -11,12 +11,11 @@
 #define WAITS_BYTES 1024u
 #define GIVEN(text) ((text) == NULL ? "-" : (text))
 
-static void print_nodes(struct sim *self, struct reader reader, const struct plan *plan, struct arena *arena)
+static void print_nodes(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    for (uint32_t i = 0; i < self->fleet.count; i++) {
-        char host_id[16];
+    for (uint32_t i = 0; i < fleet.count; i++) {
         struct plan_node node;
-        fleet_host_id(&self->fleet.hosts[i], host_id);
+        const char *host_id = fleet.hosts[i].name;
         if (plan_node_read(reader, plan, host_id, arena, &node))
             fprintf(stderr, "; %s %s%s in %" PRIu64, host_id, node_state_names[node.state],
                     node.failed_ms != 0 ? " (gave it up)"
@@ -28,7 +27,7 @@ static void print_nodes(struct sim *self, struct reader reader, const struct pla
     fprintf(stderr, "\n");
 }
 
-static void print_plan(struct sim *self, struct reader reader, const char *plan_id, struct arena *arena)
+static void print_plan(struct reader reader, const char *plan_id, struct arena *arena)
 {
     struct plan plan;
     if (!plan_read(reader, plan_id, arena, &plan))
@@ -47,16 +46,18 @@ static void print_plan(struct sim *self, struct reader reader, const char *plan_
         plan_waits_for(&plan, reader_meta(reader)->time_ms, waits, sizeof waits);
         fprintf(stderr, "; %s", waits);
     }
-    print_nodes(self, reader, &plan, arena);
+    print_nodes(reader, &plan, arena);
 }
 
 static void print_host(const struct sim_host *host, struct reader reader, struct arena *arena)
 {
-    char host_id[16], said[FLEET_REPORT_BYTES];
+
     struct host known;
-    fleet_host_id(host, host_id);
-    fleet_say(host, said);
-    fprintf(stderr, "  %s%s\n", said, host->gone ? " is gone" : host->rests ? "" : " has something to do");
+    const char *host_id = host->name;
+    json_t *said = programs_describe(host);
+    (void)json_dumpf(said, stderr, 0);
+    json_decref(said);
+    fprintf(stderr, " at n%zu%s\n", host->choice.home, host->is_offline ? ", offline" : "");
     if (!host_read(reader, host_id, arena, &known))
         return;
     for (size_t i = 0; i < known.artifact_count; i++) {
@@ -67,11 +68,11 @@ static void print_host(const struct sim_host *host, struct reader reader, struct
     }
 }
 
-void fleet_print(struct sim *self)
+void fleet_print(void)
 {
-    if (self->fleet.count == 0 || self->model.fsm == NULL)
+    if (fleet.count == 0)
         return;
-    struct view *view = view_open(self->model.fsm);
+    struct view *view = reference_view();
     struct arena arena;
     arena_init(&arena, 2 * PLAN_LINEUP_BYTES);
     for (uint32_t i = 0; i < SIM_PROGRAMS; i++) {
@@ -80,12 +81,10 @@ void fleet_print(struct sim *self)
             plan_started(view_reader(view), fleet_program_names[i], &arena, PLAN_STARTED_MAX, plan_ids);
         fprintf(stderr, "plans of %s, newest first:\n", fleet_program_names[i]);
         for (uint32_t plan = 0; plan < count; plan++)
-            print_plan(self, view_reader(view), plan_ids[plan], &arena);
+            print_plan(view_reader(view), plan_ids[plan], &arena);
     }
-    fprintf(stderr, "hosts%s%s:\n", self->fleet.compared ? ", which are being compared" : "",
-            self->fleet.watched ? ", which a monitor watches" : "");
-    for (uint32_t i = 0; i < self->fleet.count; i++)
-        print_host(&self->fleet.hosts[i], view_reader(view), &arena);
+    fprintf(stderr, "hosts:\n");
+    for (uint32_t i = 0; i < fleet.count; i++)
+        print_host(&fleet.hosts[i], view_reader(view), &arena);
     arena_done(&arena);
-    view_close(view);
 }

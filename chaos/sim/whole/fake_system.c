@@ -1,0 +1,179 @@
+/* The rest of what a node wants from its machine: threads, ports, the audit folder, and the targets of alerts. */
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/disk/disk.h"
+#include "base/net/listen.h"
+#include "base/process/usage.h"
+#include "base/process/worker.h"
+#include "chaos/sim/fake_disk.h"
+#include "chaos/sim/fake_worker.h"
+#include "chaos/sim/whole/world.h"
+#include "chaos/sim/whole/wrap.h"
+#include "node/api/openapi.h"
+#include "node/audit/mirror.h"
+#include "node/client/outside.h"
+#include "node/http/lane.h"
+#include "node/state/heap.h"
+
+/* --- threads: those of the HTTP server only watch sockets, or run a lane --- */
+
+WRAP(pthread_create, int, pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *context),
+     void *context)
+{
+    (void)attributes, (void)run, (void)context;
+    *thread = pthread_self();
+    return 0;
+}
+
+WRAP(pthread_setname_np, int, pthread_t thread, const char *name)
+{
+    (void)thread, (void)name;
+    return 0;
+}
+
+WRAP(pthread_join, int, pthread_t thread, void **result)
+{
+    (void)thread, (void)result;
+    return 0;
+}
+
+WRAP(lane_push, bool, struct lane *self, lane_job_fn *job, void *context)
+{
+    (void)self;
+    job(context);
+    return true;
+}
+
+WRAP(clock_sleep, void, uint64_t ms)
+{
+    (void)ms;
+}
+
+WRAP(usage_thread_open, int, void)
+{
+    return -1;
+}
+
+WRAP(listen_open, enum error_code, const char *address, struct listen_sockets *out, struct error *error)
+{
+    (void)address, (void)error;
+    *out = (struct listen_sockets){.fds = {-1}};
+    return ERROR_OK;
+}
+
+WRAP(disk_move, enum error_code, const char *from, const char *to, struct error *error)
+{
+    return fake_disk_move(from, to, error);
+}
+
+/* Writing the document would take longer than the rest of a start. */
+WRAP(openapi_write, void, const char *version, uint32_t body_bytes_max, struct bytes *out)
+{
+    (void)version, (void)body_bytes_max, (void)out;
+}
+
+void heap_in_huge_pages(void)
+{
+}
+
+/* --- node/audit/mirror.h: it counts the records, and loses them in a restart --- */
+
+struct mirror {
+    uint64_t seq;
+};
+
+enum error_code mirror_open(const char *folder, uint64_t segment_bytes, struct mirror **out,
+                            struct error *error)
+{
+    (void)folder, (void)segment_bytes, (void)error;
+    *out = memory_zero(1, sizeof **out);
+    return ERROR_OK;
+}
+
+enum error_code mirror_append(struct mirror *self, const struct audit_record *record, struct error *error)
+{
+    (void)error;
+    REQUIRE(record->seq <= self->seq + 1, "audit", "the audit folder misses a record");
+    self->seq += record->seq > self->seq;
+    return ERROR_OK;
+}
+
+enum error_code mirror_flush(struct mirror *self, struct error *error)
+{
+    (void)self, (void)error;
+    return ERROR_OK;
+}
+
+const char *mirror_folder(const struct mirror *self)
+{
+    (void)self;
+    return "/nonexistent/audit";
+}
+
+uint64_t mirror_seq(const struct mirror *self)
+{
+    return self->seq;
+}
+
+void mirror_close(struct mirror *self)
+{
+    free(self);
+}
+
+/* --- node/client/outside.h: every target accepts every alert --- */
+
+struct outside {
+    struct worker *worker;
+};
+
+struct outside_post {
+    struct worker_job job;
+    outside_done_fn *done; /* NULL: forgotten */
+    void *context;
+};
+
+static void receive_alert(struct worker_job *job)
+{
+    (void)job;
+    world.alerts++;
+}
+
+static void end_post(struct worker_job *job)
+{
+    struct outside_post *post = (struct outside_post *)job;
+    if (post->done != NULL)
+        post->done(post->context, &(struct outside_answer){.status = 200});
+    free(post);
+}
+
+struct outside *outside_open(struct uv_loop_s *loop)
+{
+    struct outside *self = memory_zero(1, sizeof *self);
+    CHECK(worker_open(loop, "outside", &self->worker, NULL) == ERROR_OK,
+          "a simulated worker needs only memory");
+    return self;
+}
+
+struct outside_post *outside_post(struct outside *self, const struct outside_request *request)
+{
+    struct outside_post *post = memory_zero(1, sizeof *post);
+    *post = (struct outside_post){{.work = receive_alert, .done = end_post}, request->done, request->context};
+    worker_submit(self->worker, &post->job);
+    return post;
+}
+
+void outside_forget(struct outside_post *post)
+{
+    post->done = NULL;
+}
+
+void outside_close(struct outside *self)
+{
+    if (self == NULL)
+        return;
+    fake_worker_drop(self->worker);
+    worker_close(self->worker);
+    free(self);
+}

@@ -1,0 +1,91 @@
+/* Plays one seed with whole nodes: the seed chooses a scenario, and everything within it. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "chaos/sim/children.h"
+#include "chaos/sim/whole/fleet.h"
+#include "chaos/sim/whole/scenarios.h"
+
+const char sim_program[] = "sim --whole";
+const char sim_summary[] = "whole nodes and their hosts in one thread and virtual time";
+
+static const struct scenario {
+    const char *name;
+    void (*play)(void);
+    uint32_t weight; /* its seeds in each round */
+} scenarios[] = {
+    {"plans", play_random_plans, 8},      {"sick-node", play_sick_node, 4},
+    {"slow-disks", play_slow_disks, 1},   {"member-changes", play_interrupted_member_changes, 1},
+    {"dead-voter", play_dead_voter, 1},   {"healthy-searches", play_healthy_searches, 1},
+    {"deaf-leader", play_deaf_leader, 1}, {"forced-fork", play_forced_fork, 1},
+};
+#define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
+
+static const struct scenario *playing;
+
+const char *sim_scenario_name(uint32_t position)
+{
+    return position < SCENARIOS ? scenarios[position].name : NULL;
+}
+
+static const struct scenario *choose_scenario(const struct sim_options *options)
+{
+    uint64_t round = 0;
+    for (size_t i = 0; i < SCENARIOS; i++) {
+        if (options->scenario != NULL && strcmp(options->scenario, scenarios[i].name) == 0)
+            return &scenarios[i];
+        round += scenarios[i].weight;
+    }
+    const struct scenario *scenario = scenarios;
+    for (uint64_t place = options->seed % round; place >= scenario->weight; scenario++)
+        place -= scenario->weight;
+    return scenario;
+}
+
+static void fill_report(bool hashed, struct sim_report *report)
+{
+    *report = world.report;
+    report->nodes = world.count;
+    report->hashed = hashed;
+    if (hashed)
+        trace_done(&world.trace, report->hash);
+}
+
+bool sim_interrupted(bool whole, struct sim_report *report)
+{
+    if (playing == NULL)
+        return false;
+    fprintf(stderr, "scenario %s with %u nodes fails after %.3f s: %s\n", playing->name, world.count,
+            (double)world.report.virtual_ms / 1000, world.report.violation);
+    playing = NULL;
+    fleet_print();
+    trace_print_last(&world.trace);
+    fill_report(whole, report);
+    return true;
+}
+
+void world_fail(const char *check, const char *format, ...)
+{
+    struct sim_report report;
+    char text[400];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    world.report.violated = true;
+    snprintf(world.report.violation, sizeof world.report.violation, "%s: %s", check, text);
+    report = world.report;
+    (void)sim_interrupted(true, &report);
+    child_exit(&report);
+}
+
+bool sim_run(const struct sim_options *options, struct sim_report *report)
+{
+    world_open(options);
+    playing = choose_scenario(options);
+    playing->play();
+    fill_report(true, report);
+    return true;
+}

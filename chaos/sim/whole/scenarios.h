@@ -1,0 +1,18 @@
+/* What a seed can play. run.c has their names and weights. */
+#pragma once
+
+/* scenario_plans.c */
+void play_random_plans(void);
+
+/* scenario_sick.c */
+void play_sick_node(void);
+void play_slow_disks(void);
+
+/* scenario_members.c */
+void play_interrupted_member_changes(void);
+void play_dead_voter(void);
+
+/* scenario_split_brain.c */
+void play_healthy_searches(void);
+void play_deaf_leader(void);
+void play_forced_fork(void);

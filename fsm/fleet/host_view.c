@@ -80,8 +80,8 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
 {
     const struct host_told nothing = {0};
     struct plan_wish wish = {0};
-    if (now != NULL && row->on != NULL && host_text_same(row->on, row->version))
-        return false; /* it is there, and doesn't run well now */
+    if (row->on != NULL && host_text_same(row->on, row->version))
+        return false; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host->host_id, row, arena, &wish))
         return false;

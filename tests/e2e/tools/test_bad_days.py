@@ -44,7 +44,7 @@ class Autonomy:
         return ask(port, "GET", "/v1/health/write-ready")
 
     def write(self, port, key, value):
-        return ask(port, "PUT", f"/v1/flags/{key}/definition", {"type": "string", "default": value, "safe": ""})
+        return ask(port, "PUT", f"/v1/flags/{key}/definition", {"type": "string", "default": value, "safe": "", "reason": "load"})
 
 
 class Etcd:

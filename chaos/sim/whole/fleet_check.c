@@ -396,18 +396,34 @@ static bool has_work(const struct sim_host *host, struct arena *arena)
     return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->in_touch;
 }
 
-static bool is_fleet_busy(void)
+/* A monitor whose hosts have all gone on to other versions hears nothing, and rightly waits. */
+static bool has_host_to_hear(const struct monitor_task *task, struct arena *arena)
+{
+    const struct reader reader = view_reader(reference_view());
+    struct plan plan;
+    struct plan_node node;
+    CHECK(plan_read(reader, task->plan_id, arena, &plan), "no plan %s", task->plan_id);
+    EACH_HOST (host)
+        if (version_same(host->programs[PROGRAM_WEB].version, task->version) &&
+            plan_node_read(reader, &plan, host->name, arena, &node) && node.state == NODE_ACTIVATED &&
+            (task->stage == PLAN_STAGE_NONE || task->stage == node.stage))
+            return true;
+    return false;
+}
+
+/* @return NULL: the fleet is at rest */
+static const char *find_busy(void)
 {
     struct arena arena;
     arena_init(&arena, 4 * FLEET_ARENA);
     struct monitor_task *tasks = arena_new(&arena, MONITOR_TASKS_MAX * sizeof *tasks);
-    bool is_busy = world_leader() == NULL || plan_rounds_wait(reference_view());
+    const char *busy = world_leader() == NULL || plan_rounds_wait(reference_view()) ? "the cluster" : NULL;
     for (uint32_t i = view_monitor_tasks(reference_view(), "", &arena, tasks); i-- > 0;)
-        is_busy |= !tasks[i].over && !tasks[i].passed && tasks[i].hosts > 0;
+        busy = !tasks[i].over && !tasks[i].passed && has_host_to_hear(&tasks[i], &arena) ? "a monitor" : busy;
     EACH_HOST (host)
-        is_busy = is_busy || (!host->gone && has_work(host, &arena));
+        busy = busy == NULL && !host->gone && has_work(host, &arena) ? host->name : busy;
     arena_done(&arena);
-    return is_busy;
+    return busy;
 }
 
 static void await_rest(void)
@@ -420,8 +436,10 @@ static void await_rest(void)
         index = reference_index();
         fleet_remove_gone();
         world_run(REST_LOOK_MS);
-        busy_ms = is_fleet_busy() ? world.now_ms : busy_ms;
-        REQUIRE(world.now_ms < end_ms, "fleet", "the fleet doesn't come to rest after the last fault");
+        const char *busy = find_busy();
+        busy_ms = busy != NULL ? world.now_ms : busy_ms;
+        REQUIRE(world.now_ms < end_ms, "fleet", "%s doesn't come to rest after the last fault",
+                busy != NULL ? busy : "the log");
     }
 }
 

@@ -160,10 +160,10 @@ uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const c
     struct plan_node node;
     struct arena arena;
     arena_init(&arena, NODE_ARENA_BYTES);
-    const uint64_t since_ms =
-        view_get_record(self, &key, &plan_node_schema, &arena, &node) && node.state == NODE_ACTIVATED
-            ? node.activated_ms
-            : 0;
+    const uint64_t since_ms = view_get_record(self, &key, &plan_node_schema, &arena, &node) &&
+                                      node.state == NODE_ACTIVATED && node.exposed
+                                  ? node.activated_ms
+                                  : 0;
     arena_done(&arena);
     return since_ms;
 }

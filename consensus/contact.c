@@ -146,6 +146,8 @@ void contact_peer_event(struct contact *self, uint64_t node_id, enum wire_peer_e
     if (peer == NULL)
         return;
     peer->connected = event == WIRE_PEER_UP;
+    if (!peer->connected) /* it may return as a release without pulses */
+        peer->pulse.missed_ms = 0;
     if (event == WIRE_PEER_REFUSED) /* its process is gone */
         peer->pulse.valid_until_ms = 0;
 }
@@ -199,7 +201,9 @@ bool contact_reachable(const struct contact *self, uint64_t node_id, enum consen
         return true;
     if (peer == NULL || !peer->connected)
         return false;
-    return role != CONSENSUS_LEADER || (peer->heard_ms > 0 && peer->heard_ms + silent_ms >= now_ms);
+    if (peer->heard_ms > 0 && peer->heard_ms + silent_ms >= now_ms)
+        return true;
+    return role != CONSENSUS_LEADER && (peer->pulse.missed_ms == 0 || now_ms < peer->pulse.missed_ms);
 }
 
 bool contact_majority(const struct contact *self, const struct configuration *configuration, uint64_t now_ms)

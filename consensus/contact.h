@@ -35,6 +35,8 @@
 struct contact_pulse {
     struct pulse said;
     uint64_t heard_ms, valid_until_ms, stale_since_ms;
+    uint64_t
+        missed_ms; /* when its member counts as silent without another; 0: none came on this connection */
     uint64_t link_bytes; /* sent and received lately */
     struct samples round_trips;
 };
@@ -99,7 +101,7 @@ struct contact_pulse *contact_pulse_of(struct contact *self, uint64_t node_id); 
 bool contact_recent(const struct contact *self, uint64_t node_id, uint64_t now_ms);
 /** Is there a connection to this member? A leader also asks whether the member answers on it, as every member
  * does at each heartbeat: a process that is stopped, or hangs in its disk, keeps its connections for
- * hours. */
+ * hours. Any other node goes by its pulses. */
 bool contact_reachable(const struct contact *self, uint64_t node_id, enum consensus_role role,
                        uint64_t now_ms);
 /** Would the voters of this configuration have a majority among those in contact? */

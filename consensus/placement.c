@@ -4,6 +4,7 @@
  * change the order, and leadership doesn't flap. */
 #include <inttypes.h>
 
+#include "base/logger.h"
 #include "consensus/consensus_internal.h"
 
 #define PRIORITY_DEFAULT    1u /* also of an older build, which sends no pulses */
@@ -165,5 +166,8 @@ void placement_review(struct consensus *self)
     if (now_ms < placement->better_since_ms + (placement_yields(self) ? RELUCTANT_AFTER_MS : MOVE_AFTER_MS))
         return;
     placement->better_since_ms = now_ms; /* a handover that fails isn't repeated at once */
+    log_info("consensus", "handing over to a better leader", "node=%016" PRIx64 " why=\"%s\"", better_id,
+             priority_of(self, better_id) > self->options.leader_priority ? "its leader_priority is higher"
+                                                                          : "it commits faster");
     handover_try(self, better_id);
 }

@@ -214,6 +214,7 @@ void pulse_hear(struct consensus *self, uint64_t from, const struct pulse *pulse
     heard->said = *pulse;
     heard->heard_ms = now_ms;
     heard->valid_until_ms = now_ms + PULSE_VALID_MS;
+    heard->missed_ms = heard->valid_until_ms + PULSE_VALID_MS;
     pulse_adapt_timing(self);
 }
 

@@ -418,9 +418,10 @@ static void note_answer(struct sync *self)
     struct contact *contact = &self->contact;
     contact->answered = true;
     snprintf(contact->note, sizeof contact->note, "%s",
-             answer->hold    ? answer->hold
-             : answer->stale ? "this node is stale"
-                             : "");
+             answer->hold ? answer->hold
+             : answer->stale
+                 ? "that node is stale, so this host may miss changes; `urls` should list all nodes"
+                 : "");
     if (is_foreign(self)) {
         contact->fault = CONTACT_CLUSTER;
         snprintf(contact->followed, sizeof contact->followed, "%s", self->seen.cluster_id);
@@ -445,7 +446,7 @@ static void take_answer(struct sync *self, uint64_t changes)
     if (!follows)
         return;
     if (is_visit)
-        log_info("sync", "moved away from a stale node", "url=%s", self->contact.url);
+        log_info("sync", "moved away from a stale node", "new_url=%s", self->contact.url);
     if (self->said[0])
         log_info("sync", "answered again", "url=%s", self->contact.url);
     self->said[0] = '\0';

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import re
+import signal
 import time
 
 from edge import Host
@@ -100,6 +101,18 @@ def expect_switch_then_move(cluster, programs, fault):
     print(f"# {fault}: the host had the switch after {time.monotonic() - began:.1f} s")
     cluster.write()
     wait_for("a flag that only current nodes have", lambda: programs.value(f"f{cluster.writes}", {}) == 0)
+
+
+def test_follower_notices_a_frozen_follower():
+    with Cluster(3) as cluster:
+        leader = cluster.wait_leader()
+        asked, frozen = (node for node in cluster.nodes if node is not leader)
+        wait_for("its pulse", lambda: member(asked, frozen.name)["round_trip_ms"] is not None)
+        frozen.process.send_signal(signal.SIGSTOP)
+        wait_for("the other follower to miss it", lambda: not member(asked, frozen.name)["reachable"])
+        wait_for("attention to name it", lambda: any(name == f"node/{frozen.name}" for name, _ in conditions(asked)))
+        frozen.process.send_signal(signal.SIGCONT)
+        wait_for("its return", lambda: member(asked, frozen.name)["reachable"])
 
 
 def test_follower_with_a_hung_disk():
@@ -227,7 +240,7 @@ def test_zones_priority_and_round_trips():
         margin = {"voters": 1, "zones": ["b"], "critical_zones": ["a"]}
         env = cli_env(cluster)
         wait_for("the margin", lambda: json.loads(cli(env, "ha", "status", "--output", "json").stdout)["can_lose"] == margin)
-        wait_for("it in words", lambda: "It does not survive the loss of zone a." in cli(env, "ha", "status").stdout)
+        wait_for("it in words", lambda: "The cluster does not survive the loss of zone a." in cli(env, "ha", "status").stdout)
         wait_for("it as a metric", lambda: re.search(rb'^autonomy_can_lose_zone{zone="a"} 0$', far.ask("GET", "/metrics").body, re.M))
 
 

@@ -70,7 +70,8 @@ static void print_health(struct cli *cli, const json_t *status)
         fprintf(cli->out, "The cluster can lose %" JSON_INTEGER_FORMAT " voter%s.\n",
                 json_integer_value(voters), json_integer_value(voters) == 1 ? "" : "s");
     print_zones(cli, "It survives the loss of zone ", json_object_get(margin, "zones"));
-    print_zones(cli, "It does not survive the loss of zone ", json_object_get(margin, "critical_zones"));
+    print_zones(cli, "The cluster does not survive the loss of zone ",
+                json_object_get(margin, "critical_zones"));
 }
 
 /** The answering node sees no quorum. @return true: other nodes have one, and this has said so */

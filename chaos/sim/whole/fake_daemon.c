@@ -147,10 +147,12 @@ WRAP(MHD_stop_daemon, void, struct MHD_Daemon *self)
 {
     while (!link_is_empty(&self->connections))
         for (struct link *link = self->connections.next, *next; link != &self->connections; link = next) {
+            /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a closed connection has left the list */
             next = link->next;
             serve_connection(link);
         }
-    fake_daemon_crash(self);
+    self->process->daemon = NULL;
+    free(self);
 }
 
 /* --- requests --- */

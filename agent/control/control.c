@@ -72,7 +72,8 @@ static void compare_artifact(void *context, const struct unit_report *report)
     const uint32_t first = report->offered ? 0 : 1; /* what is offered comes after the one in use */
     for (uint32_t i = first; i < JOURNAL_KEPT_MAX && report->kept[i].version[0] && !self->found.version[0];
          i++)
-        if (!self->version[0] || strcmp(report->kept[i].version, self->version) == 0)
+        if (self->version[0] ? strcmp(report->kept[i].version, self->version) == 0
+                             : !report->kept[i].was_rolled_back)
             self->found = report->kept[i];
 }
 

@@ -13,7 +13,8 @@
 #define MEMORY (64u * 1024u)
 
 /* `by_hand` stands above the tries: earlier releases refuse a record with one field more, and take 32 bits of this. */
-#define BY_HAND (UINT64_C(1) << 32)
+#define BY_HAND            (UINT64_C(1) << 32)
+#define ROLLED_BACK(place) (BY_HAND << (1 + (place))) /* for each of `kept` */
 
 struct release_record {
     const char *version, *sha256, *signature;
@@ -98,6 +99,7 @@ void journal_pack(const struct journal *self, struct bytes *out)
     };
     while (record.kept_count < JOURNAL_KEPT_MAX && self->kept[record.kept_count].version[0]) {
         kept[record.kept_count] = record_of(&self->kept[record.kept_count]);
+        record.tries |= self->kept[record.kept_count].was_rolled_back ? ROLLED_BACK(record.kept_count) : 0;
         record.kept_count++;
     }
     schema_pack(&journal_schema, &record, out);
@@ -130,8 +132,10 @@ static void take(const struct journal_record *record, struct journal *out)
     COPY(out->next_offer, record->next_offer);
     COPY(out->offer_id, record->offer_id);
     COPY(out->detail, record->detail);
-    for (size_t i = 0; i < record->kept_count; i++)
+    for (size_t i = 0; i < record->kept_count; i++) {
         release_of(&record->kept[i], &out->kept[i]);
+        out->kept[i].was_rolled_back = (record->tries & ROLLED_BACK(i)) != 0;
+    }
 }
 
 enum error_code journal_unpack(struct span packed, struct journal *out, struct error *error)
@@ -180,6 +184,7 @@ void journal_keep(struct journal *self, const struct release *release, uint64_t 
         place++;
     memmove(&self->kept[1], &self->kept[0], place * sizeof self->kept[0]);
     self->kept[0] = first;
+    self->kept[0].was_rolled_back = false;
     for (; count < JOURNAL_KEPT_MAX; count++)
         self->kept[count] = (struct release){0};
 }

@@ -31,6 +31,7 @@ struct release {
     char version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* "": none */
     char sha256[SHA256_TEXT_BYTES];               /* names its folder in versions/ */
     char signature[SIGNATURE_TEXT_BYTES];         /* "": it has none */
+    bool was_rolled_back;                         /* by the cluster; only among those that are kept */
 };
 
 struct journal {

@@ -331,6 +331,7 @@ static void follow_offer(struct unit *self)
         (void)unit_record(self);
     } else {
         const bool ran = journal_find(journal, release.version, release.sha256) != NULL;
+        journal->kept[0].was_rolled_back |= offer->offer_id[0] && (offer->revert || offer->at_once);
         activate_begin(self, &release, offer->offer_id, offer->revert && ran);
         finish(self);
     }

@@ -249,6 +249,8 @@ _Noreturn static void execute_command(struct keeper *self, const char *const *wo
         _exit(127);
     }
     execvpe(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
+    if (errno == ENOENT || errno == EACCES) /* not in PATH, so try the artifact's folder */
+        execve(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
     dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", command[0], strerror(errno));
     _exit(127);
 }

@@ -128,6 +128,8 @@ static const struct field plan_fields[] = {
     SHAPE_TEXT("last_actor", OR_NULL),
     SHAPE_TEXT("last_reason", OR_NULL),
     SHAPE_COUNT("revision"),
+    SHAPE_STRUCT("guard", plan_guard_shape, .help = "only of a guarded release", OR_LEFT_OUT),
+    SHAPE_TEXT("superseded_by", .help = "the later plan that has replaced this cancelled one", OR_LEFT_OUT),
     SHAPE_TEXT("rollback_to",
                .help = "where a rollback would take all hosts now; null: they differ, some would stay, or "
                        "there are too many to check",

@@ -6,8 +6,8 @@
 #include "base/schema/schema.h"
 
 /* plan_view.c */
-extern const struct schema plan_answer_shape, plan_row_shape, plan_page_shape, plan_stuck_shape,
-    plan_gates_shape, plan_node_shape, plan_node_page_shape;
+extern const struct schema plan_answer_shape, plan_guard_shape, plan_row_shape, plan_page_shape,
+    plan_stuck_shape, plan_gates_shape, plan_node_shape, plan_node_page_shape;
 /* undo_view.c */
 extern const struct schema undo_shape;
 /* plan_verbs.c, plan_commands.c, plan_node.c */

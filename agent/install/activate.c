@@ -575,12 +575,16 @@ void activate_look(struct unit *self)
         sockets_close(&self->keepers.sockets); /* no worker is to come */
     take_sample(self, &status);
     pthread_mutex_lock(&self->lock);
-    const bool changed = report->well != well || !self->looked;
+    const bool changed = report->well != well || report->worker.exits < status.exits || !self->looked;
     self->looked = true;
     report->well = well;
     report->unreadable = !known;
     report->worker = status;
     report->sample = self->sample;
+    report->files = well && self->artifact.worker.command_count == 0;
+    for (size_t i = 0; i < AGENT_READERS_MAX; i++)
+        (void)text_print(report->readers[i], sizeof report->readers[i], "%s",
+                         i < self->artifact.reader_count ? self->artifact.readers[i] : "");
     if (well || why[0])
         memcpy(report->why, well ? "" : why, well ? 1 : sizeof why);
     pthread_mutex_unlock(&self->lock);

@@ -77,6 +77,8 @@ struct unit_report {
     bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
     struct keeper_status worker;
     struct worker_sample sample;
+    bool files;                                          /* the version in use has no worker */
+    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     struct hold_report hold;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */

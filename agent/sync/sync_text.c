@@ -78,6 +78,15 @@ static void add_waits_and_restart(json_t *artifact, const struct unit_report *re
                       restart_step_names[restart->step], "detail", restart->detail));
 }
 
+static void add_readers(json_t *artifact, const struct unit_report *report)
+{
+    json_t *readers = json_array();
+    for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
+        (void)json_array_append_new(readers, json_string(report->readers[i]));
+    put(artifact, "files", json_true());
+    put(artifact, "readers", readers);
+}
+
 struct listing {
     json_t *artifacts;
     uint64_t node_level;
@@ -107,6 +116,8 @@ static void add_artifact(void *context, const struct unit_report *report)
     }
     if (listing->node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);
+    if (listing->node_level >= LEVEL_4 && report->files && report->well)
+        add_readers(artifact, report);
     const int failed = json_array_append_new(listing->artifacts, artifact);
     CHECK(failed == 0, "out of memory");
 }

@@ -115,6 +115,9 @@ static const struct field artifact_fields[] = {
     ROW(artifact, links, FIELD_LIST, .schema = &link_schema,
         .count_offset = offsetof(struct artifact, link_count), .max = LINKS_MAX,
         .help = "links from elsewhere on the host into it"),
+    ROW(artifact, readers, FIELD_TEXTS, .count_offset = offsetof(struct artifact, reader_count),
+        .max = AGENT_READERS_MAX,
+        .help = "without a worker: the artifacts whose workers read these files; all when absent"),
 };
 static const struct schema artifact_schema = SCHEMA("artifact", struct artifact, artifact_fields);
 

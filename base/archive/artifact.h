@@ -96,6 +96,8 @@ struct artifact {
     size_t hold_count;
     struct artifact_link *links;
     size_t link_count;
+    const char **readers; /* artifacts whose workers read these files; none: all on the host */
+    size_t reader_count;
 };
 
 /** Reads FOLDER/artifact.yaml. @param arena  gets the texts

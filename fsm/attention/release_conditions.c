@@ -4,6 +4,7 @@
 
 #include "fsm/attention/conditions.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -199,6 +200,10 @@ static void find_in_open_stage(struct release *self)
     if (plan->doubted && plan->current + 1 < plan->stage_count) {
         found->condition = RELEASE_DOUBTED;
         found->since_ms = 0;
+    } else if (guard_find_wait(plan) != NULL) {
+        found->condition = RELEASE_STUCK;
+        found->since_ms = plan->moved_ms;
+        found->why = say_what_holds(self);
     } else if (monitor_find_wait(self->view, plan, self->arena, found)) {
         return;
     } else if (lacks_only_approval(self)) {
@@ -223,7 +228,8 @@ static void find_live(struct release *self)
 static void find_completed(struct release *self)
 {
     const struct plan *plan = self->plan;
-    self->found.condition = plan_sum(plan, NODE_OFFERED) > 0 ? RELEASE_UNDER_WAY : RELEASE_COMPLETED;
+    self->found.condition =
+        plan_sum(plan, NODE_OFFERED) > 0 && !plan_is_guarded(plan) ? RELEASE_UNDER_WAY : RELEASE_COMPLETED;
     self->found.since_ms = plan->ended_ms;
     if (!plan_halted(plan) && plan_sum(plan, NODE_FAILED) == 0)
         return;
@@ -301,8 +307,9 @@ static void find_taken_back(struct release *self)
     } else {
         found->condition = RELEASE_NO_WAY_BACK;
         found->count = staying;
-        found->why = sends ? "It was put there by hand, or no other version is known for them."
-                           : "Its plan names no previous version.";
+        found->why = plan_is_guarded(plan) ? "They have no earlier version. Release a fixed one."
+                     : sends ? "It was put there by hand, or no other version is known for them."
+                             : "Its plan names no previous version.";
     }
 }
 

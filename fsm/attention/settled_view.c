@@ -4,6 +4,7 @@
 
 #include "fsm/attention/settled.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -78,10 +79,20 @@ static bool find_unproven_host(void *context, const struct plan_node *node)
     return note_match(self, name);
 }
 
+static bool owes_answer(const struct host_artifact *row)
+{
+    return row->evidence.asked != 0;
+}
+
 static enum release_outcome judge_rollback(struct search *self, enum condition condition)
 {
     const struct plan *plan = self->plan;
     const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
+    if (plan->guard.lost_canary &&
+        test_host_row(self, &(struct plan_node){.node_id = plan->guard.canary}, owes_answer)) {
+        (void)note_match(self, plan->guard.canary);
+        return RELEASE_OUTCOME_FAILED;
+    }
     if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent ||
                           (plan->revert.state == REVERT_RUNNING && plan_exposed(plan) > 0)))
         return RELEASE_OUTCOME_NONE;
@@ -112,6 +123,21 @@ static bool is_superseded(const struct search *self)
                          plan->plan_id);
 }
 
+/* Hosts that a guarded plan has left out are named, and not waited for. */
+static enum release_outcome judge_release(struct search *self)
+{
+    const struct plan *plan = self->plan;
+    if (plan->phase != PLAN_COMPLETED)
+        return RELEASE_OUTCOME_NONE;
+    if (2 * plan_sum(plan, NODE_SUPERSEDED) >
+        guard_count_scope(plan) + 2 * plan->outside.state[NODE_SUPERSEDED])
+        return RELEASE_OUTCOME_SUPERSEDED;
+    release_hosts(self->view, plan, NODE_FAILED, find_host, self);
+    release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+    release_hosts(self->view, plan, NODE_PENDING, find_host, self);
+    return RELEASE_OUTCOME_COMPLETED;
+}
+
 static enum release_outcome judge_rollout(struct search *self)
 {
     const struct plan *plan = self->plan;
@@ -139,8 +165,12 @@ struct release_end settled_judge_plan(struct view *view, const struct plan *plan
     uint32_t looks = LOOKS_MAX;
     if (pending_in_plan(view_reader(view), plan))
         return end;
+    if (plan->superseded_by != NULL)
+        return (struct release_end){.outcome = RELEASE_OUTCOME_SUPERSEDED};
     const bool is_taken_back = plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED;
-    end.outcome = is_taken_back ? judge_rollback(&search, condition) : judge_rollout(&search);
+    end.outcome = is_taken_back           ? judge_rollback(&search, condition)
+                  : plan_is_guarded(plan) ? judge_release(&search)
+                                          : judge_rollout(&search);
     end.awaited = plan_awaited_names(view, plan, &looks, arena);
     if (end.awaited == NULL && search.count > 0)
         end.awaited = words_names(search.names, search.count, arena);

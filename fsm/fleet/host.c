@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/plan.h"
 
 const char *const host_action_names[HOST_ACTION_COUNT] = {"activate", "revert"};
@@ -25,6 +26,15 @@ static const struct field restart_end_fields[] = {
 };
 static const struct schema restart_end_schema =
     SCHEMA("host restart end", struct host_restart_end, restart_end_fields);
+
+static const struct field worker_fields[] = {
+    ROW(host_worker, runs, FIELD_BOOL),
+    ROW(host_worker, counts, FIELD_BOOL),
+    ROW_AS(host_worker, counted.errors, "errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(host_worker, counted.requests, "requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW(host_worker, exits, FIELD_U64, .max = MONITOR_COUNT_MAX),
+};
+static const struct schema worker_schema = SCHEMA("host worker", struct host_worker, worker_fields);
 
 static const struct field told_fields[] = {
     ROW(host_told, name, FIELD_NAME, .required = true, .help = "the artifact"),
@@ -54,6 +64,12 @@ static const struct field told_fields[] = {
                   .help = "why not"),
     ROW(host_told, restart, FIELD_STRUCT, .schema = &restart_end_schema, .omit_empty = true, .level = LEVEL_3,
         .help = "what came of the newest restart that was ordered"),
+    ROW(host_told, files, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4, .help = "it has no worker"),
+    ROW(host_told, readers, FIELD_TEXTS, .count_offset = offsetof(struct host_told, reader_count),
+        .max = AGENT_READERS_MAX, .omit_empty = true, .level = LEVEL_4,
+        .help = "artifacts whose workers read these files; all when absent"),
+    ROW(host_told, worker, FIELD_STRUCT, .schema = &worker_schema, .omit_empty = true, .level = LEVEL_4,
+        .help = "leave it out: the node fills it from `sample`"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -67,6 +83,7 @@ static const struct field report_fields[] = {
     ARTIFACT_TEXT(host_report, incarnation, .max = HOST_AGENT_BYTES - 1),
     ROW(host_report, relay, FIELD_STRUCT, .schema = &host_relay_schema),
     ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
+    ROW(host_report, seen, FIELD_U64, .omit_empty = true, .level = LEVEL_4),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -87,6 +104,7 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, by_hand_ms, FIELD_TIME, .level = LEVEL_3),
     ROW(host_artifact, offered_ms, FIELD_TIME, .level = LEVEL_3),
     ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_3),
+    ROW(host_artifact, evidence, FIELD_STRUCT, .schema = &evidence_schema, .level = LEVEL_4),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -103,6 +121,9 @@ static const struct field host_fields[] = {
     ROW(host, relay_orders, FIELD_LIST, .count_offset = offsetof(struct host, relay_order_count),
         .schema = &host_relay_order_schema, .max = HOST_RELAY_ORDERS_MAX),
     ROW(host, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .level = LEVEL_3),
+    ROW(host, answers, FIELD_BOOL, .level = LEVEL_4),
+    ROW(host, returned_ms, FIELD_TIME, .level = LEVEL_4),
+    ARTIFACT_TEXT(host, incarnation, .max = HOST_AGENT_BYTES - 1, .level = LEVEL_4),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 
@@ -119,6 +140,12 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
+    if (level >= LEVEL_4)
+        return;
+    told->files = false;
+    told->readers = NULL;
+    told->reader_count = 0;
+    told->worker = (struct host_worker){0};
     if (level >= LEVEL_3)
         return;
     told->by_hand = false;
@@ -318,32 +345,25 @@ bool host_is_full(const struct host *host, const char *artifact)
     return count >= AGENT_ARTIFACTS_MAX && host_artifact(host, artifact) == NULL;
 }
 
-bool host_offer(struct apply *apply, const char *host_id, const char *artifact, const char *version,
-                const char *plan_id, enum host_action action)
+const struct host_told *host_told_of(const struct host_report *report, const char *artifact)
 {
-    struct host host;
-    CHECK(version == NULL || plan_id != NULL, "host %s is offered %s %s by no plan", host_id, artifact,
-          version);
-    if (!host_read(apply_reader(apply), host_id, apply->arena, &host))
-        return false;
-    struct host_artifact *row = host_artifact(&host, artifact);
-    if (row == NULL) {
-        struct host_artifact *rows = arena_new(apply->arena, (host.artifact_count + 1) * sizeof *rows);
-        if (host.artifact_count > 0)
-            memcpy(rows, host.artifacts, host.artifact_count * sizeof *rows);
-        row = &rows[host.artifact_count++];
-        row->told.name = artifact;
-        host.artifacts = rows;
-    }
-    row->plan_id = plan_id;
-    row->version = version;
-    /* A state from a backup, or after a forced quorum, comes to indexes again that hosts have seen. */
-    row->offer_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms);
-    row->action = action;
-    row->offered_ms = apply->level < LEVEL_3 ? 0 : host_moment(apply);
-    if (host.artifact_count <= HOST_ROWS_MAX) /* else its plans wait for ever, and say for whom */
-        host_write(apply, &host);
-    return true;
+    for (size_t i = 0; i < report->artifact_count; i++)
+        if (strcmp(report->artifacts[i].name, artifact) == 0)
+            return &report->artifacts[i];
+    return NULL;
+}
+
+struct host_artifact *host_add_artifact(struct host *host, const char *artifact, struct arena *arena)
+{
+    struct host_artifact *row = host_artifact(host, artifact);
+    if (row != NULL)
+        return row;
+    struct host_artifact *rows = arena_new(arena, (host->artifact_count + 1) * sizeof *rows);
+    if (host->artifact_count > 0)
+        memcpy(rows, host->artifacts, host->artifact_count * sizeof *rows);
+    host->artifacts = rows;
+    rows[host->artifact_count].told.name = artifact;
+    return &rows[host->artifact_count++];
 }
 
 void host_wake(struct apply *apply, const char *host_id)

@@ -16,6 +16,7 @@
 
 #include "base/limits.h"
 #include "base/schema/schema.h"
+#include "fsm/rollout/health/monitor_score.h"
 #include "fsm/tally.h"
 #include "fsm/view.h"
 
@@ -53,6 +54,13 @@ struct host_restart_end {
     const char *detail;
 };
 
+/** The part of a sample that goes into the log along with a report. It never causes one. */
+struct host_worker {
+    bool runs, counts;
+    uint64_t exits;
+    struct monitor_counts counted;
+};
+
 /** What a host says of one artifact. */
 struct host_told {
     const char *name;
@@ -69,6 +77,11 @@ struct host_told {
     uint64_t restarts_since_ms;
     const char *waiting_id, *waits;  /* an offer or a restart that it has, and why that doesn't begin */
     struct host_restart_end restart; /* never in a record */
+    /* Since level 4: */
+    bool files;           /* it has no worker */
+    const char **readers; /* artifacts whose workers read them; none: all */
+    size_t reader_count;
+    struct host_worker worker; /* set by the node; never in a record */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -106,13 +119,14 @@ struct host_relay {
 
 struct host_report {
     const char *host_id, *agent_version;
-    const char *incarnation; /* of the agent: new at each of its starts. Never in the log */
+    const char *incarnation; /* of the agent: new at each of its starts. In the log since level 4 */
     struct field_pair *labels;
     size_t label_count;
     struct host_told *artifacts; /* all that it has: what is missing is gone */
     size_t artifact_count;
     struct host_relay relay;
     const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
+    uint64_t seen;        /* index of the newest answer that it has from this generation. Since level 4 */
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -122,6 +136,29 @@ struct host_silent { /* host.silent */
 struct host_reports { /* host.report */
     struct host_report *hosts;
     size_t host_count;
+};
+
+#define EVIDENCE_RAN_MAX     3u
+#define EVIDENCE_EXCUSED_MAX 8u
+
+/** See evidence.h. Times are the state's, also in views. */
+struct evidence {
+    /* Of its own worker: */
+    bool has_worker, counts;
+    uint64_t exits, exited_ms;
+    struct monitor_counts counted;
+    /* Of the workers that judge it: */
+    uint64_t healthy_ms;   /* since when all are healthy; 0: they aren't */
+    uint64_t unhealthy_ms; /* since when one isn't, and the version is to blame; 0: none */
+    uint64_t crashes;      /* since the offer */
+    const char *culprit;   /* the one that failed last */
+    const char **excused;  /* those that were failing before the offer */
+    size_t excused_count;
+    uint64_t asked, asked_ms; /* the index of an open question, or 0; the time of the newest */
+    uint64_t answered_ms;     /* when the newest question was asked that has an answer */
+    bool is_proven;           /* the plan of its offer has completed */
+    const char **ran;         /* versions that were healthy here, newest first */
+    size_t ran_count;
 };
 
 struct host_artifact {
@@ -135,7 +172,8 @@ struct host_artifact {
     const char *on;      /* the version that it runs, also while that isn't well; NULL: none */
     uint64_t by_hand_ms; /* the moment since which it has what somebody gave it on the host; 0: it hasn't */
     uint64_t offered_ms; /* the moment of the newest offer */
-    const char *restart_id; /* in which it is the host's turn; NULL: none */
+    const char *restart_id;   /* in which it is the host's turn; NULL: none */
+    struct evidence evidence; /* since level 4 */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {
@@ -158,7 +196,11 @@ struct host {
     struct host_relay_order *relay_orders;
     size_t relay_order_count;
     const char *followed; /* as in its report */
-    bool there;           /* its record is stored, with this health. No part of it, filled by loading */
+    /* Since level 4: */
+    bool answers;         /* its reports say what it has seen, as those of an agent do */
+    uint64_t returned_ms; /* when it last came back from silence; 0: never */
+    const char *incarnation;
+    bool there; /* its record is stored, with this health. No part of it, filled by loading */
     enum host_health stored_health;
     bool stored_changing;
 };
@@ -177,6 +219,8 @@ const char *host_restarts_text(const struct host_told *told, struct arena *arena
 void host_told_limit(struct host_told *told, uint32_t level);
 /** @return NULL: the host has nothing to do with it */
 struct host_artifact *host_artifact(const struct host *host, const char *name);
+/** Its row for the artifact, which is added if it is missing. */
+struct host_artifact *host_add_artifact(struct host *host, const char *artifact, struct arena *arena);
 /** The same of a host that is yet to be read; also NULL: there is no such host. */
 const struct host_artifact *host_read_artifact(struct reader reader, const char *host_id, const char *name,
                                                struct arena *arena);
@@ -255,6 +299,7 @@ struct host_orders {
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
     uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
     bool withdrawn;              /* it waits with one that isn't among them */
+    bool is_asked;               /* for a fresh report, and doesn't know that yet */
 };
 /** @return ERROR_CONFLICT below level 2 */
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
@@ -30,14 +31,6 @@ bool host_told_same(const struct host_told *a, const struct host_told *b)
            host_text_same(a->version, b->version) && host_text_same(a->offer_id, b->offer_id) &&
            host_text_same(a->detail, b->detail) && host_text_same(a->on, b->on) &&
            a->restarts == b->restarts && a->restarts_since_ms == b->restarts_since_ms;
-}
-
-const struct host_told *host_told_of(const struct host_report *report, const char *artifact)
-{
-    for (size_t i = 0; i < report->artifact_count; i++)
-        if (strcmp(report->artifacts[i].name, artifact) == 0)
-            return &report->artifacts[i];
-    return NULL;
 }
 
 /* An artifact about which the host says something new. */
@@ -81,6 +74,7 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
 
 static void take_waits(struct host_artifact *row, const struct host_told *told)
 {
+    row->told.worker = (struct host_worker){0};
     row->told.waiting_id = told == NULL ? NULL : told->waiting_id;
     row->told.waits = told == NULL ? NULL : told->waits;
     row->told.restart = (struct host_restart_end){0};
@@ -105,7 +99,8 @@ static void drop_empty_rows(struct host *host, const struct host_report *report)
     size_t kept = 0;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        if (!host_row_is_empty(row) || host_told_of(report, row->told.name) != NULL)
+        if (!host_row_is_empty(row) || row->evidence.asked_ms != 0 ||
+            host_told_of(report, row->told.name) != NULL)
             host->artifacts[kept++] = *row;
     }
     host->artifact_count = kept < HOST_ROWS_MAX ? kept : HOST_ROWS_MAX; /* the last ones are no plan's */
@@ -250,6 +245,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     const bool is_other = !host_labels_same(&host, report), moved = !known || is_back || is_other;
     if (known && is_other)
         plan_host_leaves(apply, host.host_id);
+    host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
     host.agent_version = report->agent_version;
     host.followed = report->followed;
@@ -259,11 +255,15 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     add_rows(apply, &host, report);
     const size_t count = host.artifact_count;
     struct news *news = arena_new(apply->arena, (count + 1) * sizeof *news);
+    bool *has_evidence = arena_new(apply->arena, count + 1);
     for (size_t i = 0; i < count; i++) {
         struct host_artifact *row = &host.artifacts[i];
         const uint64_t changed_ms = row->told.changed_ms;
         const bool kept_ending = row->told.restarts != 0;
         const struct host_told *told = host_told_of(report, row->told.name);
+
+        has_evidence[i] =
+            host.answers && told != NULL && !host_text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
         if (row->told.restarts != 0 && !kept_ending)
@@ -275,6 +275,9 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         if (known && news[i].by_hand)
             note_by_hand(apply, report->host_id, row, news[i].had, &noted->changes);
     }
+    evidence_take_report(apply, &host, report, has_evidence);
+    for (size_t i = 0; i < count; i++)
+        news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
     restart_hear(apply, &host, report);
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */

@@ -143,9 +143,13 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        add_order(reader, &host, row, now, &one, &orders);
+        if (row->action == HOST_REVERT ||
+            host_labels_same(&host, report)) /* else plans must see its new labels first */
+            add_order(reader, &host, row, now, &one, &orders);
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
-        if (now != NULL && now->sample.bytes > 0 && row->plan_id != NULL)
+        orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
+        orders.is_asked |= report->seen < row->evidence.asked && (host.answers || report->seen != 0);
+        if (now != NULL && (now->sample.bytes > 0 || now->files) && row->plan_id != NULL)
             orders.sample_ms = plan_earlier(orders.sample_ms, plan_sample_ms(reader, row->plan_id, &one));
         arena_clear(&one);
     }

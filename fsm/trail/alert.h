@@ -126,6 +126,7 @@ extern const struct schema alert_news_schema, alert_test_schema; /* bodies of ac
 /** A plan that runs the artifact, and may be halted now. */
 struct alert_halt {
     const char *rule, *artifact, *plan_id;
+    bool is_newest; /* of the artifact's plans */
 };
 struct alert_rules; /* in the arena */
 const struct alert_rules *alert_rules_read(struct reader reader, struct arena *arena);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "fsm/commands.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/alert.h"
 
@@ -157,30 +158,21 @@ static const char *fill_template(const char *text, const struct labels *labels, 
     return out;
 }
 
-/** @return NULL: nothing is to be halted, and `why` says why not */
-static const char *plan_to_halt(struct reader reader, const char *artifact, uint64_t starts_ms,
-                                struct arena *arena, const char **why)
+/* @return why the alert doesn't halt the plan; NULL: it does */
+static const char *find_excuse(const struct plan *plan, const struct alert_firing *alert, struct arena *arena)
 {
-    struct plan plan;
-    const char *plan_id = name_valid(artifact) ? plan_newest(reader, artifact, arena) : NULL;
-    if (plan_id == NULL || !plan_read(reader, plan_id, arena, &plan)) {
-        *why = arena_printf(arena, "artifact \"%.128s\" has no rollout", artifact);
-        return NULL;
-    }
-    if (plan.phase != PLAN_ACTIVE && plan.phase != PLAN_PAUSED) {
-        *why = arena_printf(arena, "plan %s of artifact %s is %s", plan_id, artifact,
-                            plan_phase_names[plan.phase]);
-        return NULL;
-    }
-    if (plan.halted || plan.stages[plan.current].phase == STAGE_HALTED) {
-        *why = arena_printf(arena, "plan %s is halted already", plan_id);
-        return NULL;
-    }
-    if (starts_ms + CLOCKS_MS < store_wall_ms(reader_meta(reader), plan.published_ms)) {
-        *why = arena_printf(arena, "the alert is older than plan %s", plan_id);
-        return NULL;
-    }
-    return plan_id;
+    bool is_elsewhere = true;
+    for (size_t i = 0; i < plan->stage_count; i++)
+        is_elsewhere &=
+            plan_target_contradicts(&plan->stages[i].spec.target, alert->labels, alert->label_count);
+    if (plan->phase != PLAN_ACTIVE && plan->phase != PLAN_PAUSED)
+        return arena_printf(arena, "plan %s of artifact %s is %s", plan->plan_id, plan->artifact.name,
+                            plan_phase_names[plan->phase]);
+    if (plan->halted || plan->stages[plan->current].phase == STAGE_HALTED)
+        return arena_printf(arena, "plan %s is halted already", plan->plan_id);
+    if (alert->starts_ms + CLOCKS_MS < plan->published_ms)
+        return arena_printf(arena, "the alert is older than plan %s", plan->plan_id);
+    return is_elsewhere ? arena_printf(arena, "plan %s is for hosts with other labels", plan->plan_id) : NULL;
 }
 
 static bool is_listed(const struct alert_halt *halts, uint32_t count, const char *plan_id)
@@ -189,6 +181,31 @@ static bool is_listed(const struct alert_halt *halts, uint32_t count, const char
         if (strcmp(halts[i].plan_id, plan_id) == 0)
             return true;
     return false;
+}
+
+/* Adds each plan of the artifact that the alert halts. @return why its newest plan isn't one; NULL: it is */
+static const char *add_halts(struct reader reader, struct alert_halt halt, const struct alert_firing *alert,
+                             struct arena *arena, struct alert_halt *out, uint32_t *count)
+{
+    const char *plan_ids[PLAN_STARTED_MAX], *why = NULL;
+    struct arena ids, one;
+    struct plan plan;
+    arena_init(&ids, PLAN_ARENA_BYTES);
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const uint32_t plans =
+        name_valid(halt.artifact) ? plan_started(reader, halt.artifact, &ids, PLAN_STARTED_MAX, plan_ids) : 0;
+    for (uint32_t i = 0;
+         i < plans && *count < ALERT_RULES_MAX && plan_read_alone(reader, plan_ids[i], &one, &plan); i++) {
+        const char *excuse = find_excuse(&plan, alert, i == 0 ? arena : &one);
+        why = i == 0 ? excuse : why;
+        if (excuse == NULL && !is_listed(out, *count, plan.plan_id))
+            out[(*count)++] = (struct alert_halt){halt.rule, halt.artifact,
+                                                  arena_printf(arena, "%s", plan.plan_id), i == 0};
+        arena_clear(&one);
+    }
+    arena_done(&one);
+    arena_done(&ids);
+    return plans > 0 ? why : arena_printf(arena, "artifact \"%.128s\" has no rollout", halt.artifact);
 }
 
 uint32_t alert_halts(struct view *view, const struct alert_rules *rules, const struct alert_firing *alert,
@@ -202,10 +219,9 @@ uint32_t alert_halts(struct view *view, const struct alert_rules *rules, const s
         if (!rule_matches(rule, &labels))
             continue;
         const char *artifact = fill_template(rule->artifact, &labels, arena, why);
-        const char *plan_id =
-            artifact ? plan_to_halt(view_reader(view), artifact, alert->starts_ms, arena, why) : NULL;
-        if (plan_id != NULL && !is_listed(out, count, plan_id))
-            out[count++] = (struct alert_halt){rule->name, artifact, plan_id};
+        const struct alert_halt halt = {.rule = rule->name, .artifact = artifact};
+        const char *excuse = artifact ? add_halts(view_reader(view), halt, alert, arena, out, &count) : NULL;
+        *why = excuse != NULL ? excuse : *why;
     }
     return count;
 }

@@ -125,7 +125,9 @@ static void plan_halts(struct hook *self, struct view *view, const struct alert_
         if (is_planned(self, halts[i].plan_id))
             continue;
         text_print(reason, sizeof reason, "%s fires since %s (rule %s)", name, starts, halts[i].rule);
-        firing_id(news, alert, halts[i].artifact, request_id);
+        firing_id(news, alert,
+                  halts[i].is_newest ? halts[i].artifact : arena_printf(arena, "plan/%s", halts[i].plan_id),
+                  request_id);
         json_array_append_new(self->halts, json_pack("{s:s, s:s, s:s, s:s, s:s}", "plan_id", halts[i].plan_id,
                                                      "artifact", halts[i].artifact, "rule", halts[i].rule,
                                                      "reason", reason, "request_id", request_id));

@@ -8,10 +8,12 @@
 #include "base/check.h"
 #include "base/link.h"
 #include "base/logger.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/batch.h"
+#include "node/fleet/samples.h"
 #include "node/fleet/sync.h"
 #include "node/monitor/monitors.h"
 #include "node/requests/change.h"
@@ -280,33 +282,44 @@ static bool is_twin(struct heard *host, const char *agent)
     return false;
 }
 
-/* A sample that a monitor can't read is left out, and its host counts as silent: the agent is of another build. */
-static void pass_sample(const struct hosts *self, const char *host_id, const struct host_told *told)
+/* Files have no sample of their own, so a monitor gets the sum of their readers. */
+static void pass_readers(const struct hosts *self, const struct host_report *report,
+                         const struct host_told *files, const struct monitor_reading *readings,
+                         struct arena *arena)
 {
-    struct monitor_reading reading;
-    struct error error = {0};
-    struct arena arena;
-    json_t *json = NULL;
-    if (told->sample.bytes == 0 || value_to_json(told->sample, &json, &error) != ERROR_OK)
-        return;
-    arena_init(&arena, REPORT_ARENA_BYTES);
-    json_object_set_new(json, "host", json_string(host_id));
-    json_object_set_new(json, "artifact", json_string(told->name));
-    if (json_object_get(json, "version") == NULL &&
-        told->version != NULL) /* agents of 0.2.0 don't say it here */
-        json_object_set_new(json, "version", json_string(told->version));
-    if (schema_from_json(&monitor_heard_schema, json, &arena, &reading, &error) == ERROR_OK)
-        (void)monitor_hear(self->monitors, host_id, told->name, &reading);
-    else
-        log_debug("fleet", "a sample can't be read", "host=%s why=\"%s\"", host_id, error.message);
-    json_decref(json);
-    arena_done(&arena);
+    struct monitor_reading sum = {.version = files->version};
+    for (size_t i = 0; i < report->artifact_count; i++)
+        if (readings[i].counts && evidence_is_reader(files, report->artifacts[i].name))
+            sample_add_reader(&sum, &readings[i], arena);
+    if (sum.counts && text_given(files->version))
+        (void)monitor_hear(self->monitors, report->host_id, files->name, &sum);
+}
+
+static void pass_samples(const struct hosts *self, struct host_report *report, struct arena *arena)
+{
+    struct monitor_reading *readings = arena_new(arena, (report->artifact_count + 1) * sizeof *readings),
+                           reading;
+    for (size_t i = 0; i < report->artifact_count; i++) {
+        struct host_told *told = &report->artifacts[i];
+        if (!sample_read(report->host_id, told, arena, &reading))
+            continue;
+        (void)monitor_hear(self->monitors, report->host_id, told->name, &reading);
+        readings[i] = reading;
+        told->worker =
+            (struct host_worker){true, reading.counts, reading.exits, monitor_reading_counts(&reading)};
+    }
+    for (size_t i = 0; i < report->artifact_count && self->service->level >= LEVEL_4; i++)
+        if (report->artifacts[i].files)
+            pass_readers(self, report, &report->artifacts[i], readings, arena);
 }
 
 /* What changes all the time isn't for the log, nor is what the cluster's level doesn't know. */
 static void keep_lasting(struct host_report *report, uint32_t level)
 {
-    report->incarnation = NULL;
+    if (level < LEVEL_4) {
+        report->incarnation = NULL;
+        report->seen = 0;
+    }
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);
@@ -316,7 +329,8 @@ static void keep_lasting(struct host_report *report, uint32_t level)
     }
 }
 
-static void hear(struct hosts *self, const struct service_call *call, struct host_report *report)
+static void hear(struct hosts *self, const struct service_call *call, struct host_report *report,
+                 struct arena *arena)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
     struct heard *host = meet(self, report->host_id);
@@ -332,8 +346,7 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     host->number = call->number;
     host->heard_ms = host->noted_ms = now_ms;
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
-    for (size_t i = 0; i < report->artifact_count; i++)
-        pass_sample(self, report->host_id, &report->artifacts[i]);
+    pass_samples(self, report, arena);
     keep_lasting(report, self->service->level);
     if (call->differs)
         take_report(self, host, report);
@@ -361,7 +374,7 @@ void hosts_hear(void *context, const struct service_call *call)
     struct error error = {0};
     arena_init(&arena, REPORT_ARENA_BYTES);
     if (schema_unpack(&host_report_schema, call->command, &arena, &report, &error) == ERROR_OK)
-        hear(self, call, &report);
+        hear(self, call, &report, &arena);
     else
         answer(self, call, ERROR_INVALID, error.message);
     arena_done(&arena);

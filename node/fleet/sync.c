@@ -17,6 +17,7 @@
 #define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
 #define FLAGS_AFTER_MS  1000  /* one that got flags: however often they change, it asks no more often */
 #define STALE_SPREAD_MS 1000u /* between the waits of hosts at a stale node */
+#define NUMBERS_BYTES   48u   /* a packed struct host_worker, and the absent fields before it */
 #define TEXT_BYTES_MIN  8u    /* no text is cut to less */
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
@@ -80,7 +81,7 @@ const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, syn
 
 /* --- a report that the log can take --- */
 
-/* Samples don't get there. */
+/* Of a sample only a few numbers get there. */
 static size_t bytes_in_log(const struct host_report *report)
 {
     struct bytes packed;
@@ -88,7 +89,9 @@ static size_t bytes_in_log(const struct host_report *report)
     schema_pack(&host_report_schema, report, &packed);
     size_t bytes = packed.length;
     for (size_t i = 0; i < report->artifact_count; i++)
-        bytes -= report->artifacts[i].sample.bytes;
+        bytes -= report->artifacts[i].sample.bytes > NUMBERS_BYTES
+                     ? report->artifacts[i].sample.bytes - NUMBERS_BYTES
+                     : 0;
     bytes_done(&packed);
     return bytes;
 }
@@ -154,6 +157,8 @@ enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_d
     const char *own = self->node->consensus.cluster_id, *seen = self->seen.cluster_id;
     if (own[0] != '\0' && name_valid(seen) && strcmp(seen, own) != 0)
         self->report.followed = seen;
+    else if (name_valid(seen) && self->seen.generation == self->node->consensus.generation)
+        self->report.seen = self->seen.index;
     self->began_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
     schema_pack(&host_report_schema, &self->report, desk->packed);
@@ -282,22 +287,23 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
                                   uint64_t index, const char **hold)
 {
     struct service *service = self->desk.service;
-    struct sync_facts facts = {
-        .is_heard = self->is_heard,
-        .is_asked = self->is_asked,
-        .is_confirmed = self->unconfirmed == NULL,
-        .is_left_behind = sends_host_away(self),
-        .has_orders = has_work(orders) || orders->withdrawn || json_array_size(orders->relay_orders) > 0,
-        .has_news = orders->news,
-        .differs = orders->differs,
-        .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
-        .wants_flags = self->flags != NULL,
-        .all_flags_known = self->file != NULL,
-        .has_all_flags =
-            self->flags != NULL && self->file != NULL && strcmp(self->file->tag, self->flags) == 0,
-        .lacks_killed = self->killed != NULL && lacks_killed(self),
-        .node_is_fresh = self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
-                         service_caught_up(service)};
+    struct sync_facts facts = {.is_heard = self->is_heard,
+                               .is_asked = self->is_asked,
+                               .is_confirmed = self->unconfirmed == NULL,
+                               .is_left_behind = sends_host_away(self),
+                               .has_orders = has_work(orders) || orders->withdrawn || orders->is_asked ||
+                                             json_array_size(orders->relay_orders) > 0,
+                               .has_news = orders->news,
+                               .differs = orders->differs,
+                               .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
+                               .wants_flags = self->flags != NULL,
+                               .all_flags_known = self->file != NULL,
+                               .has_all_flags = self->flags != NULL && self->file != NULL &&
+                                                strcmp(self->file->tag, self->flags) == 0,
+                               .lacks_killed = self->killed != NULL && lacks_killed(self),
+                               .node_is_fresh = self->node->cluster_write_ready &&
+                                                self->node->freshness == NODE_CURRENT &&
+                                                service_caught_up(service)};
     *hold = out_of_step(self, index, &facts.follows);
     facts.is_held = *hold != NULL;
     return facts;
@@ -353,7 +359,7 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                    const struct host_orders *orders, struct host_sync_result *out)
 {
     const struct consensus_status *node = &self->node->consensus;
-    const bool is_left_behind = sends_host_away(self), had_work = has_work(orders);
+    const bool is_left_behind = sends_host_away(self), had_work = has_work(orders) || orders->is_asked;
     json_t *relay_orders = orders->relay_orders == NULL ? json_array() : orders->relay_orders;
     if (next->orders == SYNC_ORDERS_NONE) {
         json_array_clear(orders->offers);

@@ -223,7 +223,8 @@ void route_serve(struct request *request)
     case ROUTE_CHANGE:
         if (route->tried == NULL || request->parsed == NULL)
             flow_change(request, command_of(request));
-        else if (flow_goes_unforetold(request))
+        else if (flow_goes_unforetold(request) &&
+                 access_covers(request, command_of(request), request->parsed))
             flow_read(request);
         break;
     }

@@ -6,6 +6,7 @@
 #include "fsm/rollout/view/view.h"
 
 #define NO_SAMPLE "no_sample"
+#define POLL_MS   45000u /* every agent reports within this time */
 
 struct walk {
     struct readings *readings;
@@ -105,12 +106,15 @@ static bool add_host(void *context, const char *host)
     const bool was_heard = kept != NULL && is_counted(&kept->own, task);
     if (speaks && is_elsewhere(walk, kept))
         return true;
+    if (!task->is_guarded && (!speaks || !kept->reading.probe_ok) &&
+        view_monitor_host_is_switching(walk->view, host, task->artifact))
+        return true;
     if (speaks && (was_heard || has_begun(walk, kept))) {
         if (!was_heard)
             enter(kept, &kept->own, task);
         sample = count(kept, &kept->own, task);
         walk->out.news += kept->reading.seq != kept->own.base.seq || !is_same_process(kept, &kept->own);
-    } else if (is_late(walk, host)) {
+    } else if (!task->is_guarded && is_late(walk, host)) {
         walk->out.news++;
         walk->out.sums.unheard += walk->knows_more && !was_heard;
     } else {
@@ -119,7 +123,7 @@ static bool add_host(void *context, const char *host)
     const uint32_t severity = monitor_check_add(&task->settings, &walk->out.sums, &sample, problem);
     if (severity > 0)
         name_host(walk, host, severity, problem);
-    return walk->out.sums.hosts < MONITOR_HOSTS_MAX;
+    return walk->out.sums.hosts < (task->is_guarded ? MONITOR_GUARDED_HOSTS_MAX : MONITOR_HOSTS_MAX);
 }
 
 /* Instead of all hosts of the plan, those that were heard. */
@@ -133,11 +137,18 @@ static bool add_heard(void *context, struct kept_reading *kept)
 
 /* --- hosts on the old version --- */
 
+static bool is_old(const struct walk *walk, const struct kept_reading *kept)
+{
+    if (!walk->task->is_guarded)
+        return strcmp(kept->version, walk->task->previous_version) == 0;
+    return is_elsewhere(walk, kept) && view_monitor_has_host(walk->view, walk->task->plan_id, kept->host);
+}
+
 static bool add_old(void *context, struct kept_reading *kept)
 {
     struct walk *walk = context;
     const struct monitor_task *task = walk->task;
-    if (strcmp(kept->artifact, task->artifact) != 0 || strcmp(kept->version, task->previous_version) != 0)
+    if (strcmp(kept->artifact, task->artifact) != 0 || !is_old(walk, kept))
         return true;
     if (!is_counted(&kept->compared, task)) {
         enter(kept, &kept->compared, task);
@@ -145,7 +156,8 @@ static bool add_old(void *context, struct kept_reading *kept)
     }
     const struct monitor_sample sample = count(kept, &kept->compared, task);
     monitor_check_add_old(&walk->out.sums, &sample);
-    return true;
+    walk->out.sums.old_hosts += task->is_guarded;
+    return walk->out.sums.old_hosts < MONITOR_GUARDED_HOSTS_MAX;
 }
 
 struct gathering gather(struct readings *readings, struct view *view, const struct monitor_task *task,
@@ -157,7 +169,7 @@ struct gathering gather(struct readings *readings, struct view *view, const stru
                         .now_ms = now_ms,
                         .settled_ms = settled_ms,
                         .time_ms = time_ms,
-                        .silence_ms = 2 * task->settings.interval_ms,
+                        .silence_ms = 2 * task->settings.interval_ms + (task->is_guarded ? POLL_MS : 0),
                         .arena = arena,
                         .knows_more = reader_meta(view_reader(view))->level >= LEVEL_3};
     walk.out.sums.worst = arena_new(arena, MONITOR_WORST_MAX * sizeof *walk.out.sums.worst);
@@ -165,7 +177,7 @@ struct gathering gather(struct readings *readings, struct view *view, const stru
         readings_each(readings, add_heard, &walk);
     else
         view_monitor_hosts(view, task, add_host, &walk);
-    if (walk.knows_more && task->previous_version != NULL)
+    if (walk.knows_more && (task->previous_version != NULL || task->is_guarded))
         readings_each(readings, add_old, &walk);
     return walk.out;
 }

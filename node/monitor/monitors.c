@@ -115,6 +115,15 @@ static void start(struct monitors *self, const struct monitor_task *task)
     propose(self, task, OWN_COMMAND(monitor_start_command, body), on_started);
 }
 
+/* A guarded plan also gets checks if nothing counts requests, once this leader would have heard of any. */
+static bool is_too_early(const struct monitors *self, const struct monitor_task *task,
+                         const struct gathering *found)
+{
+    if (task->is_guarded && task->hosts > 0 && found->sums.counting == 0)
+        return clock_now_ms(&self->service->clock) < self->led_ms + SETTLE_MS;
+    return found->news == 0;
+}
+
 /* @return false: there is nothing to say yet */
 static bool check(struct monitors *self, struct view *view, const struct monitor_task *task,
                   struct arena *arena)
@@ -124,7 +133,7 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
         return false;
     const struct gathering found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
                                           self->led_ms + SETTLE_MS, time_ms, arena);
-    if (found.news == 0) { /* looking at all hosts costs something */
+    if (is_too_early(self, task, &found)) { /* looking at all hosts costs something */
         const uint64_t pause_ms = task->settings.fast_interval_ms / 8;
         self->look_ms += pause_ms < WAIT_MS_MAX ? pause_ms : WAIT_MS_MAX;
         return false;

@@ -12,7 +12,9 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/view.h"
 #include "support/plan_fixture.h"
 
 #define ROLES       100u
@@ -27,6 +29,7 @@ struct bench {
     struct arena arena;
     double total_ms, longest_ms; /* of the entries since stage_begin() */
     uint32_t entries;
+    bool guarded; /* the level is 4, and hosts answer questions */
     bool watched; /* new plans have a monitor */
 };
 
@@ -90,6 +93,7 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
         return false;
     bool is_new = false;
     *out = (struct host_report){.host_id = host_id,
+                                .seen = self->guarded ? self->index : 0,
                                 .labels = host.labels,
                                 .label_count = host.label_count,
                                 .artifacts = arena_new(&self->arena, HOST_ROWS_MAX * sizeof *out->artifacts)};
@@ -103,6 +107,7 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
             is_new = true;
         }
         out->artifacts[out->artifact_count++] = told;
+        is_new |= row->evidence.asked != 0;
     }
     return is_new;
 }
@@ -220,6 +225,49 @@ static void finish(struct bench *self, uint32_t first, uint32_t step)
         ;
 }
 
+/* Does the leader's part for the monitor. @return false: the plan has ended */
+static bool check_release(struct bench *self)
+{
+    struct monitor_task *task = arena_new(&self->arena, MONITOR_TASKS_MAX * sizeof *task);
+    struct view *view = view_open(self->fixture->fsm);
+    struct plan plan;
+    const bool is_watched = view_monitor_tasks(view, "", &self->arena, task) > 0;
+    CHECK(plan_read(view_reader(view), "guarded", &self->arena, &plan) && !plan_is_withdrawn(&plan),
+          "the release has failed");
+    view_close(view);
+    if (is_watched && task->watch == 0)
+        apply_one(self, "monitor.start",
+                  &(struct monitor_start){task->plan_id, task->stage_id, task->settings});
+    else if (is_watched)
+        apply_one(self, "monitor.check",
+                  &(struct monitor_report){task->plan_id, task->watch, task->next_number, {0}});
+    return plan.phase == PLAN_ACTIVE;
+}
+
+static void release_guarded(struct bench *self)
+{
+    const uint64_t no_stalls = 0;
+    uint64_t reports = 0;
+    apply_one(self, "rollout.create",
+              &(struct plan_create){.plan_id = "guarded",
+                                    .artifact = {.name = "everywhere", .version = "guarded"},
+                                    .stages = &(struct plan_stage_spec){0},
+                                    .stage_count = 1,
+                                    .publish = true,
+                                    .guard.prove_seconds = 30});
+    while (check_release(self)) {
+        for (uint32_t i = 0; i < 200; i++) {
+            self->fixture->log->wall_ms += 25;
+            if (next_deadline(self->fixture) <= self->fixture->log->wall_ms &&
+                next_deadline(self->fixture) != 0)
+                apply_one(self, "tick", &no_stalls);
+        }
+        reports += hosts_answer(self, 0, 1);
+    }
+    stage_end(self, arena_printf(&self->arena, "a guarded release, %.1f reports a host",
+                                 (double)reports / self->hosts));
+}
+
 /* --- what a console asks --- */
 
 static void end_read(struct bench *self, double began, json_t *answer, const char *what)
@@ -279,7 +327,7 @@ static uint32_t number_of(int count, char **arguments, int at, uint32_t otherwis
     return count > at ? (uint32_t)strtoul(arguments[at], NULL, 10) : otherwise;
 }
 
-/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong]]]], where each version of each artifact has a plan; `wrong` takes minutes */
+/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong|guarded]]]], where each version of each artifact has a plan; `wrong` takes minutes */
 int main(int count, char **arguments)
 {
     struct bench self = {.fixture = fixture_new(),
@@ -287,7 +335,8 @@ int main(int count, char **arguments)
                          .artifacts = number_of(count, arguments, 2, 1000),
                          .versions = number_of(count, arguments, 3, 10)};
     arena_init(&self.arena, 256u << 20);
-    fixture_found(self.fixture, 3);
+    self.guarded = count > 4 && strcmp(arguments[4], "guarded") == 0;
+    fixture_found(self.fixture, self.guarded ? LEVEL_4 : LEVEL_3);
     self.index = 1;
     stage_begin(&self);
     for (uint32_t i = 1; i < self.versions; i++)
@@ -315,7 +364,9 @@ int main(int count, char **arguments)
     finish(&self, 0, 1);
     stage_end(&self, "and its end");
     read_as_console(&self, "everywhere-next");
-    if (count > 4) {
+    if (self.guarded) {
+        release_guarded(&self);
+    } else if (count > 4) {
         go_wrong(&self);
         read_as_console(&self, "everywhere-" BROKEN);
     }

@@ -19,7 +19,8 @@ NODE_ORDER = [f"node/{name}/" for name in
 
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.
 # fsm/fleet has its places too, so that no call gets upwards through it.
-ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/host.", "fsm/rollout/record/", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
+ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/host_offer.",
+                 "fsm/rollout/record/", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
                  *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/host_view."]
 
@@ -33,7 +34,8 @@ MAY_INCLUDE = {
                "agent/sync/node_choice.h"],
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",
-               "fsm/rollout/health/monitor_rule.h", "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h"],
+               "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h",
+               "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h"],
 
     "node/": ["fsm/", *CONSENSUS, "node/"],
     **{folder: ["fsm/", *CONSENSUS, "node/config.h", *NODE_ORDER[place:]] for place, folder in enumerate(NODE_ORDER)},
@@ -52,7 +54,7 @@ MAY_INCLUDE = {
     "fsm/fleet/": ["fsm/rollout/"],
     "fsm/incident/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],
     "fsm/preview/": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
-    "fsm/rollout/": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/", "fsm/trail/events.h"],
+    "fsm/rollout/": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/", "fsm/trail/events.h", "fsm/access/roles.h", "fsm/access/limit.h"],
     "fsm/trail/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/incident/incident.h"],
 }
 

@@ -8,6 +8,7 @@
 
 /* clang-format off */
 #define ROW_LISTS(X) \
+    X(release_rows) \
     X(plan_create_rows) \
     X(rollout_rows) \
     X(rollback_rows) \

@@ -38,6 +38,7 @@ struct sim_host {
     uint32_t program; /* that is switching, to: */
     struct sim_program next;
     bool goes_back;
+    uint32_t newest_tried; /* the highest version of PROGRAM_WEB that it has begun to switch to */
     bool is_offline, gone; /* gone: offline for good */
 
     /* Its agent. */

@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/fleet.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -30,7 +32,7 @@ bool fleet_plan(struct view *view, uint64_t number, struct arena *arena, struct 
 static bool was_taken_back(const struct plan *plan)
 {
     if (plan->repeated_ms != 0)
-        return plan->phase == PLAN_CANCELLED || plan->revert.state != REVERT_KEPT;
+        return plan->revert.state != REVERT_KEPT;
     return plan->phase == PLAN_ROLLED_BACK &&
            (plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE);
 }
@@ -76,7 +78,7 @@ static bool offers_to(const struct plan *plan, const struct sim_host *host)
     return has && !plan_halted(plan) && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED);
 }
 
-/* Until all are compared, an offer may stand that is a rollback's by now. */
+/* Until all are compared, or a staged rollback reaches the host, an offer may stand that is a rollback's by now. */
 static bool is_offered(struct view *view, const struct sim_host *host, const char *version)
 {
     const bool compares = plan_rounds_wait(view);
@@ -87,6 +89,8 @@ static bool is_offered(struct view *view, const struct sim_host *host, const cha
     for (uint64_t number = fleet.shipped; number > 0 && !is; number--) {
         is = fleet_plan(view, number, &arena, &plan) &&
              ((version_same(plan.artifact.version, version) && offers_to(&plan, host)) ||
+              (plan.revert.state == REVERT_RUNNING && plan.revert.pace == REVERT_STAGED &&
+               version_same(plan.artifact.version, host->programs[PROGRAM_WEB].version)) ||
               (compares && version_same(plan.artifact.previous_version, version) && was_taken_back(&plan)));
         arena_clear(&arena);
     }
@@ -219,7 +223,8 @@ static bool is_excused(const struct fleet_look *look, const struct seats *seats,
     const bool gave_up_return = row != NULL && row->action == HOST_REVERT &&
                                 host_end_of(row, &row->told) == HOST_GAVE_UP &&
                                 row->offered_ms > row->by_hand_ms; /* else somebody changed it since */
-    return gave_up_return || waits_for_wave(look, seats->is.on) || seat_is_late(seat_of(seats, wanted->by)) ||
+    return gave_up_return || guard_find_wait(seat_of(seats, wanted->by)->plan) != NULL ||
+           waits_for_wave(look, seats->is.on) || seat_is_late(seat_of(seats, wanted->by)) ||
            (seats->is.on == NULL && !is_shipped(look, wanted->version));
 }
 
@@ -249,7 +254,8 @@ static void check_waiting(const struct fleet_look *look, const struct plan *plan
         return;
     const bool offers = !plan_halted(plan) && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED);
     if ((node.state == NODE_OFFERED && offers) || node.state == NODE_REVERT_OFFERED ||
-        (node.state == NODE_PENDING && node.queued && offers))
+        (node.state == NODE_PENDING && node.queued && offers &&
+         (!plan_is_guarded(plan) || plan_queue_ready(plan))))
         world_fail("fleet", "plan %s waits for ever for host %s, which is %s", plan->plan_id, host_id,
                    node_state_names[node.state]);
 }
@@ -345,6 +351,9 @@ static bool has_way_back(const struct sim_program *program)
         if (fleet_plan(reference_view(), number, &arena, &plan) &&
             version_same(plan.artifact.version, program->version) && !reached_nobody(&plan))
             back = plan.artifact.previous_version;
+        if (back != NULL && plan.rules >= LEVEL_4 &&
+            fleet_number(back) != 0) /* its plan may never have opened for this host */
+            back = NULL;
         has = back != NULL && !is_taken_back(back) && (program->gave_up >> fleet_number(back) % 64 & 1) == 0;
         arena_clear(&arena);
     }
@@ -403,6 +412,8 @@ static bool has_host_to_hear(const struct monitor_task *task, struct arena *aren
     struct plan plan;
     struct plan_node node;
     CHECK(plan_read(reader, task->plan_id, arena, &plan), "no plan %s", task->plan_id);
+    if (plan_is_guarded(&plan) && (guard_find_wait(&plan) != NULL || guard_stage_is_empty(&plan)))
+        return false;
     EACH_HOST (host)
         if (version_same(host->programs[PROGRAM_WEB].version, task->version) &&
             plan_node_read(reader, &plan, host->name, arena, &node) && node.state == NODE_ACTIVATED &&
@@ -435,7 +446,8 @@ static void await_rest(void)
          world.now_ms < busy_ms + QUIET_MS || index != reference_index();) {
         index = reference_index();
         fleet_remove_gone();
-        world_run(REST_LOOK_MS);
+        world_run(world.now_ms < busy_ms + QUIET_MS ? REST_LOOK_MS
+                                                    : REST_LOOK_MS / 7); /* between two checks of a monitor */
         const char *busy = find_busy();
         busy_ms = busy != NULL ? world.now_ms : busy_ms;
         REQUIRE(world.now_ms < end_ms, "fleet", "%s doesn't come to rest after the last fault",

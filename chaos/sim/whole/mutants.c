@@ -9,7 +9,9 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "node/requests/service.h"
@@ -42,6 +44,20 @@ const struct mutant sim_mutants[] = {
          .caught_by = "fleet", .seeds = 200, .faults = "handover", .scenario = "plans", .nodes = 1),
     HOOK("offers-unconfirmed", "a node hands out a version without asking whether it is up to date",
          .caught_by = "fleet", .seeds = 200, .faults = "isolate,hung-disk,slow-disk,far", .scenario = "plans", .nodes = 3),
+    HOOK("timer-proves", "a host counts without answering",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "dead-canary", .nodes = 1),
+    HOOK("asked-once", "a stage doesn't ask again before the next one opens",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "dead-canary", .nodes = 1),
+    HOOK("quota-forgotten", "a guarded release offers to all hosts at once",
+         .caught_by = "fleet", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
+    HOOK("errors-ignored", "a guarded release sees no errors",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
+    HOOK("offline-awaited", "a guarded release waits for hosts that are offline",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
+    HOOK("pace-forgotten", "a staged rollback switches a whole stage at once",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "overtaking", .nodes = 1),
+    HOOK("never-superseded", "an overtaken plan keeps running",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "overtaking", .nodes = 1),
     HOOK("agents-stay", "agents stay at a stale node",
          .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
     RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
@@ -132,4 +148,47 @@ WRAP(service_confirm, enum error_code, struct service *self, struct service_call
 WRAP(node_choice_note_answer, bool, struct node_choice *self, const struct node_answer *answer)
 {
     return mutant_is("agents-stay") || REAL(node_choice_note_answer)(self, answer);
+}
+
+WRAP(plan_proof_weigh, bool, struct apply *apply, struct plan *plan, struct plan_node *node,
+     const struct evidence *evidence)
+{
+    struct evidence seen = *evidence;
+    seen.answered_ms = mutant_is("timer-proves") ? apply->time_ms : seen.answered_ms;
+    return REAL(plan_proof_weigh)(apply, plan, node, &seen);
+}
+
+WRAP(plan_must_ask_again, bool, const struct plan *plan, uint64_t now_ms)
+{
+    return !mutant_is("asked-once") && REAL(plan_must_ask_again)(plan, now_ms);
+}
+
+WRAP(guard_room, uint64_t, const struct plan *plan)
+{
+    return mutant_is("quota-forgotten") ? UINT64_MAX : REAL(guard_room)(plan);
+}
+
+WRAP(guard_stage_is_filled, bool, const struct plan *plan)
+{
+    return REAL(guard_stage_is_filled)(plan) &&
+           !(mutant_is("offline-awaited") && plan->stages[plan->current].counts.state[NODE_PENDING] > 0);
+}
+
+WRAP(release_score_take, bool, struct release_score *self, struct monitor_watch *watch, uint64_t number,
+     uint64_t now_ms, const struct monitor_check *check, struct arena *arena)
+{
+    struct monitor_check seen = *check;
+    seen.errors = mutant_is("errors-ignored") ? 0 : seen.errors;
+    return REAL(release_score_take)(self, watch, number, now_ms, &seen, arena);
+}
+
+WRAP(plan_wave_is_paced, bool, const struct plan *plan, uint64_t stage)
+{
+    return !mutant_is("pace-forgotten") && REAL(plan_wave_is_paced)(plan, stage);
+}
+
+WRAP(plan_supersede, void, struct apply *apply, struct plan *plan, const char *by)
+{
+    if (!mutant_is("never-superseded"))
+        REAL(plan_supersede)(apply, plan, by);
 }

@@ -89,6 +89,8 @@ void programs_take_offer(struct sim_host *host, const json_t *offer, uint64_t in
     world_note(host->goes_back ? "host-reverts" : "host-updates", WORLD_OUTSIDE,
                (uint64_t)(host - fleet.hosts), fleet_number(host->next.version));
     alarm_set(&host->switching, world_draw(20, SWITCH_MAX_MS), end_switch, host);
+    if (program == PROGRAM_WEB && fleet_number(host->next.version) > host->newest_tried)
+        host->newest_tried = fleet_number(host->next.version);
     if (program == PROGRAM_WEB)
         fleet_check_switch(host, index);
 }

@@ -20,6 +20,8 @@ static const struct scenario {
     {"slow-disks", play_slow_disks, 1},   {"member-changes", play_interrupted_member_changes, 1},
     {"dead-voter", play_dead_voter, 1},   {"healthy-searches", play_healthy_searches, 1},
     {"deaf-leader", play_deaf_leader, 1}, {"forced-fork", play_forced_fork, 1},
+    {"releases", play_releases, 2},       {"later-trouble", play_later_trouble, 1},
+    {"overtaking", play_overtaking, 1},   {"dead-canary", play_dead_canary, 1},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

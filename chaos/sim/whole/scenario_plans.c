@@ -42,7 +42,14 @@ static void operate_plans(void)
             .good = find_good_version(number),
             .monitor = world_chance(33) ? "{\"interval_ms\": 1000, \"watch_ms\": 8000}" : "null",
             .plain = cluster_level() < LEVEL_3};
-        operator_plan(&world.random, &plan, json);
+        if (cluster_level() >= LEVEL_4 && world_chance(25))
+            snprintf(json, sizeof json,
+                     "{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u'}, 'publish': true, "
+                     "'stages': [{%s}], 'guard': {'prove_seconds': 2}}",
+                     plan.number, plan.number,
+                     world_chance(30) ? "'target': {'labels': {'site': 'lab'}}" : "");
+        else
+            operator_plan(&world.random, &plan, json);
     } else {
         command = operator_verb(&world.random,
                                 text_of("h%" PRIu64, fleet.shipped - world_draw(0, 2) % fleet.shipped), json);

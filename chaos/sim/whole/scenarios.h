@@ -4,6 +4,12 @@
 /* scenario_plans.c */
 void play_random_plans(void);
 
+/* scenario_releases.c */
+void play_releases(void);
+void play_later_trouble(void);
+void play_overtaking(void);
+void play_dead_canary(void);
+
 /* scenario_sick.c */
 void play_sick_node(void);
 void play_slow_disks(void);

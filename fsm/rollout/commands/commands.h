@@ -55,6 +55,40 @@ void plan_deadline_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 /** Does what the stage wants if its gates fail, once nobody is waited for any more. */
 void plan_deadline_follow(struct apply *apply, struct plan *plan);
 
+/* --- plan_guard.c --- */
+
+/** Turns a new plan, whose one stage names the scope, into a guarded one. @return false after apply_refuse() */
+bool plan_guard_make(struct apply *apply, struct reader reader, const struct plan_guard_spec *spec,
+                     struct plan *plan);
+/** Rolls a guarded plan back if it has done harm, and records that it waits for a person. */
+void plan_guard_run(struct apply *apply, struct plan *plan);
+
+/* --- plan_history.c --- */
+
+enum plan_finding {
+    FINDING_BYTES, /* a host has run this version with another digest */
+    FINDING_WITHDRAWN, /* this version or digest reached a host, was rolled back, and hasn't been released since */
+    FINDING_NEWER,    /* a plan that was created later has started meanwhile, or has replaced this version */
+    FINDING_FAILURES, /* the last three releases were all rolled back automatically */
+    FINDING_COUNT
+};
+struct plan_findings {
+    const char *texts[FINDING_COUNT]; /* NULL: not found */
+    bool covers_bytes;                /* FINDING_BYTES is about a plan that this one covers */
+    const char *overtaken;            /* FINDING_NEWER, if it is about a plan that was created later */
+    const char *other_scope;          /* a plan with other targets; NULL: there is none */
+};
+extern const char *const plan_finding_names[FINDING_COUNT];
+
+/** What other plans for the same hosts say against one that hasn't started. The texts are in the plan's arena. */
+struct plan_findings plan_findings(struct reader reader, const struct plan *plan);
+/** The first finding that refuses the plan; FINDING_COUNT: none does. */
+enum plan_finding plan_find_refusal(const struct plan *plan, const struct plan_findings *found);
+/** @return false after apply_refuse() */
+bool plan_history_permit(struct apply *apply, struct reader reader, const struct plan *plan);
+/** A new plan without a URL takes the file of the newest plan of its version. */
+void plan_history_fill_url(struct reader reader, struct plan *plan);
+
 /* --- plan_host_news.c --- */
 
 /** Has the plan look at all hosts again. @param failed_too  also offers its version to those that gave it up */
@@ -69,6 +103,8 @@ void plan_host_settle_all(struct apply *apply, const char *host_id); /* of all a
 bool monitor_is_given(struct span value);
 /** Reads what rollout.create says of a monitor. @return false after apply_refuse() */
 bool monitor_take(struct apply *apply, struct reader reader, struct span given, struct plan_monitor *out);
+/** If its author may reach only some hosts, the monitor gets no kill switch that they couldn't activate themselves. */
+void monitor_limit_switch(struct apply *apply, struct reader reader, struct plan *plan);
 
 /* --- plan_tick.c --- */
 

@@ -147,6 +147,7 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         .last_actor = apply->principal,
         .last_reason = request->reason,
         .monitor = monitor,
+        .rules = apply->level >= LEVEL_4 ? LEVEL_4 : 0,
         .arena = apply->arena,
         .level = apply->level,
     };
@@ -154,5 +155,9 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         out->artifact.previous_version = NULL;
     for (size_t i = 0; i < request->stage_count; i++)
         out->stages[i].spec = request->stages[i];
-    return true;
+    if (request->guard.prove_seconds != 0 && !plan_guard_make(apply, reader, &request->guard, out))
+        return false;
+    monitor_limit_switch(apply, reader, out);
+    plan_history_fill_url(reader, out);
+    return plan_history_permit(apply, reader, out);
 }

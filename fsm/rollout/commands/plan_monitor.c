@@ -1,6 +1,9 @@
 /* Reads and checks the `monitor` of a new plan. */
 #include <string.h>
 
+#include "fsm/access/limit.h"
+#include "fsm/access/roles.h"
+#include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/storage/storage.h"
@@ -41,4 +44,20 @@ bool monitor_take(struct apply *apply, struct reader reader, struct span given, 
     }
     *out = (struct plan_monitor){.gate = PLAN_WATCHED, .settings = settings};
     return true;
+}
+
+void monitor_limit_switch(struct apply *apply, struct reader reader, struct plan *plan)
+{
+    struct rights rights;
+    struct limits limits;
+    if (plan->rules < LEVEL_4 || plan->monitor.gate == PLAN_UNWATCHED ||
+        !rights_read(reader, apply->arena, apply->principal, apply->credential, &rights) ||
+        !rights_limit(apply->arena, &rights, PERMISSION_WRITE_PLANS, &limits) ||
+        limits_cover_rollout(&limits, plan->artifact.name, NULL, 0))
+        return;
+    const struct switch_activate act = {
+        .name = monitor_switch(reader, &plan->monitor.settings, plan->artifact.name, apply->arena)};
+    if (act.name != NULL &&
+        touch_beyond(reader, apply->arena, &limits, &switch_activate_command, &act) != NULL)
+        plan->monitor.settings.kill_switch = MONITOR_NO_SWITCH;
 }

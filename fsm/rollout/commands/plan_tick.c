@@ -74,16 +74,34 @@ static struct store_key unmoved_prefix(bool recorded)
     return store_key1('u', span_of(&byte, 1));
 }
 
+/* What has happened while it waited may speak against it, such as a hotfix that it would undo. Then a person decides. */
+static void start_scheduled(struct apply *apply, struct plan *plan)
+{
+    const struct plan_findings found = plan_findings(apply_reader(apply), plan);
+    const enum plan_finding refusal = plan_find_refusal(plan, &found);
+    const char *objection = refusal != FINDING_COUNT ? found.texts[refusal] : found.overtaken;
+    struct plan_verdict verdict;
+    plan_enter(apply, plan, PLAN_EVENT_START);
+    plan_open_first(apply, plan);
+    if (objection != NULL)
+        (void)plan_pause(apply, plan, objection, &verdict);
+}
+
+static void compare_host(struct apply *apply, struct plan *plan, const char *host_id, uint32_t *budget)
+{
+    if (plan_lineup_find(apply->lineup, plan->plan_id) == plan)
+        plan_lineup_settle_for(apply, apply->lineup, host_id, budget);
+}
+
 static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budget)
 {
-    if (plan->phase == PLAN_PUBLISHED && plan->start_ms <= apply_wall_ms(apply)) {
-        plan_enter(apply, plan, PLAN_EVENT_START);
-        plan_open_first(apply, plan);
-    }
+    if (plan->phase == PLAN_PUBLISHED && plan->start_ms <= apply_wall_ms(apply))
+        start_scheduled(apply, plan);
+    plan_guard_run(apply, plan);
     if (plan->phase == PLAN_ACTIVE) {
         plan_leaving_run(apply, plan, wave_budget);
         plan_hosts_run(apply, plan, wave_budget);
-        plan_proof_run(apply, plan, wave_budget);
+        plan_proof_run(apply, plan, compare_host, wave_budget);
         if (plan->phase == PLAN_ACTIVE && plan->stages[plan->current].deadline_ms != 0) /* it is past */
             plan_deadline_follow(apply, plan);
         if (plan->level >= LEVEL_3)

@@ -41,7 +41,7 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
 {
     const bool later = plan->start_ms > apply_wall_ms(apply);
     const enum plan_event event = later ? PLAN_EVENT_PUBLISH_LATER : PLAN_EVENT_PUBLISH;
-    if (!plan_permit(apply, plan, event))
+    if (!plan_permit(apply, plan, event) || !plan_history_permit(apply, apply_reader(apply), plan))
         return false;
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, event);
@@ -240,6 +240,9 @@ static void repeat_rollback(struct apply *apply, struct plan *plan, const struct
             plan->ended_ms = plan_moment(apply);
         plan->repeated_ms = plan_moment(apply);
     }
+    if (plan->superseded_by != NULL) /* only now is its version withdrawn */
+        plan->phase = PLAN_ROLLED_BACK;
+    plan->superseded_by = NULL;
     if (plan->phase == PLAN_CANCELLED)
         return;
     if (again.wave_seconds == 0)

@@ -10,7 +10,9 @@
 bool gate_passed(const struct plan *plan, const struct plan_stage *stage, const struct plan_gate *gate,
                  uint64_t now_ms, char detail[GATE_DETAIL_BYTES]);
 bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms);
-/** Can the open stage be left behind now? */
+/** A host can die during a soak or while an approval is awaited. Must the open stage ask its hosts before the next one opens? */
+bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms);
+/** Can the open stage be left behind, by all that is known now? */
 bool plan_stage_done(const struct plan *plan, uint64_t now_ms);
 /** The hosts that a rollback waits for, in a sentence. @param to  their destination; NULL: unknown */
 void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes);
@@ -32,6 +34,10 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage);
 bool plan_queue_ready(const struct plan *plan);
 /** Does the wave have something to do now? */
 bool plan_wave_ready(const struct plan *plan);
+/** Does `max_parallel` limit the rollback of this stage? */
+bool plan_wave_is_paced(const struct plan *plan, uint64_t stage);
+/** May one more serving host of the stage switch back? */
+bool plan_wave_has_room(const struct plan *plan, uint64_t stage);
 /** Has the wave come to the nodes of this stage? */
 bool plan_wave_reaches(const struct plan *plan, uint64_t stage);
 /** The next stage with nodes to offer to; false: none now, since all were offered or a staged wave awaits

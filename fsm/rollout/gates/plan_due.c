@@ -1,6 +1,7 @@
 /* When a plan next needs a tick. */
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/record.h"
 
@@ -18,7 +19,7 @@ uint64_t plan_deadline_ms(const struct plan *plan, uint64_t now_ms)
     return open_ms >= limit_ms ? FSM_DEADLINE_SWEEP : now_ms + (limit_ms - open_ms);
 }
 
-uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
+static uint64_t find_due_ms(const struct plan *plan, uint64_t now_ms)
 {
     if (plan->level < LEVEL_2)
         return level_1_due_ms(plan, plan_wave_ready(plan), now_ms);
@@ -34,4 +35,9 @@ uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
                                          plan_deadline_ms(plan, now_ms)),
                             plan_proof_ms(plan));
     return plan_wave_limit_ms(plan);
+}
+
+uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
+{
+    return plan_earlier(find_due_ms(plan, now_ms), guard_due_ms(plan));
 }

@@ -6,9 +6,12 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+
+#define ANSWERS_VALID_MS 300000u
 
 /* Time without hosts doesn't count. */
 static uint64_t soaked_ms(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms)
@@ -65,17 +68,23 @@ static struct answers answers_of(const struct plan *plan, const struct plan_stag
     const uint64_t unproven = stage->counts.unproven;
     const struct answers answers = {.good = state[NODE_ACTIVATED] - unproven,
                                     .bad = state[NODE_FAILED],
-                                    .missing = state[NODE_PENDING] + state[NODE_OFFERED] + unproven,
+                                    .missing = (plan_is_guarded(plan) ? 0 : state[NODE_PENDING]) +
+                                               state[NODE_OFFERED] + unproven,
                                     .unproven = unproven,
                                     .gone = state[NODE_SUPERSEDED]};
     const bool is_empty = answers.good + answers.bad + answers.missing + answers.gone == 0;
-    return plan->level >= LEVEL_3 && is_empty ? answers_of_others(plan) : answers;
+    const bool is_ahead = plan_is_guarded(plan) && stage->phase == STAGE_PENDING;
+    return plan->level >= LEVEL_3 && is_empty && !is_ahead ? answers_of_others(plan) : answers;
 }
 
 static void add_unproven(const struct plan_stage *stage, const struct answers *answers, char *detail)
 {
     const size_t used = strlen(detail);
-    if (answers->unproven > 0)
+    if (answers->unproven > 0 && stage->has_agents)
+        snprintf(detail + used, GATE_DETAIL_BYTES - used,
+                 "; %" PRIu64 " must stay healthy for %" PRIu64 " s and then report", answers->unproven,
+                 stage_healthy_seconds(stage));
+    else if (answers->unproven > 0)
         snprintf(detail + used, GATE_DETAIL_BYTES - used,
                  "; %" PRIu64 " %s to run the version for %" PRIu64 " s before %s", answers->unproven,
                  answers->unproven == 1 ? "has" : "have", stage_healthy_seconds(stage),
@@ -176,7 +185,7 @@ static uint64_t last_awaited(const struct plan *plan)
     const struct plan_stage *stage = &plan->stages[plan->current];
     const bool last = plan->current + 1 == plan->stage_count;
     const struct answers answers = answers_of(plan, stage);
-    if (plan->level < LEVEL_2 || !last)
+    if (plan->level < LEVEL_2 || !last || plan_is_guarded(plan))
         return 0;
     /* without a gate nobody waits for the minute that hosts have by default */
     return stage->spec.healthy_seconds == 0 ? answers.missing - answers.unproven : answers.missing;
@@ -190,15 +199,35 @@ static bool is_untested(const struct plan *plan, const struct plan_stage *stage)
     return !plan_hosts_known(plan) && !is_approved;
 }
 
+bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    const bool tests_hosts = plan->monitor.gate != PLAN_UNWATCHED ||
+                             stage->spec.gate_count > (stage_gate(stage, GATE_MANUAL) != NULL ? 1u : 0u);
+    return stage->has_agents && tests_hosts &&
+           (plan->current + 1 < plan->stage_count || plan_is_guarded(plan)) &&
+           (stage->asked_ms == 0 || now_ms > stage->asked_ms + ANSWERS_VALID_MS);
+}
+
+/* A soak or a monitor needs healthy answers from most hosts. The other gates count them by their own rule. */
+static bool lacks_answers(const struct plan *plan, const struct plan_stage *stage)
+{
+    return (stage_gate(stage, GATE_TIME_SOAK) != NULL || plan->monitor.gate != PLAN_UNWATCHED) &&
+           stage->counts.unheard > 0 && 2 * stage->counts.unheard >= stage->counts.state[NODE_ACTIVATED];
+}
+
 bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
     if (plan->unsettled || is_untested(plan, stage) ||
         (plan->doubted && plan->current + 1 < plan->stage_count))
         return false;
-    return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && plan->leaving == 0 &&
-           !plan_hosts_ready(plan) && !monitor_awaited(plan) && stage_passed(plan, stage, now_ms) &&
-           last_awaited(plan) == 0;
+    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || plan->leaving != 0)
+        return false;
+    if (plan_is_guarded(plan) && (guard_stage_is_empty(plan) || !guard_stage_is_filled(plan)))
+        return guard_stage_is_filled(plan);
+    return !plan_hosts_ready(plan) && !monitor_awaited(plan) && stage_passed(plan, stage, now_ms) &&
+           last_awaited(plan) == 0 && !lacks_answers(plan, stage);
 }
 
 /* --- what holds a plan up --- */
@@ -229,6 +258,11 @@ void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t 
         snprintf(out, out_bytes, "stage %s is halted; recover or cancel the plan", stage->spec.stage_id);
         return;
     }
+    if (guard_find_wait(plan) != NULL) {
+        snprintf(out, out_bytes, "stage %s waits for a person: %s", stage->spec.stage_id,
+                 guard_find_wait(plan));
+        return;
+    }
     int used = snprintf(out, out_bytes, "stage %s waits for", stage->spec.stage_id);
     for (size_t i = 0; i < stage->spec.gate_count && used > 0 && (size_t)used < out_bytes; i++) {
         char detail[GATE_DETAIL_BYTES];
@@ -243,6 +277,10 @@ void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t 
         used +=
             snprintf(out + used, out_bytes - (size_t)used,
                      stage->met ? " its hosts to be counted" : " a host: none that is known belongs to it");
+    if (stage->asked_ms != 0 && (plan->unsettled || lacks_answers(plan, stage)) && used > 0 &&
+        (size_t)used < out_bytes)
+        used += snprintf(out + used, out_bytes - (size_t)used,
+                         " its hosts to report that they are still healthy");
     const uint64_t awaited = last_awaited(plan);
     if (awaited > 0 && used > 0 && (size_t)used < out_bytes)
         snprintf(out + used, out_bytes - (size_t)used, "%s %" PRIu64 " node%s to answer",

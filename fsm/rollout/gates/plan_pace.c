@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
@@ -16,6 +17,8 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
     const uint64_t offered = counts->state[NODE_OFFERED] + (holds ? counts->unproven : 0);
     if (plan->phase == PLAN_COMPLETED) /* hosts that come late come one by one */
         return UINT64_MAX;
+    if (plan_is_guarded(plan))
+        return guard_room(plan);
     return most == 0 ? UINT64_MAX : most > offered ? most - offered : 0;
 }
 
@@ -23,10 +26,22 @@ bool plan_queue_ready(const struct plan *plan)
 {
     if (plan->phase != PLAN_ACTIVE || plan_halted(plan))
         return false;
-    for (uint64_t i = 0; i <= plan->current; i++)
+    for (uint64_t i = 0; i < plan_count_live_stages(plan); i++)
         if (plan->stages[i].counts.queued > 0 && plan_room(plan, i) > 0)
             return true;
     return false;
+}
+
+bool plan_wave_is_paced(const struct plan *plan, uint64_t stage)
+{
+    return plan->rules >= LEVEL_4 && plan->revert.pace == REVERT_STAGED && stage != PLAN_STAGE_NONE &&
+           plan->stages[stage].spec.max_parallel != 0;
+}
+
+bool plan_wave_has_room(const struct plan *plan, uint64_t stage)
+{
+    return !plan_wave_is_paced(plan, stage) || stage < plan->revert.given_up ||
+           plan->stages[stage].counts.reverting < plan->stages[stage].spec.max_parallel;
 }
 
 bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage)
@@ -34,7 +49,7 @@ bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage)
     const struct plan_counts *counts;
     for (size_t i = 0; plan_wave_stage_at(plan, i, stage, &counts); i++) {
         if (counts->exposed > 0)
-            return true;
+            return plan_wave_has_room(plan, *stage);
         if (plan->revert.pace == REVERT_STAGED && counts->state[NODE_REVERT_OFFERED] > 0 &&
             i >= plan->revert.given_up)
             return false;

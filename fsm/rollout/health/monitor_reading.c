@@ -59,6 +59,11 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
     self->slow = 0;
 }
 
+struct monitor_counts monitor_reading_counts(const struct monitor_reading *self)
+{
+    return (struct monitor_counts){self->slow > self->errors ? self->slow : self->errors, self->requests};
+}
+
 void monitor_base_take(struct monitor_base *self, const struct monitor_reading *reading)
 {
     const bool keeps = text_given(reading->unmeasured) && strcmp(self->process, reading->process) == 0;

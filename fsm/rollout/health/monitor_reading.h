@@ -35,6 +35,9 @@ extern const struct schema monitor_reading_schema, monitor_heard_schema, monitor
 /** Leaves out what nodes below the level don't know. */
 void monitor_reading_limit(struct monitor_reading *self, uint32_t level);
 
+/** Its counters, with slow requests as errors. */
+struct monitor_counts monitor_reading_counts(const struct monitor_reading *self);
+
 /** What a reading counts from. */
 struct monitor_base {
     char process[NAME_BYTES_MAX + 1]; /* "": nothing was counted yet, so all of a reading is new */

@@ -108,6 +108,7 @@ struct monitor_check {
     uint64_t counting;         /* whose programs count requests, */
     uint64_t unmeasured;       /* and whose counters can't be read */
     struct monitor_counts old; /* of hosts on the old version, in the same time */
+    uint64_t old_hosts;        /* how many those are; only for a guarded plan */
 };
 
 /** One check as the window keeps it. */

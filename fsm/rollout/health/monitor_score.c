@@ -8,6 +8,13 @@
 #define SURE     ((INT64_C(5) * PARTS) << LOG_BITS) /* log2(32) */
 #define ERRORS   20u                                /* that a check weighs at most, at the allowed rate */
 
+void monitor_counts_add(struct monitor_counts *self, struct monitor_counts more)
+{
+    const uint64_t requests = more.requests > more.errors ? more.requests : more.errors;
+    if (self->requests + requests <= MONITOR_COUNT_MAX)
+        *self = (struct monitor_counts){self->errors + more.errors, self->requests + requests};
+}
+
 static int64_t clamp(int64_t value, int64_t least, int64_t most)
 {
     return value < least ? least : value > most ? most : value;

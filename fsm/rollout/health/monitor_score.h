@@ -13,6 +13,9 @@ struct monitor_counts {
     uint64_t errors, requests;
 };
 
+/** A sum that would pass MONITOR_COUNT_MAX stays as it is. Each error counts as a request. */
+void monitor_counts_add(struct monitor_counts *self, struct monitor_counts more);
+
 struct monitor_score {
     int64_t bad;       /* for a rate a quarter above the allowed one, against the allowed one */
     int64_t fine;      /* for a quarter of the allowed rate, against the allowed one */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -133,15 +134,30 @@ static void stay(struct party *self)
 
 /* --- its turn --- */
 
-static uint64_t stage_of(const struct party *self, const struct plan *plan)
+static bool is_guarded(const struct seat *seat)
 {
+    return seat->there && seat->node.stage != PLAN_STAGE_NONE && plan_is_guarded(seat->plan) &&
+           !plan_phase_terminal(seat->plan->phase);
+}
+
+/* In a guarded plan, a host belongs to the stage in which it got the version. */
+static uint64_t stage_of(const struct party *self, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    const struct plan_node *node = &seat->node;
     const struct candidate who = candidate_host(plan, &self->seats.host);
-    return plan_stage_of(plan, &who);
+    const uint64_t stage = plan_stage_of(plan, &who);
+    const bool has_turn = node->called || node->ran ||
+                          (node->state != NODE_PENDING && node->state != NODE_SUPERSEDED) ||
+                          version_same(self->seats.is.on, plan->artifact.version);
+    if (!plan_is_guarded(plan) || stage == PLAN_STAGE_NONE || !has_turn)
+        return stage;
+    return node->stage < plan->current ? node->stage : plan->current;
 }
 
 static void seat_stage(struct party *self, struct seat *seat)
 {
-    const uint64_t stage = stage_of(self, seat->plan);
+    const uint64_t stage = stage_of(self, seat);
     if (seat->node.stage == stage || wanted_taken_back(plan_of(self, seat)))
         return;
     plan_node_restage(self->apply, seat->plan, &seat->node, stage);
@@ -151,10 +167,13 @@ static void seat_stage(struct party *self, struct seat *seat)
 static void give_turn(struct party *self)
 {
     struct seat *seat = seat_of(&self->seats, self->wanted.waits_for);
-    if (seat == NULL || self->seats.host.silent_ms != 0 || !take_seat(self, seat) || seat_is_late(seat))
+    if (seat == NULL || (self->seats.host.silent_ms != 0 && !is_guarded(seat)) || !take_seat(self, seat) ||
+        seat_is_late(seat))
         return;
     seat_stage(self, seat);
-    if (seat->node.stage == PLAN_STAGE_NONE || plan_room(seat->plan, seat->node.stage) == 0)
+    if (is_guarded(seat)
+            ? !guard_call_host(self->apply, &self->seats, seat)
+            : seat->node.stage == PLAN_STAGE_NONE || plan_room(seat->plan, seat->node.stage) == 0)
         return;
     if (host_is_full(&self->seats.host, self->artifact)) {
         note_failure(self, seat,
@@ -170,6 +189,21 @@ static void give_turn(struct party *self)
 
 /* --- its offer --- */
 
+static bool is_serving(const struct party *self)
+{
+    const struct host_artifact *row = self->seats.row;
+    return self->seats.host.silent_ms == 0 && text_given(row->told.version) &&
+           (!self->seats.host.answers || row->evidence.healthy_ms != 0);
+}
+
+/* One that is on its way stays on it, and one that doesn't serve has nothing to lose. */
+static bool skips_wave(const struct party *self, const struct seat *seat)
+{
+    return seat->plan->rules >= LEVEL_4 &&
+           (seat->node.state == NODE_REVERT_OFFERED ||
+            (seat->node.state == NODE_REVERT_FAILED && !seat->node.exposed) || !is_serving(self));
+}
+
 /* In a rollback stage by stage hosts wait for the wave, unless a newer plan has them. */
 static bool waits_for_wave(const struct party *self)
 {
@@ -178,7 +212,7 @@ static bool waits_for_wave(const struct party *self)
     const struct wanted *wanted = &self->wanted;
     return home != NULL && wanted_taken_back(home) && seat->there &&
            (wanted->why == WANTED_TAKEN_BACK || wanted->by > home) &&
-           !plan_wave_reaches(seat->plan, seat->node.stage);
+           !plan_wave_reaches(seat->plan, seat->node.stage) && !skips_wave(self, seat);
 }
 
 /* A host that has nothing can't go back to a version by itself: some plan must say where its file is. */
@@ -224,11 +258,20 @@ static void offer(struct party *self)
 
 /* --- its rows --- */
 
+static bool is_proven_by_reports(const struct party *self, const struct seat *seat)
+{
+    return plan_is_guarded(seat->plan) || (seat->plan->rules >= LEVEL_4 && self->seats.host.answers);
+}
+
 static void note_health(struct party *self, struct seat *seat)
 {
     struct plan_node *node = &seat->node;
     const uint64_t proven_ms = node->proven_ms;
     const bool was_unproven = node->unproven;
+    if (is_proven_by_reports(self, seat)) {
+        seat->changed |= plan_proof_weigh(self->apply, seat->plan, node, &self->seats.row->evidence);
+        return;
+    }
     if (!node->unproven)
         return;
     if (!version_same(self->seats.row->told.version, self->seats.is.on)) /* it isn't well */
@@ -241,8 +284,24 @@ static void note_health(struct party *self, struct seat *seat)
 static void note_restarts(const struct party *self, struct seat *seat)
 {
     const char *detail = host_restarts_text(&self->seats.row->told, self->apply->arena);
+    if (detail == NULL)
+        detail = evidence_say_trouble(self->seats.row, self->apply->arena);
     seat->changed |= seat->node.detail != NULL || detail != NULL;
     seat->node.detail = detail;
+}
+
+/* A serving host takes one of the places of a staged rollback until it is back, has failed, or is silent. */
+static void seat_leave(struct party *self, struct seat *seat, bool has_failed)
+{
+    struct plan_node *node = &seat->node;
+    const bool begins = node->state != NODE_REVERT_OFFERED;
+    const bool takes_place = !has_failed && plan_wave_is_paced(seat->plan, node->stage) &&
+                             (begins ? is_serving(self) : node->reverting && self->seats.host.silent_ms == 0);
+    seat_move(self, seat, has_failed ? NODE_REVERT_FAILED : NODE_REVERT_OFFERED);
+    seat->changed |= node->reverting != takes_place;
+    plan_node_set_reverting(seat->plan, node, takes_place);
+    if (begins && takes_place)
+        seat->plan->revert.offered_ms = self->apply->time_ms;
 }
 
 /* It runs the plan's version; after a rollback it is on its way back, or stays. */
@@ -257,13 +316,14 @@ static void seat_running(struct party *self, struct seat *seat)
     const bool is_first = !node->ran && node->state != NODE_ACTIVATED,
                stays = !self->is_asked && row->action == HOST_REVERT && gave_up(row);
     if (leaves && !waits) {
-        seat_move(self, seat, stays ? NODE_REVERT_FAILED : NODE_REVERT_OFFERED);
+        seat_leave(self, seat, stays);
         node->detail = stays ? row->told.detail : NULL;
     } else {
         seat_move(self, seat, NODE_ACTIVATED);
         note_restarts(self, seat);
         if (is_first && !ended) {
-            plan_proof_begin_host(self->apply, seat->plan, node, row->since_ms);
+            if (!is_proven_by_reports(self, seat))
+                plan_proof_begin_host(self->apply, seat->plan, node, row->since_ms);
             plan_move(self->apply, seat->plan);
         }
     }
@@ -294,6 +354,9 @@ static void seat_idle(struct party *self, struct seat *seat)
     const bool exposed = node->exposed;
     plan_node_expose(self->apply, seat->plan, node, false);
     seat->changed |= exposed;
+    if (node->answers && node->state == NODE_ACTIVATED &&
+        !goes_past(wanted, plan)) /* it has lost the version */
+        seat->changed |= plan_proof_weigh(self->apply, seat->plan, node, &(struct evidence){.healthy_ms = 0});
     if (plan->ran && !node->ran) /* as lower levels say it, by the state that it leaves now */
         node->ran = seat->changed = true;
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
@@ -309,7 +372,10 @@ static void seat_idle(struct party *self, struct seat *seat)
     } else if (wanted->waits_for == plan) {
         const bool queued = node->queued, late = seat_is_late(seat);
         seat_move(self, seat, late ? NODE_FAILED : NODE_PENDING);
-        plan_node_queue(seat->plan, node, !late && self->seats.host.silent_ms == 0);
+        plan_node_queue(seat->plan, node,
+                        is_guarded(seat)
+                            ? !node->called && guard_host_is_available(self->apply, &self->seats, seat)
+                            : !late && self->seats.host.silent_ms == 0);
         seat->changed |= queued != node->queued;
     } else if (by != NULL && by == plan && version_same(wanted->version, by->version)) {
         seat_move(self, seat, seat_is_late(seat) ? NODE_FAILED : NODE_OFFERED);
@@ -337,6 +403,8 @@ static void place(struct party *self, size_t i)
         seat_running(self, seat);
     else
         seat_idle(self, seat);
+    if (is_guarded(seat))
+        guard_judge_host(self->apply, &self->seats, seat);
     if (seat->changed)
         plan_node_save(self->apply, seat->plan, &seat->node);
 }
@@ -348,11 +416,15 @@ static void release(struct apply *apply, struct plan *plan, const char *host_id)
 {
     struct plan_node node;
     if (!plan_node_read(apply_reader(apply), plan, host_id, apply->arena, &node) ||
-        (!node.exposed && node.state == NODE_SUPERSEDED))
+        (!node.exposed && node.state == NODE_SUPERSEDED && !plan_is_guarded(plan)))
         return;
     plan_node_expose(apply, plan, &node, false);
-    if (node.state != NODE_ACTIVATED && node.state != NODE_REVERTED && node.state != NODE_SUPERSEDED)
+    const bool keeps_state =
+        node.state == NODE_ACTIVATED && (!node.answers || plan_phase_terminal(plan->phase));
+    if (!keeps_state && node.state != NODE_REVERTED && node.state != NODE_SUPERSEDED)
         plan_node_count(apply, plan, &node, NODE_SUPERSEDED);
+    if (plan_is_guarded(plan))
+        plan_node_restage(apply, plan, &node, PLAN_STAGE_NONE);
     plan_node_save(apply, plan, &node);
 }
 
@@ -384,6 +456,9 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     note_refusal(&party);
     date_failures(&party);
     stay(&party);
+    for (uint32_t i = 0; i < count; i++)
+        if (is_guarded(&party.seats.all[i]))
+            guard_defer_host(apply, &party.seats, &party.seats.all[i]);
     decide(&party);
     give_turn(&party);
     offer(&party);

@@ -115,6 +115,16 @@ void plan_lineup_file(struct apply *apply, const struct lineup *self)
         plan_reach_file(apply, &self->plans[i]);
 }
 
+/* A running plan is superseded once a later one that covers it has completed. */
+static void end_if_superseded(struct apply *apply, const struct lineup *self, struct plan *plan)
+{
+    if (plan->rules < LEVEL_4 || !self->has_fleet)
+        return;
+    for (const struct plan *newer = self->plans; newer < plan && !plan_phase_terminal(plan->phase); newer++)
+        if (newer->phase == PLAN_COMPLETED && plan_is_offering(newer) && plan_covers(newer, plan))
+            plan_supersede(apply, plan, newer->plan_id);
+}
+
 static void close_plan(struct apply *apply, struct lineup *self, struct plan *plan)
 {
     struct apply_part part;
@@ -122,6 +132,7 @@ static void close_plan(struct apply *apply, struct lineup *self, struct plan *pl
     see_others(self, plan, plan_round_waits(apply_reader(apply), self->artifact));
     if (plan->phase == PLAN_ACTIVE)
         plan_advance(apply, plan);
+    end_if_superseded(apply, self, plan);
     plan_wave_follow(apply, plan);
     for (uint64_t stage = 0; stage < plan->stage_count; stage++)
         plan_tell_nodes(apply, plan, stage, false);

@@ -5,6 +5,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
@@ -129,6 +130,23 @@ static void answer_check(struct apply *apply, const struct monitor *self, bool t
     value_text(body, "activated_switch", switched);
 }
 
+/* A stage's time runs from its latest activation, also if it had passed before that. */
+static bool take_guarded_check(struct apply *apply, struct plan *plan, struct monitor *self,
+                               const struct monitor_report *request)
+{
+    if (plan->stages[plan->current].counts.state[NODE_ACTIVATED] == 0)
+        self->watch.from_ms = apply->time_ms;
+    else if (plan->moved_ms > self->watch.from_ms)
+        self->watch.from_ms = plan->moved_ms;
+    if (!release_score_take(&plan->guard.score, &self->watch, request->number, apply->time_ms, &request->sums,
+                            apply->arena))
+        return false;
+    if (self->watch.phase == MONITOR_WATCHING && self->watch.from_ms < apply->time_ms &&
+        plan->guard.score.doubt == DOUBT_NONE && self->watch.next_ms > plan->monitor.until_ms)
+        plan->monitor.until_ms = self->watch.next_ms; /* it isn't stuck */
+    return true;
+}
+
 static void take_check(struct apply *apply, const void *data)
 {
     const struct monitor_report *request = data;
@@ -145,8 +163,11 @@ static void take_check(struct apply *apply, const void *data)
         return;
     }
     const struct monitor_watch before = self.watch;
-    follow_activations(apply, &plan, &self);
-    if (!monitor_watch_take(&self.watch, request->number, apply->time_ms, &request->sums, apply->arena)) {
+    if (!plan_is_guarded(&plan))
+        follow_activations(apply, &plan, &self);
+    if (plan_is_guarded(&plan) ? !take_guarded_check(apply, &plan, &self, request)
+                               : !monitor_watch_take(&self.watch, request->number, apply->time_ms,
+                                                     &request->sums, apply->arena)) {
         answer_check(apply, &self, false, NULL);
         return;
     }
@@ -234,6 +255,19 @@ const struct command_type monitor_stop_command = {
     .previews = PREVIEWS_PLAN_PLAINLY,
 };
 
+static void pass_guarded_stage(struct apply *apply, struct plan *plan, const struct monitor *self)
+{
+    if ((guard_find_wait(plan) == NULL && !plan->stuck_recorded) || plan->guard.harm != NULL ||
+        !monitor_current(apply_reader(apply), plan, self)) {
+        refuse_phase(apply, self, "a release can only be acknowledged while it waits for a person");
+        return;
+    }
+    apply_record_attempt(apply, NULL, 0);
+    plan_skip(apply, plan);
+    plan_save(apply, plan);
+    answer_person(apply, self, plan, "the stage is passed");
+}
+
 static void acknowledge_monitor(struct apply *apply, const void *data)
 {
     const struct monitor_request *request = data;
@@ -241,6 +275,10 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
     struct monitor self;
     if (!find_running(apply, request, EVENT_MONITOR_ACKNOWLEDGED, "acknowledge", &plan, &self))
         return;
+    if (plan_is_guarded(&plan)) {
+        pass_guarded_stage(apply, &plan, &self);
+        return;
+    }
     const bool waits = self.watch.phase == MONITOR_EXPIRED_DEGRADED ||
                        monitor_watch_lacks_requests(&self.watch, apply->time_ms);
     if (!waits || self.acknowledged || !monitor_current(apply_reader(apply), &plan, &self)) {

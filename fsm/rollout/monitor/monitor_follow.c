@@ -5,6 +5,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
@@ -82,8 +83,11 @@ static bool switch_on(struct apply *apply, const char *name, const char *reason,
 static bool roll_back(struct apply *apply, struct plan *plan, const char *reason)
 {
     struct plan_verdict verdict;
-    const struct plan_recover request = {
-        .plan_id = plan->plan_id, .strategy = RECOVER_ROLLBACK, .reason = reason};
+    const struct plan_recover request = {.plan_id = plan->plan_id,
+                                         .strategy = RECOVER_ROLLBACK,
+                                         .reason = reason,
+                                         .pace = plan_is_guarded(plan) ? REVERT_STAGED : REVERT_IMMEDIATE};
+    plan->guard.harm = plan_is_guarded(plan) ? reason : NULL;
     return plan_recover_with(apply, plan, &request, &verdict);
 }
 
@@ -171,7 +175,7 @@ bool monitor_follow(struct apply *apply, struct plan *plan, const struct monitor
     case MONITOR_ROLLED_BACK:
         return act_on_decision(apply, plan, self, sums, switched);
     case MONITOR_PASSED:
-        if (!pass(apply, plan, self, before))
+        if (!pass(apply, plan, self, before) && !plan_is_guarded(plan))
             return true;
         break;
     case MONITOR_EXPIRED_DEGRADED:
@@ -180,7 +184,8 @@ bool monitor_follow(struct apply *apply, struct plan *plan, const struct monitor
     default:
         if (before->phase == MONITOR_PASSED) { /* its gate closes again */
             plan->monitor.gate = PLAN_WATCHED;
-            plan->monitor.until_ms = self->watch.from_ms + self->watch.settings.watch_ms;
+            if (!plan_is_guarded(plan))
+                plan->monitor.until_ms = self->watch.from_ms + self->watch.settings.watch_ms;
         }
         if (before->decision != self->watch.decision)
             record_decision(apply, plan, self, sums, NULL, NULL);

@@ -35,6 +35,7 @@ static void settle_queued(struct apply *apply, struct plan *plan, uint64_t stage
     if (plan_room(plan, stage) == 0)
         return;
     const char **node_ids = arena_new(apply->arena, count_max * sizeof *node_ids);
+    plan->guard.searches += plan_is_guarded(plan) && plan->current == 0 && !goes_on;
     if (goes_on) {
         store_key_append(&first, span_text(plan->hosts_after));
         store_key_append_u8(&first, 0);
@@ -51,7 +52,7 @@ static void settle_queued(struct apply *apply, struct plan *plan, uint64_t stage
 
 void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 {
-    for (uint64_t i = 0; plan_queue_ready(plan) && i <= plan->current; i++)
+    for (uint64_t i = 0; plan_queue_ready(plan) && i < plan_count_live_stages(plan); i++)
         if (plan->stages[i].counts.queued > 0 && *budget > 0)
             settle_queued(apply, plan, i, budget);
 }

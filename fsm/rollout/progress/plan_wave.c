@@ -98,7 +98,7 @@ static uint32_t offer_stage(struct apply *apply, struct plan *plan, uint64_t sta
     arena_init(&arena, count_max * (sizeof(char *) + 2 * NAME_BYTES_MAX) + 64);
     const char **node_ids = arena_new(&arena, count_max * sizeof *node_ids);
     const uint32_t count = next_nodes(apply, plan, stage, &arena, count_max, node_ids);
-    for (; offered<count && * budget> 0; offered++) {
+    for (; offered < count && *budget != 0 && plan_wave_has_room(plan, stage); offered++) {
         const size_t before = store_entry_bytes(apply->store);
         plan_spend(apply, offer_one(apply, plan, node_ids[offered]), before, budget);
     }

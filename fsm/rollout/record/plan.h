@@ -29,6 +29,7 @@
 #include "base/levels.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_rule.h"
+#include "fsm/rollout/health/release_score.h"
 #include "fsm/tally.h"
 
 struct arena;
@@ -153,6 +154,14 @@ struct plan_stage_spec {
         healthy_seconds; /* a node counts once it has run the version so long; 0: plan_proof.c. Since level 2 */
 };
 
+/** Makes a plan guarded (gates/guard.h). Since level 4 */
+struct plan_guard_spec {
+    uint64_t prove_seconds; /* 0: the plan is an ordinary one */
+    const char **despite;   /* findings that don't refuse it */
+    size_t despite_count;
+    bool scope_assumed; /* nobody has named the scope, so it must be that of all earlier plans */
+};
+
 struct plan_create { /* rollout.create */
     const char *plan_id;
     struct plan_artifact artifact;
@@ -162,6 +171,7 @@ struct plan_create { /* rollout.create */
     const char *reason;
     bool publish;
     uint64_t start_at;
+    struct plan_guard_spec guard;
 };
 struct plan_request { /* rollout.publish, .pause, .resume, .cancel */
     const char *plan_id, *reason;
@@ -203,6 +213,11 @@ struct plan_counts {
     uint64_t activated_untold, failed_untold, reverted_untold, revert_failed_untold;
     uint64_t queued;   /* pending hosts that get their offer when others have answered. Since level 2 */
     uint64_t unproven; /* activated nodes that don't count yet (plan_proof.c). Since level 2 */
+    /* Since level 4: */
+    uint64_t called;    /* pending hosts of a guarded plan that get their offer as soon as they answer */
+    uint64_t harmed;    /* activated hosts on which the version of a guarded plan is failing */
+    uint64_t unheard;   /* activated hosts without a healthy answer to the stage's last question */
+    uint64_t reverting; /* hosts that were serving, and now switch back in a staged rollback */
 };
 
 struct plan_stage {
@@ -226,6 +241,9 @@ struct plan_stage {
     uint64_t
         counted_ms; /* of a share: hosts that enrolled before this moment are in it if their place is below */
     uint64_t share_end; /* this one, later ones by proportion */
+    /* Since level 4: */
+    bool has_agents;   /* some of its hosts answer questions */
+    uint64_t asked_ms; /* when its gates had passed, and it asked its hosts once more; 0: never */
 };
 
 struct plan_revert {
@@ -259,6 +277,20 @@ struct plan_monitor {
     uint32_t gate;                    /* of the stage that is open, or opens next */
     struct monitor_settings settings; /* as the plan gives them */
     uint64_t until_ms;                /* when its watch ends as planned; 0: none has begun */
+};
+
+struct plan_guard {
+    struct plan_guard_spec spec;
+    struct release_score score;
+    uint64_t searches; /* for a canary: each is less choosy than the last */
+    const char *canary;
+    uint64_t look_ms,
+        misses; /* when to look at the canary again, and how often in a row it hadn't answered */
+    bool lost_canary;
+    bool has_started;   /* on some host, as opposed to a failed download */
+    uint64_t failures;  /* hosts on which it has failed */
+    const char *harm;   /* why it is rolled back automatically; NULL: it isn't */
+    bool wait_recorded; /* since it last moved, the trail has said that it waits for a person */
 };
 
 #define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */
@@ -297,6 +329,11 @@ struct plan {
     /* Since level 3, moments: */
     uint64_t retried_ms;  /* 0: never */
     uint64_t repeated_ms; /* it was taken back, for the last time so far */
+    /* Since level 4: */
+    struct plan_guard guard;
+    uint64_t rules; /* the level at which it was created; 0: below 4 */
+    const char
+        *superseded_by; /* the plan that has replaced it: it is cancelled, but its version isn't withdrawn */
     /* No part of the record, filled by loading for a command: */
     bool unsettled; /* hosts are still compared */
     bool doubted;   /* another plan of its version was taken back since its stage opened */
@@ -325,6 +362,11 @@ struct plan_node {
     bool ran;           /* it has run the version, and hasn't given it up since */
     uint64_t late_ms;   /* the moment at which it missed a deadline; 0: it didn't */
     uint64_t failed_ms; /* the moment at which it gave the version up */
+    /* Since level 4: */
+    bool answers; /* a report proves it, so `proven_ms` is only when to look at it again */
+    bool called, harmed, unheard, reverting; /* see plan_counts */
+    bool has_failed;                         /* it is among the guard's failures */
+    uint64_t deferred_ms; /* it was on hold or outside its window, and isn't called before then */
 };
 
 extern const struct schema plan_schema, plan_node_schema;

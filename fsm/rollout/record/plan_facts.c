@@ -68,6 +68,23 @@ bool plan_share_waits(const struct plan *plan)
     return plan->phase == PLAN_ACTIVE && stage->phase == STAGE_OPEN && stage->met && stage_uncounted(stage);
 }
 
+bool plan_is_guarded(const struct plan *plan)
+{
+    return plan->guard.spec.prove_seconds != 0;
+}
+
+uint64_t plan_count_live_stages(const struct plan *plan)
+{
+    return plan_is_guarded(plan) ? plan->stage_count : plan->current + 1;
+}
+
+bool plan_is_withdrawn(const struct plan *plan)
+{
+    return plan->phase == PLAN_CANCELLED
+               ? plan->superseded_by == NULL
+               : plan->phase == PLAN_ROLLED_BACK && plan->revert.state != REVERT_KEPT;
+}
+
 bool plan_is_offering(const struct plan *plan)
 {
     return (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED) && !plan_halted(plan);

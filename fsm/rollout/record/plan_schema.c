@@ -96,6 +96,16 @@ static const struct schema stage_spec_schema = SCHEMA("stage", struct plan_stage
     ROW_AS(type_name, reason, "reason", FIELD_TEXT, .required = (is_required), .max = REASON_BYTES_MAX)
 #define PLAN_ID(type_name) ROW_AS(type_name, plan_id, "plan_id", FIELD_NAME, .required = true)
 
+static const struct field guard_spec_fields[] = {
+    ROW(plan_guard_spec, prove_seconds, FIELD_U64, .required = true, .min = 1, .max = 86400,
+        .help = "how long each stage must stay healthy"),
+    ROW(plan_guard_spec, despite, FIELD_TEXTS, COUNT(plan_guard_spec, despite_count), .max = 3,
+        .omit_empty = true, .help = "findings to override: withdrawn, newer, failures"),
+    ROW(plan_guard_spec, scope_assumed, FIELD_BOOL, .omit_empty = true,
+        .help = "refuse the plan if an earlier one has another scope"),
+};
+static const struct schema guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
+
 static const struct field create_fields[] = {
     ROW_AS(plan_create, plan_id, "plan_id", FIELD_NAME, .help = "generated when absent"),
     ROW_AS(plan_create, artifact, "artifact", FIELD_STRUCT, .schema = &plan_artifact_schema,
@@ -109,6 +119,8 @@ static const struct field create_fields[] = {
     ROW_AS(plan_create, publish, "publish", FIELD_BOOL, .help = "publish in the same command"),
     ROW_AS(plan_create, start_at, "start_at", FIELD_TIME,
            .help = "a published plan starts at this time; at once when absent"),
+    ROW(plan_create, guard, FIELD_STRUCT, .schema = &guard_spec_schema, .omit_empty = true, .level = LEVEL_4,
+        .help = "makes it a guarded release; give one stage, whose labels are the scope"),
 };
 const struct schema plan_create_schema = SCHEMA("plan", struct plan_create, create_fields);
 
@@ -181,6 +193,10 @@ static const struct field counts_fields[] = {
     ROW_AS(plan_counts, state[NODE_SUPERSEDED], "NODE_SUPERSEDED", FIELD_U64, .level = LEVEL_2),
     ROW_AS(plan_counts, queued, "queued", FIELD_U64, .level = LEVEL_2),
     ROW_AS(plan_counts, unproven, "unproven", FIELD_U64, .level = LEVEL_2),
+    ROW(plan_counts, unheard, FIELD_U64, .level = LEVEL_4),
+    ROW(plan_counts, reverting, FIELD_U64, .level = LEVEL_4),
+    ROW(plan_counts, harmed, FIELD_U64, .level = LEVEL_4),
+    ROW(plan_counts, called, FIELD_U64, .level = LEVEL_4),
 };
 static const struct schema counts_schema = SCHEMA("counts", struct plan_counts, counts_fields);
 
@@ -204,6 +220,8 @@ static const struct field stage_fields[] = {
     ROW_AS(plan_stage, idle_ms, "idle_ms", FIELD_U64, .level = LEVEL_3),
     ROW_AS(plan_stage, counted_ms, "counted_ms", FIELD_U64, .level = LEVEL_3),
     ROW_AS(plan_stage, share_end, "share_end", FIELD_U64, .level = LEVEL_3),
+    ROW(plan_stage, has_agents, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_stage, asked_ms, FIELD_TIME, .level = LEVEL_4),
 };
 static const struct schema stage_schema = SCHEMA("stage record", struct plan_stage, stage_fields);
 
@@ -234,6 +252,28 @@ static const struct field plan_monitor_fields[] = {
 };
 static const struct schema plan_monitor_schema =
     SCHEMA("plan monitor", struct plan_monitor, plan_monitor_fields);
+
+static const struct field guard_fields[] = {
+    ROW(plan_guard, spec, FIELD_STRUCT, .schema = &guard_spec_schema),
+    ROW_AS(plan_guard, score.counts, "counts", FIELD_BOOL),
+    ROW_AS(plan_guard, score.before.errors, "old_errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(plan_guard, score.before.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(plan_guard, score.seen.errors, "errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(plan_guard, score.seen.requests, "requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(plan_guard, score.expected, "expected", FIELD_U64),
+    ROW_AS(plan_guard, score.points, "points", FIELD_U64),
+    ROW_AS(plan_guard, score.doubt, "doubt", FIELD_U64, .max = DOUBT_COUNT - 1),
+    ROW(plan_guard, searches, FIELD_U64),
+    ROW(plan_guard, canary, FIELD_NAME),
+    ROW(plan_guard, look_ms, FIELD_TIME),
+    ROW(plan_guard, misses, FIELD_U64),
+    ROW(plan_guard, lost_canary, FIELD_BOOL),
+    ROW(plan_guard, has_started, FIELD_BOOL),
+    ROW(plan_guard, failures, FIELD_U64),
+    ROW(plan_guard, harm, FIELD_TEXT, .max = REASON_BYTES_MAX),
+    ROW(plan_guard, wait_recorded, FIELD_BOOL),
+};
+static const struct schema guard_schema = SCHEMA("guard record", struct plan_guard, guard_fields);
 
 static const struct field plan_fields[] = {
     ROW_AS(plan, plan_id, "plan_id", FIELD_NAME, .required = true),
@@ -271,6 +311,9 @@ static const struct field plan_fields[] = {
     ROW_AS(plan, retrying, "retrying", FIELD_BOOL, .level = LEVEL_2),
     ROW_AS(plan, retried_ms, "retried_at", FIELD_TIME, .level = LEVEL_3),
     ROW_AS(plan, repeated_ms, "repeated_at", FIELD_TIME, .level = LEVEL_3),
+    ROW(plan, rules, FIELD_U64, .level = LEVEL_4),
+    ROW(plan, superseded_by, FIELD_NAME, .level = LEVEL_4),
+    ROW(plan, guard, FIELD_STRUCT, .schema = &guard_schema, .level = LEVEL_4),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 
@@ -291,5 +334,12 @@ static const struct field node_fields[] = {
     ROW_AS(plan_node, ran, "ran", FIELD_BOOL, .level = LEVEL_3),
     ROW_AS(plan_node, late_ms, "late_at", FIELD_TIME, .level = LEVEL_3),
     ROW_AS(plan_node, failed_ms, "failed_at", FIELD_TIME, .level = LEVEL_3),
+    ROW(plan_node, answers, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, unheard, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, reverting, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, harmed, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, called, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, has_failed, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan_node, deferred_ms, FIELD_TIME, .level = LEVEL_4),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

@@ -117,8 +117,73 @@ bool stage_left_halted(const struct plan *plan, size_t stage)
 
 uint64_t plan_stage_of(const struct plan *plan, const struct candidate *who)
 {
+    if (plan_is_guarded(plan)) /* until its turn comes */
+        return who->enrolled_ms != NEVER_COUNTED && stage_may_have(plan, 0, who) ? plan->stage_count - 1
+                                                                                 : PLAN_STAGE_NONE;
     for (size_t i = 0; i < plan->stage_count; i++)
         if (!stage_left_halted(plan, i) && stage_has(plan, i, who))
             return i;
     return PLAN_STAGE_NONE;
+}
+
+/* --- two plans --- */
+
+static bool reaches(const struct plan *plan, const struct candidate *who)
+{
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (!stage_is_share(&plan->stages[i]) && plan->stages[i].phase != STAGE_HALTED &&
+            stage_may_have(plan, i, who))
+            return true;
+    return false;
+}
+
+static bool covers_target(const struct plan *plan, const struct plan_target *target)
+{
+    struct candidate who = {.node_id = "", .labels = target->labels, .label_count = target->label_count};
+    if (reaches(plan, &who))
+        return true;
+    for (size_t i = 0; i < target->node_count; i++) {
+        who.node_id = target->nodes[i];
+        if (!reaches(plan, &who))
+            return false;
+    }
+    return target->node_count > 0;
+}
+
+bool plan_covers(const struct plan *plan, const struct plan *other)
+{
+    for (size_t i = 0; i < other->stage_count; i++)
+        if (!covers_target(plan, &other->stages[i].spec.target))
+            return false;
+    return true;
+}
+
+bool plan_target_contradicts(const struct plan_target *target, const struct field_pair *labels,
+                             size_t label_count)
+{
+    for (size_t i = 0; i < target->label_count; i++)
+        for (size_t j = 0; j < label_count; j++)
+            if (strcmp(target->labels[i].key, labels[j].key) == 0 &&
+                strcmp(target->labels[i].value, labels[j].value) != 0)
+                return true;
+    return false;
+}
+
+static bool targets_overlap(const struct plan_target *a, const struct plan_target *b)
+{
+    if (a->node_count == 0 || b->node_count == 0)
+        return !plan_target_contradicts(a, b->labels, b->label_count);
+    for (size_t i = 0; i < a->node_count; i++)
+        if (is_named(&(struct candidate){.node_id = a->nodes[i]}, b))
+            return true;
+    return false;
+}
+
+bool plans_overlap(const struct plan *a, const struct plan *b)
+{
+    for (size_t i = 0; i < a->stage_count; i++)
+        for (size_t j = 0; j < b->stage_count; j++)
+            if (targets_overlap(&a->stages[i].spec.target, &b->stages[j].spec.target))
+                return true;
+    return false;
 }

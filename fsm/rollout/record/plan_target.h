@@ -14,6 +14,7 @@
 struct host;
 struct plan;
 struct plan_stage;
+struct plan_target;
 
 /** Somebody who may belong to stages of a plan. */
 struct candidate {
@@ -40,3 +41,11 @@ bool stage_has(const struct plan *plan, size_t stage, const struct candidate *wh
 uint64_t plan_stage_of(const struct plan *plan, const struct candidate *who);
 /** Was the stage halted, and did the plan go on without it? Since level 2 its nodes go on, too. */
 bool stage_left_halted(const struct plan *plan, size_t stage);
+
+/** Will `plan` reach every host that `other` may have? It goes by their targets, and reads no host. */
+bool plan_covers(const struct plan *plan, const struct plan *other);
+/** May some host be in both? */
+bool plans_overlap(const struct plan *a, const struct plan *b);
+/** Does the target ask for another value of one of these labels? */
+bool plan_target_contradicts(const struct plan_target *target, const struct field_pair *labels,
+                             size_t label_count);

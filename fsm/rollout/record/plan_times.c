@@ -31,7 +31,7 @@ uint64_t stage_healthy_seconds(const struct plan_stage *stage)
 uint64_t plan_proof_ms(const struct plan *plan)
 {
     uint64_t first_ms = 0;
-    for (uint64_t i = 0; plan->phase == PLAN_ACTIVE && i <= plan->current; i++)
+    for (uint64_t i = 0; plan->phase == PLAN_ACTIVE && i < plan_count_live_stages(plan); i++)
         first_ms = plan_earlier(first_ms, plan->stages[i].proven_ms);
     return first_ms;
 }

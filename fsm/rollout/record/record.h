@@ -34,6 +34,11 @@ uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts);
 /** Does the plan wait for a count? */
 bool plan_share_waits(const struct plan *plan);
 uint64_t stage_count_unanswered(const struct plan_stage *stage);
+bool plan_is_guarded(const struct plan *plan);
+/** How many stages, from the first, may have hosts that wait for a turn or a time. A guarded plan keeps those in its last. */
+uint64_t plan_count_live_stages(const struct plan *plan);
+/** Was it rolled back or cancelled, so that hosts leave its version? */
+bool plan_is_withdrawn(const struct plan *plan);
 /** Is the plan active or completed, and not halted? */
 bool plan_is_offering(const struct plan *plan);
 

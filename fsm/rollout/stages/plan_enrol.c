@@ -64,6 +64,18 @@ void plan_node_queue(struct plan *plan, struct plan_node *node, bool queued)
     counts->queued += queued ? 1 : (uint64_t)-1;
 }
 
+void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called)
+{
+    plan_counts_of(plan, node->stage)->called += (uint64_t)called - node->called;
+    node->called = called;
+}
+
+void plan_node_set_reverting(struct plan *plan, struct plan_node *node, bool reverting)
+{
+    plan_counts_of(plan, node->stage)->reverting += (uint64_t)reverting - node->reverting;
+    node->reverting = reverting;
+}
+
 void plan_node_expose(struct apply *apply, struct plan *plan, struct plan_node *node, bool exposed)
 {
     if (node->exposed == exposed)
@@ -88,6 +100,8 @@ void plan_node_restage(struct apply *apply, struct plan *plan, struct plan_node 
     const bool exposed = node->exposed, queued = node->queued, unproven = node->unproven;
     plan_node_expose(apply, plan, node, false);
     plan_node_queue(plan, node, false);
+    plan_node_set_called(plan, node, false);
+    plan_node_set_reverting(plan, node, false);
     plan_proof_end(apply, plan, node);
     plan_counts_of(plan, node->stage)->state[node->state]--;
     plan_counts_of(plan, to)->state[node->state]++;
@@ -115,6 +129,8 @@ void plan_node_count(struct apply *apply, struct plan *plan, struct plan_node *n
     if (plan_node_silent(plan, node) && plan->revert.silent > 0)
         plan->revert.silent--; /* a late answer */
     plan_node_queue(plan, node, false);
+    plan_node_set_called(plan, node, false);
+    plan_node_set_reverting(plan, node, false);
     plan_proof_end(apply, plan, node);
     counts->state[node->state]--;
     counts->state[to]++;

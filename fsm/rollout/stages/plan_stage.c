@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -50,7 +51,7 @@ void plan_move(const struct apply *apply, struct plan *plan)
 {
     plan->moved_ms = apply->time_ms;
     plan->updated_ms = apply->time_ms;
-    plan->stuck_recorded = false;
+    plan->stuck_recorded = plan->guard.wait_recorded = false;
 }
 
 static void monitor_stage_opened(struct plan *plan)
@@ -58,6 +59,16 @@ static void monitor_stage_opened(struct plan *plan)
     if (plan->monitor.gate == PLAN_WATCH_PASSED)
         plan->monitor.gate = PLAN_WATCHED;
     plan->monitor.until_ms = 0;
+}
+
+/* A tenth of the scope may switch at a time, in either direction. A person who passes a stage accepts its errors so far. */
+static void guard_stage_opened(struct plan *plan)
+{
+    const uint64_t tenth = guard_count_scope(plan) / 10;
+    plan->stages[plan->current].spec.max_parallel = tenth > 0 ? tenth : 1;
+    plan->guard.score.doubt = DOUBT_NONE;
+    if (plan->current > 0 && plan->stages[plan->current - 1].forced)
+        plan->guard.score.points = 0;
 }
 
 static void open_stage(struct apply *apply, struct plan *plan, size_t index)
@@ -68,6 +79,8 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
     plan->current = index;
     plan->started = true;
     monitor_stage_opened(plan);
+    if (plan_is_guarded(plan))
+        guard_stage_opened(plan);
     stage->phase = STAGE_OPEN;
     stage->opened_ms = plan->level < LEVEL_3 ? apply->time_ms : plan_moment(apply);
     clock_start(apply, stage);
@@ -140,10 +153,22 @@ static void leave_stage(struct apply *apply, struct plan *plan)
                 NULL);
 }
 
+/* Each host is asked when the round compares it. */
+static void ask_hosts_again(struct apply *apply, struct plan *plan)
+{
+    plan->stages[plan->current].asked_ms = apply->time_ms;
+    plan_round_begin(apply, plan->artifact.name);
+    plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);
+}
+
 uint32_t plan_advance(struct apply *apply, struct plan *plan)
 {
     uint32_t promoted = 0;
     while (plan_stage_done(plan, apply->time_ms)) {
+        if (plan_must_ask_again(plan, apply->time_ms)) {
+            ask_hosts_again(apply, plan);
+            break;
+        }
         promote_stage(apply, plan, false);
         leave_stage(apply, plan);
         promoted++;
@@ -166,4 +191,22 @@ void plan_skip(struct apply *apply, struct plan *plan)
         plan->leaving = plan->current; /* the stage before it, counted from 1 */
     plan_leaving_run(apply, plan, &budget);
     plan_advance(apply, plan);
+}
+
+void plan_supersede(struct apply *apply, struct plan *plan, const char *by)
+{
+    const char *previous_phase = plan_phase_names[plan->phase];
+    if (plan->stages[plan->current].phase == STAGE_OPEN)
+        plan_close_stage(apply, plan, STAGE_HALTED);
+    plan_enter(apply, plan, PLAN_EVENT_CANCEL);
+    plan->halted = false;
+    plan->repeated_ms = 0;
+    plan->superseded_by = by;
+    plan_revert_start(apply, plan, &(struct plan_recover){.policy = REVERT_KEEP});
+    plan->last_reason = arena_printf(plan->arena, "superseded by plan %s", by);
+    plan->last_actor = NULL;
+    plan_tell_all_nodes(apply, plan);
+    plan_record(apply, plan, NULL, EVENT_ROLLOUT_PLAN_CANCELLED, "supersede", plan->last_reason,
+                "previous_phase", previous_phase, "new_phase", plan_phase_names[plan->phase], "superseded_by",
+                by, NULL);
 }

@@ -6,6 +6,7 @@
 #include "fsm/rollout/record/plan_table.h"
 
 struct candidate;
+struct evidence;
 
 /* --- plan_stage.c --- */
 
@@ -22,6 +23,8 @@ void plan_open_first(struct apply *apply, struct plan *plan);
 uint32_t plan_advance(struct apply *apply, struct plan *plan);
 /** Leaves the current stage behind, whatever its gates say. */
 void plan_skip(struct apply *apply, struct plan *plan);
+/** Ends a running plan that a later one has replaced. Its hosts may keep its version. */
+void plan_supersede(struct apply *apply, struct plan *plan, const char *by);
 /** Ends the open stage for good. */
 void plan_close_stage(struct apply *apply, struct plan *plan, enum stage_phase phase);
 
@@ -55,6 +58,9 @@ bool plan_node_meet(struct apply *apply, struct plan *plan, const struct candida
 /** A node of a stage that was halted and left goes to the next one that has it, unless it runs the version.
  */
 void plan_node_resettle(struct apply *apply, struct plan *plan, struct plan_node *node);
+/** Counts a host among those that a staged rollback waits for before it offers to more, or no longer. */
+void plan_node_set_reverting(struct plan *plan, struct plan_node *node, bool reverting);
+void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called);
 /** Lets a host wait until others of its stage have answered, or no longer. */
 void plan_node_queue(struct plan *plan, struct plan_node *node, bool queued);
 
@@ -66,12 +72,18 @@ void plan_proof_begin(struct apply *apply, struct plan *plan, struct plan_node *
 void plan_proof_begin_host(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t since_ms);
 /** The node moves to another stage, where its proof continues. */
 void plan_proof_restage(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t to);
+/** Has a tick compare the host at this time; 0: not at all. @return whether the node changed */
+bool plan_proof_set_timer(struct apply *apply, struct plan *plan, struct plan_node *node, uint64_t at_ms);
 /** The node is unhealthy. */
 void plan_proof_stop(struct apply *apply, const struct plan *plan, struct plan_node *node);
 /** The node is proven, or has left the version. */
 void plan_proof_end(struct apply *apply, struct plan *plan, struct plan_node *node);
-/** Lets those count whose time has come, as many as `budget` allows. */
-void plan_proof_run(struct apply *apply, struct plan *plan, uint32_t *budget);
+typedef void plan_compare_fn(struct apply *apply, struct plan *plan, const char *host_id, uint32_t *budget);
+/** Deals with those whose time has come, as many as `budget` allows. Hosts that answer questions are compared; others count. */
+void plan_proof_run(struct apply *apply, struct plan *plan, plan_compare_fn *compare, uint32_t *budget);
+/** Counts a host as proven or not by its evidence, and asks it for a report if one is due. @return whether the node changed */
+bool plan_proof_weigh(struct apply *apply, struct plan *plan, struct plan_node *node,
+                      const struct evidence *evidence);
 
 /* --- plan_revert.c --- */
 

@@ -95,6 +95,7 @@ struct ended {
     struct store_key keys[PLAN_SIBLINGS_MAX + 1]; /* newest first */
     uint64_t targets[PLAN_SIBLINGS_MAX + 1];      /* a hash of those of its stages */
     bool hides[PLAN_SIBLINGS_MAX + 1];            /* it has the last word for every host that it may have */
+    const struct store_key *superseded;           /* the oldest such plan that no host runs */
     uint32_t count;
 };
 
@@ -116,6 +117,8 @@ static void read_ended(struct ended *self, uint32_t place)
     bytes_init(&packed, 0);
     plan_time_key_read(store_key_span(&self->keys[place]), self->head, &one, &owner.order, &owner.plan_id);
     const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
+    if (found && plan.superseded_by != NULL && plan_exposed(&plan) == 0 && place >= PLAN_WAY_BACK_MAX)
+        self->superseded = &self->keys[place];
     self->hides[place] =
         found && plan.phase == PLAN_COMPLETED && !stage_is_share(&plan.stages[plan.stage_count - 1]);
     for (size_t i = 0; found && i < plan.stage_count; i++) {
@@ -145,6 +148,7 @@ static void thin_ended(struct apply *apply, const char *artifact)
         if (newer_alike >= PLAN_WAY_BACK_MAX)
             surplus = &all->keys[i];
     }
+    surplus = all->superseded != NULL ? all->superseded : surplus;
     if (surplus != NULL)
         store_delete(apply->store, surplus);
     free(all);
@@ -159,7 +163,9 @@ void plan_file(struct apply *apply, const struct plan *plan)
     for (int side = 0; side < 2; side++) {
         struct store_key key = started_key(plan->artifact.name, side == 1);
         append_owner(&key, &self);
-        const bool belongs = (plan->phase != PLAN_CANCELLED || was_offered(plan)) && running == (side == 1),
+        const bool belongs =
+                       (plan->phase != PLAN_CANCELLED || was_offered(plan) || plan->superseded_by != NULL) &&
+                       running == (side == 1),
                    has_ended = belongs && side == 0 && plan->level >= LEVEL_3 &&
                                !reader_has(apply_reader(apply), &key);
         if (belongs)

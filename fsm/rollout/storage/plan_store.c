@@ -120,6 +120,7 @@ static void plan_show(struct reader reader, struct plan *plan)
         show_time(meta, &plan->stages[i].closed_ms);
         show_time(meta, &plan->stages[i].clock_since_ms);
         show_time(meta, &plan->stages[i].proven_ms);
+        show_time(meta, &plan->stages[i].asked_ms);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 #include "fsm/flags/flag.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
@@ -49,6 +50,9 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
                                  .previous_version = plan->artifact.previous_version,
                                  .settings = plan->monitor.settings};
     out->stage = monitor_scope(plan, &out->hosts);
+    out->is_guarded = plan_is_guarded(plan);
+    if (out->is_guarded)
+        out->stage = plan_exposed(plan) > MONITOR_GUARDED_HOSTS_MAX ? plan->current : PLAN_STAGE_NONE;
     if (monitor_read(view_reader(view), plan->plan_id, arena, &monitor) &&
         monitor_current(view_reader(view), plan, &monitor) && monitor.watch.phase != MONITOR_ESCALATED) {
         out->watch = monitor.number;
@@ -166,6 +170,26 @@ uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const c
                                   : 0;
     arena_done(&arena);
     return since_ms;
+}
+
+bool view_monitor_has_host(struct view *self, const char *plan_id, const char *host)
+{
+    const struct store_key key = plan_node_key(plan_id, host);
+    return reader_has(view_reader(self), &key);
+}
+
+bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact)
+{
+    struct host host;
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read(view_reader(self), host_id, &arena, &host) && host.silent_ms == 0
+            ? host_artifact(&host, artifact)
+            : NULL;
+    const bool is_switching = row != NULL && evidence_is_switching(row);
+    arena_done(&arena);
+    return is_switching;
 }
 
 enum error_code view_monitor_artifact(struct view *self, const char *plan_id, struct arena *arena,

@@ -11,8 +11,10 @@
 #include "base/schema/shape.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -45,6 +47,9 @@ static const struct field stage_fields[] = {
                         "that run the artifact",
                 OR_LEFT_OUT),
     SHAPE_TEXTS("known_nodes", .help = "the first ten of them", OR_LEFT_OUT),
+    SHAPE_YES_NO("no_host",
+                 .help = "of a guarded plan's last stage: it is certain that no host is in the scope",
+                 OR_LEFT_OUT),
     SHAPE_TEXT("waits_for", .help = "what promotes the stage, in words"),
 };
 static const struct schema stage_shape = SHAPE("trial stage", stage_fields);
@@ -132,6 +137,10 @@ static const char *covers_nodes(struct trial *trial, size_t index)
     const struct plan_stage_spec *before = covered_by(trial->plan, index);
     const struct plan_target *target = &stage->target;
     struct arena *arena = trial->arena;
+    if (plan_is_guarded(trial->plan))
+        return trial->known == NULL
+                   ? "a part of the scope"
+                   : guard_say_stage(trial->plan, index, trial->known[GUARD_STAGES - 1].count, arena);
     if (before != NULL) {
         add_warning(trial,
                     arena_printf(arena, "stage %s would have no hosts: the earlier stage %s has all of them",
@@ -234,6 +243,14 @@ static void put_known(json_t *json, const struct plan_known *known)
     json_object_set_new(json, "known_nodes", nodes);
 }
 
+static uint64_t count_fleet(struct view *view)
+{
+    uint64_t hosts = 0;
+    for (size_t i = TALLY_HOSTS; i < TALLY_HOSTS_CHANGING; i++)
+        hosts += reader_meta(view_reader(view))->tally[i];
+    return hosts;
+}
+
 static json_t *stage_json(struct trial *trial, size_t index)
 {
     const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
@@ -248,6 +265,12 @@ static json_t *stage_json(struct trial *trial, size_t index)
     put_count(json, "healthy_seconds", stage->healthy_seconds);
     if (stage->on_deadline != DEADLINE_WAITS)
         json_object_set_new(json, "on_deadline", json_string(deadline_act_names[stage->on_deadline]));
+    if (plan_is_guarded(trial->plan) && index + 1 < GUARD_STAGES) /* the last stage stands for the scope */
+        return json;
+    if (plan_is_guarded(trial->plan) && trial->known != NULL)
+        json_object_set_new(
+            json, "no_host",
+            json_boolean(trial->known[index].count == 0 && count_fleet(trial->view) <= PLAN_KNOWN_MAX));
     if (trial->known != NULL)
         put_known(json, &trial->known[index]);
     if (trial->known != NULL && trial->known[index].count == 0 && stage->target.label_count != 0)
@@ -270,12 +293,15 @@ static void warn_about_rollback(struct trial *trial)
         destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
                           DESTINATIONS_UNITS_PREVIEW, trial->arena);
     const char *versions = destinations_versions(&where, trial->arena);
-    if (versions == NULL || where.staying > 0)
+    if (plan_is_guarded(trial->plan) && where.staying > 0)
+        add_warning(trial, "some hosts have no earlier version, so a rollback would leave this one on them");
+    else if (!plan_is_guarded(trial->plan) && (versions == NULL || where.staying > 0))
         add_warning(trial,
                     arena_printf(trial->arena,
                                  "a rollback couldn't bring %shosts back: artifact.previous_version %s",
                                  versions == NULL ? "" : "all ",
-                                 named == NULL ? "is missing" : "was withdrawn, or has failed on them"));
+                                 named == NULL ? "is missing"
+                                               : "was withdrawn, has failed on them, or never reached them"));
     else if (named != NULL && !version_same(where.version, named))
         add_warning(trial,
                     arena_printf(trial->arena,
@@ -291,6 +317,10 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(trial, i));
     warn_about_rollback(trial);
+    const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
+    for (size_t i = 0; i < FINDING_COUNT; i++)
+        if (found.texts[i] != NULL)
+            add_warning(trial, found.texts[i]);
     if (plan->start_ms != 0)
         time_format(plan->start_ms, start);
     json_t *json =
@@ -305,8 +335,8 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
 }
 
 enum error_code view_plan_trial(struct view *self, const struct plan_create *request, const char *principal,
-                                uint64_t now_ms, struct plan_refusal *refusal, struct json_t **out,
-                                struct error *error)
+                                const char *credential, uint64_t now_ms, struct plan_refusal *refusal,
+                                struct json_t **out, struct error *error)
 {
     const struct reader reader = view_reader(self);
     const uint64_t time_ms = view_wall_ms(self);
@@ -318,6 +348,7 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
                           .time_ms = now_ms > time_ms ? now_ms : time_ms,
                           .level = reader_meta(reader)->level,
                           .principal = principal,
+                          .credential = credential,
                           .request_id = "",
                           .body = refusal->body};
     const bool made = plan_make_over(&apply, reader, request, &plan);

@@ -115,7 +115,7 @@ static json_t *destinations_json(const struct destinations *where)
 
 static json_t *revert_json(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    if (plan->phase != PLAN_ROLLED_BACK && plan->phase != PLAN_CANCELLED)
+    if ((plan->phase != PLAN_ROLLED_BACK && plan->phase != PLAN_CANCELLED) || plan->superseded_by != NULL)
         return json_null();
     const struct destinations where =
         destinations_find(reader, plan, DESTINATIONS_ALL, DESTINATIONS_UNITS, arena);
@@ -174,6 +174,10 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
     json_object_set_new(object, "pending", json_boolean(pending_in_plan(view_reader(view), plan)));
     json_object_set_new(object, "rollback_to",
                         json_of_text(find_rollback_to(view_reader(view), plan, arena)));
+    if (plan->superseded_by != NULL)
+        json_object_set_new(object, "superseded_by", json_string(plan->superseded_by));
+    if (plan_is_guarded(plan))
+        json_object_set_new(object, "guard", guard_json(plan, arena));
     json_object_set_new(object, "monitor", monitor_summary(view, plan, arena));
     return object;
 }

@@ -28,3 +28,8 @@ const char *plan_awaited_names(struct view *view, const struct plan *plan, uint3
 /** Failed nodes and those that owe an answer first, then the others in the order of their ids.
  * @param more  whether there are others than those shown */
 struct json_t *plan_nodes_json(struct view *view, const struct plan *plan, size_t nodes_max, bool *more);
+
+/* guard_view.c */
+struct json_t *guard_json(const struct plan *plan, struct arena *arena);
+/** @param hosts  in the scope */
+const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena);

@@ -70,6 +70,9 @@ static json_t *undo_json(const struct undo *self, const char *asked)
                   self->version == NULL ? NULL : undo_effect(self), "complete", (int)!self->is_cut, "refused",
                   undo_refusal(self, asked), "question", undo_question(self), "choices", choices_json(self),
                   "taken_back", taken_back_json(self, asked));
+    for (uint32_t i = 0; i < self->count; i++)
+        if (self->all[i].is_meant && plan_is_guarded(&self->plans[i]))
+            json_object_set_new(json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
     return view_shown(self->reader.view, json, "what undo does to", self->artifact);
 }
 
@@ -126,6 +129,7 @@ static const struct field undo_fields[] = {
     SHAPE_TEXT("version",
                .help = "that would be taken back; null: none, or hosts are still on their way back", OR_NULL),
     SHAPE_TEXTS("plans", .help = "to roll back for that, the newest first"),
+    SHAPE_WORD("pace", revert_pace_names, .help = "the default for a guarded release", OR_LEFT_OUT),
     SHAPE_LIST("moves", move_shape, .help = "where hosts would go"),
     SHAPE_TEXT("effect", .help = "the same in words", OR_NULL),
     SHAPE_YES_NO("complete", .help = "false: there are more hosts than were looked at for `moves`"),

@@ -8,7 +8,8 @@ struct json_t;
 
 /* --- monitor_view.c --- */
 
-#define MONITOR_TASKS_MAX 64u /* plans that are looked at together */
+#define MONITOR_GUARDED_HOSTS_MAX 1000u /* new hosts in one check of a guarded plan, and as many old ones */
+#define MONITOR_TASKS_MAX         64u   /* plans that are looked at together */
 
 /** One plan whose open stage is watched. Times are the state's. */
 struct monitor_task {
@@ -17,8 +18,9 @@ struct monitor_task {
     uint64_t hosts; /* that run the version */
     uint64_t watch; /* 0: none runs, and one has to begin */
     uint64_t began_ms;
-    bool passed; /* it goes on until the stage is left */
-    bool over;   /* it has ended, and waits for a person */
+    bool is_guarded; /* then only requests are counted: its plan judges health and silence */
+    bool passed;     /* it goes on until the stage is left */
+    bool over;       /* it has ended, and waits for a person */
     uint64_t next_number, next_ms;
     struct monitor_settings settings; /* while a watch runs: resolved; before: of the plan, then of flags */
 };
@@ -37,6 +39,10 @@ void view_monitor_hosts(struct view *self, const struct monitor_task *task, moni
 /** What the plan rolls out. @return ERROR_NOT_FOUND with a sentence */
 enum error_code view_monitor_artifact(struct view *self, const char *plan_id, struct arena *arena,
                                       struct plan_artifact *out, struct error *error) MUST_USE;
+/** Is the host changing to another version of the artifact, or restarting it by order? */
+bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact);
+/** Is the host in the plan's scope? Only for a guarded plan, which has all of those on record. */
+bool view_monitor_has_host(struct view *self, const char *plan_id, const char *host);
 /** Since when a host has run the plan's version, by the state's time; 0: it doesn't. */
 uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const char *host);
 /** What a plan's description says of its monitor: {gate, state, decision, reason}; null: it has none. */
@@ -82,8 +88,8 @@ extern const struct schema plan_trial_shape;
  * @param refusal    says why there would be no plan; `out` isn't set then
  * @param out        a new reference */
 enum error_code view_plan_trial(struct view *self, const struct plan_create *request, const char *principal,
-                                uint64_t now_ms, struct plan_refusal *refusal, struct json_t **out,
-                                struct error *error) MUST_USE;
+                                const char *credential, uint64_t now_ms, struct plan_refusal *refusal,
+                                struct json_t **out, struct error *error) MUST_USE;
 
 /* --- wanted_view.c --- */
 

@@ -4,6 +4,7 @@
 
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
 bool seat_is_late(const struct seat *seat)
@@ -22,7 +23,10 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .plan_id = plan->plan_id,
         .version = plan->artifact.version,
         .previous_version = plan->artifact.previous_version,
-        .phase = plan->phase,
+        .phase = plan->superseded_by != NULL ? PLAN_ROLLED_BACK : plan->phase,
+        .is_superseded = plan->superseded_by != NULL,
+        .is_on_trial = plan_is_guarded(plan) && plan->phase != PLAN_COMPLETED,
+        .checks_previous = plan->rules >= LEVEL_4,
         .halted = plan_halted(plan),
         .keeps = plan->revert.state == REVERT_KEPT,
         .started_ms = plan->stages[0].opened_ms,
@@ -72,6 +76,8 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         (struct wanted_host){.has_agent = true, .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {
         out->row->offered_ms = moment_of(reader, out->row->offered_ms);
+        out->is.ran = out->row->evidence.ran;
+        out->is.ran_count = out->row->evidence.ran_count;
         out->is.on = host_version_on(out->row);
         out->is.by_hand_ms = moment_of(reader, out->row->by_hand_ms);
     }

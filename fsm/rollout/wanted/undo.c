@@ -73,8 +73,7 @@ void undo_read_plans(struct undo *self)
         self->count += plan_read(self->reader, plan_ids[i], self->arena, &self->plans[self->count]);
     for (uint32_t i = 0; i < self->count; i++) {
         const struct plan *plan = &self->plans[i];
-        const bool ended = plan->phase == PLAN_CANCELLED ||
-                           (plan->phase == PLAN_ROLLED_BACK && plan->revert.state != REVERT_KEPT);
+        const bool ended = plan_is_withdrawn(plan);
         self->all[i] = (struct undo_plan){
             .plan = plan,
             .version = plan->artifact.version,
@@ -246,7 +245,7 @@ void undo_take_back(const struct plan *plan, struct wanted_plan *seen)
         seen->ended_ms = UINT64_MAX;
     if (plan->phase != PLAN_CANCELLED)
         seen->phase = PLAN_ROLLED_BACK;
-    seen->keeps = false;
+    seen->keeps = seen->is_superseded = false;
     seen->repeated_ms = UINT64_MAX;
 }
 

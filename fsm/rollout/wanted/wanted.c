@@ -92,6 +92,32 @@ static bool is_usable(const struct question *all, const char *version)
            (plan == NULL || (!wanted_taken_back(plan) && plan->failed_ms <= plan->retried_ms));
 }
 
+/* The newest version that was healthy on the host and can still be used, other than the plan's. NULL: none is known */
+static const char *find_last_run(const struct question *all, const struct wanted_plan *plan)
+{
+    for (size_t i = 0; plan != NULL && plan->checks_previous && i < all->host->ran_count; i++)
+        if (!version_same(all->host->ran[i], plan->version) && is_usable(all, all->host->ran[i]))
+            return all->host->ran[i];
+    return NULL;
+}
+
+/* A typed previous version may be a typo, or may still wait for an approval. */
+static bool has_usable_previous(const struct question *all, const struct wanted_plan *plan)
+{
+    const char *version = plan->previous_version;
+    if (!is_usable(all, version))
+        return false;
+    if (!plan->checks_previous || has_run(all, version))
+        return true;
+    for (size_t i = 0; i < all->host->ran_count; i++)
+        if (version_same(all->host->ran[i], version))
+            return true;
+    const struct wanted_plan *its_plan = wanted_decider(all->plans, all->plan_count, version);
+    if (its_plan != NULL)
+        return concerns(its_plan) && !its_plan->is_on_trial;
+    return find_last_run(all, plan) == NULL; /* the host may have it on disk, and nothing better is known */
+}
+
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host)
 {
     if (host->on == NULL)
@@ -107,7 +133,7 @@ static bool brings_back(const struct question *all, const struct wanted_plan *pl
 {
     const bool came_later = all->host->has_agent && all->host->enrolled_ms > plan->ended_ms;
     return concerns(plan) && wanted_taken_back(plan) && (came_later || has_run(all, plan->version)) &&
-           is_usable(all, plan->previous_version);
+           has_usable_previous(all, plan);
 }
 
 /* An artifact's newest plan whose version can't be used says what came before it. */
@@ -115,9 +141,13 @@ static struct wanted before_all(const struct question *all, const struct wanted_
 {
     for (size_t i = 0; i < all->plan_count; i++) {
         const struct wanted_plan *plan = &all->plans[i];
-        if (!is_usable(all, plan->version) && is_usable(all, plan->previous_version))
+        if (!is_usable(all, plan->version) && has_usable_previous(all, plan))
             return (struct wanted){plan->previous_version, plan, waits_for, WANTED_TAKEN_BACK};
     }
+    const struct wanted_plan *leaves = wanted_decider(all->plans, all->plan_count, all->host->on);
+    const char *last_run = find_last_run(all, leaves);
+    if (last_run != NULL)
+        return (struct wanted){last_run, leaves, waits_for, WANTED_TAKEN_BACK};
     return (struct wanted){.waits_for = waits_for,
                            .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
 }
@@ -127,7 +157,8 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 {
     const struct question all = {plans, plan_count, host};
     const bool adrift = wanted_adrift(plans, plan_count, host);
-    const struct wanted_plan *waits_for = NULL;
+    const struct wanted_plan *waits_for = NULL,
+                             *leaves = adrift ? wanted_decider(plans, plan_count, host->on) : NULL;
     struct wanted home = {.by = NULL};
     uint64_t home_ms = 0; /* what older plans said before counts no more */
     for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
@@ -141,6 +172,9 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
             home_ms = plan->ended_ms;
             continue;
         }
+        if (plan->is_superseded && home.by == NULL &&
+            version_same(find_last_run(&all, leaves), plan->version))
+            return (struct wanted){plan->version, leaves, waits_for, WANTED_TAKEN_BACK};
         if (!concerns(plan) || wanted_taken_back(plan) || !is_usable(&all, plan->version) ||
             (!offers_now(plan) && (!is_on || word_ms < home_ms)))
             continue;

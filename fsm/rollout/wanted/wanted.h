@@ -3,7 +3,8 @@
  * A pure function decides it from all plans at once, so it doesn't matter in which order things happened:
  *   (1) A host runs the version of the newest plan that has opened a stage for it and wasn't taken back.
  *   (2) After a rollback, hosts return to the plan's previous version, and stay there until an older plan opens
- *       another stage for them or is retried.
+ *       another stage for them or is retried. Since level 4 it must be a version that the host has run, or that a plan has
+ *       opened for it. Otherwise older plans decide, and without those the host returns to what it ran.
  *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
  *       or a rollback.
  *
@@ -22,8 +23,12 @@ struct wanted_plan {
     const char *plan_id, *version;
     const char *previous_version; /* NULL: it has none */
     enum plan_phase phase;
-    bool halted;          /* it offers nothing */
-    bool keeps;           /* it was rolled back, and its hosts keep what they run */
+    bool halted;        /* it offers nothing */
+    bool keeps;         /* it was rolled back, and its hosts keep what they run */
+    bool is_superseded; /* it counts as such a plan, too */
+    bool
+        is_on_trial; /* it is guarded and hasn't completed: it has all hosts, but only those with a turn may run it */
+    bool checks_previous; /* it was created at level 4 */
     uint64_t started_ms;  /* its first stage opened */
     uint64_t retried_ms;  /* 0: never */
     uint64_t ended_ms;    /* by a rollback or `cancel`; 0: it wasn't */
@@ -51,6 +56,8 @@ struct wanted_stage {
 struct wanted_host {
     const char *on; /* the version that it runs, well or not; NULL: none */
     bool has_agent;
+    const char *const *ran; /* versions that were healthy on it, newest first; none: unknown */
+    size_t ran_count;
     uint64_t enrolled_ms;
     uint64_t by_hand_ms; /* since when it has what somebody gave it on the host itself; 0: it hasn't */
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/schema/schema.h"
+#include "fsm/access/roles.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/rollback/rollback.h"
@@ -79,6 +80,18 @@ static enum error_code rollback_preview_check(struct request *request, struct er
     return code;
 }
 
+static void add_denial(const struct request *request, struct view *view, json_t *preview)
+{
+    const struct rollback_body *body = request->parsed;
+    const struct rollback_execute command = {.target = body->target, .resource = body->resource};
+    struct error why = {0};
+    if (request->credential[0] == '\0' || json_object_get(preview, "refusal") == NULL ||
+        view_covers(view, request->principal, request->credential, &rollback_execute_command, &command, &why))
+        return;
+    json_object_update_new(preview, json_pack("{s:b, s:s, s:s, s:n}", "allowed", 0, "code", "forbidden",
+                                              "refusal", why.message, "preview_token"));
+}
+
 static enum error_code rollback_preview(struct request *request, struct view *view, json_t **out,
                                         struct error *error)
 {
@@ -87,6 +100,8 @@ static enum error_code rollback_preview(struct request *request, struct view *vi
         return rollback_targets(body->target, out, error);
     const char *strategy = given(body->strategy) ? body->strategy : NULL;
     enum error_code code = view_preview(view, body->target, body->resource, strategy, out, error);
+    if (code == ERROR_OK)
+        add_denial(request, view, *out);
     if (code == ERROR_NOT_FOUND) {
         size_t length = strcspn(body->resource, "/");
         rollout_missing(request, view, arena_text(&request->arena, body->resource, length),

@@ -55,8 +55,9 @@ static enum error_code rollout_trial(struct request *request, struct view *view,
 {
     struct plan_refusal refusal = {0};
     bytes_init(&refusal.body, 0);
-    const enum error_code code = view_plan_trial(view, request->parsed, request->principal,
-                                                 service_wall_ms(request->service), &refusal, out, error);
+    const enum error_code code =
+        view_plan_trial(view, request->parsed, request->principal, request->credential,
+                        service_wall_ms(request->service), &refusal, out, error);
     if (code == ERROR_OK && !result_succeeded(refusal.code)) { /* in the words of the change itself */
         request->outcome.code = refusal.code;
         request->outcome.index = view_index(view);

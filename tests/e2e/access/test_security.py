@@ -475,6 +475,28 @@ def test_limits_hold_also_where_no_log_judges() -> None:
         assert act("bob", "/v1/rollback/execute", {"target": "ha_leader_resign", "reason": "r"}).status == 403
 
 
+def test_dry_runs_and_monitors_keep_to_limits():
+    with Cluster(1) as cluster:
+        node, admin = cluster.nodes[0], cli_env(cluster)
+
+        def as_bob(path, body):
+            return node.ask("POST", path, body, {"X-Autonomy-Operator": "bob"})
+
+        cluster.security.issue(node, "bob")
+        cli(admin, "kill-switch", "define", "checkout", "--prefix", "checkout-", "--reason", "r")
+        cli(admin, "rbac", "assign", "oncall@example.com", "--role", "admin", "--reason", "the first")
+        cli(admin, "rbac", "assign", "bob", "--role", "operator", "--only", "rollout:checkout@env=staging", "--reason", "r")
+        cli(admin, "rollout", "plan", "create", "--plan-id", "s", "--artifact", "search", "--artifact-version", "2", "--publish")
+        plan = {"plan_id": "p", "artifact": {"name": "checkout", "version": "2"}, "monitor": {}, "publish": True}
+        assert as_bob("/v1/rollouts?dry_run=true", {**plan, "stages": [{}]}).status == 403
+        assert as_bob("/v1/rollback/preview", {"target": "rollout_plan", "resource": "s"}).json()["code"] == "forbidden"
+        plan["stages"] = [{"target": {"labels": {"env": "staging"}}}]
+        assert "activates no kill switch" in as_bob("/v1/rollouts?dry_run=true", plan).json()["stages"][0]["waits_for"]
+        assert as_bob("/v1/rollouts", plan).status == 201
+        wait_for("its monitor", lambda: cli(admin, "monitor", "describe", "p", check=False).returncode == 0)
+        assert json.loads(cli(admin, "monitor", "describe", "p", "--output", "json").stdout)["kill_switch"] is None
+
+
 def test_two_people_end_a_kill_switch():
     """Whoever asks for a reset can't approve it. The switch holds until somebody else does; a repeat says what has become of it, and a new
     activation asks for both again."""

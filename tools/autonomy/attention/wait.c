@@ -14,12 +14,15 @@
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/release.h"
 
 /* Not fuzzed. Input: the output of the command itself */
 
-#define REQUEST_MIN_MS  2000u /* even the last look gets time for an answer */
-#define REQUEST_MAX_MS  10000u
-#define POLL_MS         500u /* a long poll ends after this, since a node's status changes without a log entry */
+#define REQUEST_MIN_MS 2000u /* even the last look gets time for an answer */
+#define REQUEST_MAX_MS 10000u
+#define POLL_MS        500u /* a long poll ends after this, since a node's status changes without a log entry */
+#define UNHEARD_MS                                                                                           \
+    300000u /* without --wait, a release is followed until no node has answered for this long */
 #define SPINNER_COLUMNS 14u
 
 const struct flag with_wait[] = {
@@ -42,7 +45,9 @@ struct wait {
     struct awaited *first;
     const struct awaited *current;
     uint64_t deadline_ms;
-    bool was_answered;  /* by any node, if only with a refusal */
+    bool was_answered; /* by any node, if only with a refusal */
+    bool is_left;      /* under way, but there is no point in waiting */
+    struct release_log log;
     uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
     char message[2048]; /* what the last answer said */
     char trouble[1024]; /* why the last look got no answer; "": it got one */
@@ -194,6 +199,17 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
                       *hosts ? arena_printf(&cli->arena, "%s Not finished: %s.", text, hosts) : text);
 }
 
+static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
+{
+    const enum cli_exit exit = find_plan_exit(cli, plan);
+    if (!cli_on(cli, "wait")) {
+        cli->wait->deadline_ms = clock_monotonic_ms() + UNHEARD_MS;
+        cli->wait->is_left = json_is_string(json_object_get(json_object_get(plan, "guard"), "waits"));
+    }
+    release_log_progress(cli, plan, &cli->wait->log);
+    return note_state(cli, exit, release_say_state(cli, plan, exit));
+}
+
 static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
 {
     static const char *const lists[][2] = {
@@ -230,6 +246,7 @@ static const struct goal_rule {
 } rules[] = {
     [WAIT_ROLLOUT] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
     [WAIT_SKIP] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
+    [WAIT_RELEASE] = {"/v1/rollouts/", "?nodes=false", judge_release, "rollout plan describe --plan-id "},
     [WAIT_ROLLBACK] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
     [WAIT_RESTART] = {"/v1/restarts/", "", judge_restart, "fleet restarts describe --artifact "},
     [WAIT_NODE] = {"/v1/ha/status", NULL, judge_node, "ha members list"},
@@ -285,7 +302,7 @@ static uint64_t choose_request_ms(const struct wait *self)
 
 static enum cli_exit await_goal(struct cli *cli)
 {
-    const uint64_t began_ms = clock_monotonic_ms(), deadline_ms = cli->wait->deadline_ms;
+    const uint64_t began_ms = clock_monotonic_ms();
     struct watch watch = {.interval_ms = POLL_MS};
     enum cli_exit exit;
     cli->watch = &watch;
@@ -296,7 +313,8 @@ static enum cli_exit await_goal(struct cli *cli)
         exit = watch_look(cli, look_at_goal);
         if (cli->wait->trouble[0])
             members_recall(cli->client); /* an earlier look may have found other nodes */
-        if (exit != CLI_UNDER_WAY || interrupt_seen() || clock_monotonic_ms() >= deadline_ms)
+        if (exit != CLI_UNDER_WAY || cli->wait->is_left || interrupt_seen() ||
+            clock_monotonic_ms() >= cli->wait->deadline_ms)
             break;
         clock_sleep(waited_ms < WATCH_PAUSE_MS ? waited_ms : WATCH_PAUSE_MS);
     }
@@ -334,10 +352,10 @@ static json_t *report_outcome(struct cli *cli, enum cli_exit exit)
         fprintf(cli->out, "%s\n", printable(cli, text));
     if (exit != CLI_DONE)
         (void)cli_fail(cli, exit, "%s%s",
-                       exit == CLI_UNDER_WAY     ? "timed out; nothing was cancelled: "
-                       : exit == CLI_INTERRUPTED ? "interrupted; nothing was cancelled: "
-                       : exit == CLI_UNREACHABLE ? "no server answered: "
-                                                 : "",
+                       exit == CLI_UNDER_WAY && !self->is_left ? "timed out; nothing was cancelled: "
+                       : exit == CLI_INTERRUPTED               ? "interrupted; nothing was cancelled: "
+                       : exit == CLI_UNREACHABLE               ? "no server answered: "
+                                                               : "",
                        text);
     if (exit != CLI_DONE && exit != CLI_UNREACHABLE)
         hint_say(cli, "see the details: autonomy %s%s", rules[self->current->goal].command,
@@ -420,6 +438,20 @@ enum cli_exit wait_after_change(struct cli *cli)
     }
     json_decref(outcome);
     json_decref(answer);
+    return exit;
+}
+
+enum cli_exit wait_for_release(struct cli *cli, const char *plan_id)
+{
+    json_t *outcome = NULL;
+    cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
+    wait_add(cli, WAIT_RELEASE, plan_id);
+    const enum cli_exit exit =
+        await_goals(cli, cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : UNHEARD_MS, &outcome);
+    json_object_set_new(outcome, "plan_id", json_string(plan_id));
+    if (cli->json && outcome != NULL)
+        json_print(cli, outcome);
+    json_decref(outcome);
     return exit;
 }
 

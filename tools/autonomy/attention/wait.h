@@ -7,7 +7,8 @@
 
 enum wait_goal {
     WAIT_ROLLOUT,
-    WAIT_SKIP, /* a rollout whose skipped stages may have failed hosts */
+    WAIT_SKIP,    /* a rollout whose skipped stages may have failed hosts */
+    WAIT_RELEASE, /* a guarded plan; prints its progress */
     WAIT_ROLLBACK,
     WAIT_RESTART,
     WAIT_NODE,
@@ -21,5 +22,8 @@ bool wait_is_asked(const struct cli *cli);
 enum cli_exit wait_after_change(struct cli *cli);
 /** Does nothing without --wait. @param name  the id of the plan or restart; copied */
 void wait_add(struct cli *cli, enum wait_goal goal, const char *name);
+
+/** Follows a guarded plan to its end. Without --wait, it stops when the plan waits for a person. */
+enum cli_exit wait_for_release(struct cli *cli, const char *plan_id);
 
 extern const struct flag with_wait[];

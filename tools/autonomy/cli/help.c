@@ -170,8 +170,9 @@ static bool is_needed_once(const char *word)
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
         if (strcmp(words[i], word) == 0)
             return true;
-    /* `fleet describe` and `top` show the first two, too; people meet the third as --wait */
-    return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0 || strcmp(word, "wait") == 0;
+    /* `fleet describe` and `top` show the first two, too; people meet the third as --wait, and the last in runbooks */
+    return strcmp(word, "relay") == 0 || strcmp(word, "events") == 0 || strcmp(word, "wait") == 0 ||
+           strcmp(word, "rollback") == 0;
 }
 
 static const char *const first_aid[] = {"attention", "top", "rollout undo", "kill-switch activate"};

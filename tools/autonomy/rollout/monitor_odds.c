@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/health/release_score.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/rollout/monitor.h"
@@ -13,6 +14,7 @@
 /* Not fuzzed. Input: a rate that its user types; test_monitor.c has odd ones */
 
 #define LONGEST_MS   7200000u /* whoever watches for so long waits for a person */
+#define BASELINE_MS  3600000u /* that the old version has run before a release */
 #define OUTAGE_RATE  0.5
 #define ARENA_BYTES  (16u << 20)
 #define MANY         25.0 /* from so many on, a normal distribution is near enough */
@@ -22,6 +24,7 @@
 struct traffic {
     double per_ms, rate, old_rate; /* old_rate < 0: no host has the old version */
     uint64_t outage_ms;
+    bool is_release; /* judged like one stage of a guarded plan */
 };
 
 /* --- chance: the same on each run --- */
@@ -104,7 +107,13 @@ static uint64_t play(const struct monitor_settings *settings, const struct traff
     uint64_t last_ms = 0, now_ms = settings->interval_ms; /* so that the first check has counted something */
     const uint64_t outage_ms = now_ms + (uint64_t)(draw(seed) * (double)settings->watch_ms);
     monitor_watch_begin(watch, settings, now_ms, LEVEL_4);
-    while (watch->phase == MONITOR_WATCHING && now_ms < LONGEST_MS + settings->watch_ms) {
+    struct release_score score = {0};
+    if (traffic->is_release && traffic->old_rate >= 0) {
+        const struct monitor_sample old = count(seed, traffic, traffic->old_rate, BASELINE_MS, 0);
+        score.before = (struct monitor_counts){old.errors, old.requests};
+    }
+    while (watch->phase == MONITOR_WATCHING && score.doubt == DOUBT_NONE &&
+           now_ms < LONGEST_MS + settings->watch_ms) {
         struct monitor_check check = {0};
         char problem[MONITOR_PROBLEM_BYTES];
         now_ms = watch->next_ms;
@@ -116,7 +125,10 @@ static uint64_t play(const struct monitor_settings *settings, const struct traff
             const struct monitor_sample old = count(seed, traffic, traffic->old_rate, ms, out_ms);
             monitor_check_add_old(&check, &old);
         }
-        monitor_watch_take(watch, watch->checks + 1, now_ms, &check, &arena);
+        if (traffic->is_release)
+            release_score_take(&score, watch, watch->checks + 1, now_ms, &check, &arena);
+        else
+            monitor_watch_take(watch, watch->checks + 1, now_ms, &check, &arena);
         last_ms = now_ms;
     }
     arena_done(&arena);
@@ -223,7 +235,11 @@ enum cli_exit monitor_odds(struct cli *cli, const struct monitor_settings *setti
     const enum cli_exit exit = read_traffic(cli, &traffic);
     if (exit != CLI_DONE)
         return exit;
-    json_t *ends = play_all(settings, &traffic, cli_number(cli, "watches"));
+    struct monitor_settings of_release = release_score_settings(RELEASE_PROVE_SECONDS);
+    monitor_settings_resolve(&of_release);
+    traffic.is_release = settings == NULL;
+    json_t *ends =
+        play_all(traffic.is_release ? &of_release : settings, &traffic, cli_number(cli, "watches"));
     if (cli->json)
         json_print(cli, ends);
     else

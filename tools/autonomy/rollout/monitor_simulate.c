@@ -213,6 +213,11 @@ static enum cli_exit run_monitor_simulate(struct cli *cli)
 {
     const char *path = cli_value(cli, "samples");
     struct monitor_settings settings = {0};
+    if (cli_typed(cli, "preset") && strcmp(cli_value(cli, "preset"), "release") == 0)
+        return path == NULL && cli->positional_count == 0
+                   ? monitor_odds(cli, NULL)
+                   : cli_fail(cli, CLI_USAGE,
+                              "--preset release takes --requests and --errors, but no samples or settings");
     enum cli_exit exit = read_settings(cli, &settings);
     if (exit != CLI_DONE)
         return exit;
@@ -254,7 +259,11 @@ static const struct flag with_monitor_simulate[] = {
      .value = "NUMBER",
      .fallback = "1000",
      .help = "how many watches to simulate"},
-    PRESET_ROW("preset", "the preset that the settings start from"),
+    {.name = "preset",
+     .type = FLAG_CHOICE,
+     .value = "PRESET",
+     .choices = "default|production|staging|development|release",
+     .help = "the preset that the settings start from; release is one stage of `autonomy release`"},
     {0}};
 
 static const struct command monitor_simulate_row = {

@@ -4,8 +4,6 @@
 #include <string.h>
 
 #include "base/bytes.h"
-#include "base/disk/disk.h"
-#include "base/disk/file.h"
 #include "base/document/document.h"
 #include "fsm/rollout/record/plan.h"
 #include "tools/autonomy/attention/wait.h"
@@ -14,6 +12,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/archive.h"
 #include "tools/autonomy/rollout/monitor.h"
 #include "tools/autonomy/rollout/plan_text.h"
 
@@ -32,39 +31,10 @@ static enum cli_exit bad_stage(struct cli *cli, const char *spec, const char *pa
         spec, part);
 }
 
-/* One KEY=VALUE of a target. @return why it isn't taken; NULL: it is */
-static const char *take_label(struct cli *cli, json_t *labels, const char *text, size_t length)
-{
-    static const char blanks[] = " \t";
-    const char *pair = arena_text(&cli->arena, text, length), *equals = strchr(pair, '=');
-    if (!equals || equals == pair)
-        return "names no label: label=KEY=VALUE; is a variable unset?";
-    const char *key = arena_text(&cli->arena, pair, (size_t)(equals - pair)), *value = equals + 1;
-    if (key[strcspn(key, "!<>~")] || *value == '=' || *value == '~')
-        return "isn't understood; a label is compared for equality only: label=KEY=VALUE";
-    if (!*value)
-        return "has no value; is a variable unset? A plan file may say that a label is empty: {KEY: \"\"}";
-    if (strchr(blanks, *key) || strchr(blanks, equals[-1]) || strchr(blanks, *value))
-        return "has spaces around its =";
-    if (json_object_get(labels, key))
-        return "repeats a label of the target";
-    json_object_set_new(labels, key, json_string(value));
-    return NULL;
-}
-
-/* "site=lab", more after commas */
 static json_t *target_labels(struct cli *cli, const char *text, const char **why)
 {
-    json_t *labels = json_object();
-    do {
-        size_t length = strcspn(text, ",");
-        *why = take_label(cli, labels, text, length);
-        text += length + (text[length] == ',' ? 1 : 0);
-    } while (!*why && *text);
-    if (!*why)
-        return json_pack("{s:o}", "labels", labels);
-    json_decref(labels);
-    return NULL;
+    json_t *labels = plan_labels_parse(cli, text, why);
+    return labels == NULL ? NULL : json_pack("{s:o}", "labels", labels);
 }
 
 /* "5%", "label=site=lab", "5%,label=site=lab", "hosts=edge-1,edge-2" or "nodes=..."
@@ -194,53 +164,6 @@ static json_t *artifact_of(json_t *plan)
     return json_object_get(plan, "artifact");
 }
 
-/* Only hosts that share this machine's files can fetch it. */
-static json_t *file_url(struct cli *cli, const char *path)
-{
-    char *whole = realpath(path, NULL), *rest = NULL;
-    const char *url = "file://";
-    if (whole == NULL)
-        return NULL;
-    for (const char *part = strtok_r(whole, "/", &rest); part; part = strtok_r(NULL, "/", &rest))
-        url = arena_printf(&cli->arena, "%s/%s", url, cli_escape(cli, part));
-    free(whole);
-    return json_string(url);
-}
-
-static enum error_code put_signature(const char *path, json_t *artifact, struct error *error)
-{
-    struct bytes text;
-    if (!disk_exists(path))
-        return ERROR_OK;
-    bytes_init(&text, DOCUMENT_BYTES_MAX);
-    enum error_code code = file_read(path, &text, error);
-    while (text.length > 0 && text.data[text.length - 1] == '\n')
-        text.length--;
-    if (code == ERROR_OK &&
-        json_object_set_new(artifact, "signature", json_stringn((const char *)text.data, text.length)) != 0)
-        code = error_set(error, ERROR_INVALID, "%s holds no signature", path);
-    bytes_done(&text);
-    return code;
-}
-
-/* What the archive itself says; flags override it. */
-static enum cli_exit put_archive(struct cli *cli, json_t *plan)
-{
-    const char *path = cli_value(cli, "artifact-file");
-    char sha256[2 * DIGEST_BYTES + 1];
-    struct error error = {0};
-    if (path == NULL)
-        return CLI_DONE;
-    json_t *artifact = artifact_of(plan);
-    if (file_digest(path, sha256, NULL, &error) != ERROR_OK ||
-        put_signature(arena_printf(&cli->arena, "%s.sig", path), artifact, &error) != ERROR_OK)
-        return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
-    json_object_set_new(artifact, "sha256", json_string(sha256));
-    if (json_object_get(artifact, "url") == NULL)
-        json_object_set_new(artifact, "url", file_url(cli, path));
-    return CLI_DONE;
-}
-
 static void put_artifact(struct cli *cli, json_t *plan)
 {
     static const struct {
@@ -254,6 +177,19 @@ static void put_artifact(struct cli *cli, json_t *plan)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         if (cli_value(cli, rows[i].flag))
             put_text(cli, artifact_of(plan), rows[i].member, rows[i].flag);
+}
+
+/* Flags override the archive's digest and URL. A file without a readable artifact.yaml, such as a program, names nothing. */
+static enum cli_exit put_archive_and_flags(struct cli *cli, json_t *plan)
+{
+    const char *path = cli_value(cli, "artifact-file");
+    struct error error = {0};
+    if (path != NULL && archive_put_file(cli, path, artifact_of(plan), &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
+    put_artifact(cli, plan);
+    if (path != NULL && archive_put_identity(cli, path, artifact_of(plan), &error) == ERROR_CONFLICT)
+        return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
+    return CLI_DONE;
 }
 
 static enum cli_exit put_stages(struct cli *cli, json_t *plan)
@@ -348,6 +284,10 @@ static void put_default_stage(struct cli *cli, json_t *plan)
 {
     if (cli_value(cli, "file") || json_object_get(plan, "stages"))
         return;
+    if (json_object_get(plan, "artifact") != NULL && !cli->json)
+        fputs("warning: without --stage, all hosts change at once; `autonomy release FILE` tries one host "
+              "first\n",
+              cli->err);
     json_object_set_new(plan, "stages",
                         json_pack("[{s:s, s:{s:i}, s:[{s:s}]}]", "stage_id", "all", "target", "percent", 100,
                                   "gates", "kind", "manual"));
@@ -442,8 +382,7 @@ static enum cli_exit run_plan_create(struct cli *cli)
     if (exit != CLI_DONE)
         return exit;
     json_t *plan = file.json;
-    exit = put_archive(cli, plan);
-    put_artifact(cli, plan);
+    exit = put_archive_and_flags(cli, plan);
     put_text(cli, plan, "plan_id", "plan-id");
     put_text(cli, plan, "start_at", "start-at");
     put_text(cli, plan, "reason", "reason");
@@ -485,7 +424,8 @@ static const struct flag with_plan_create[] = {
     {.name = "artifact-file",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "the archive, as autonomy artifact build wrote it: gives the digest, the signature in FILE.sig, "
+     .help = "the archive, as autonomy artifact build wrote it: gives the name, version, digest, the "
+             "signature in FILE.sig, "
              "and a file:// URL if the plan has none"},
     {.name = "artifact-url", .type = FLAG_WORD, .value = "URL", .help = "where hosts download it"},
     {.name = "artifact-sha256",

@@ -58,3 +58,37 @@ const char *plan_target_text(struct cli *cli, const struct json_t *target)
                             text);
     return *text ? text : member_text(cli, target, "nodes");
 }
+
+/* One KEY=VALUE of a target. @return why it isn't taken; NULL: it is */
+static const char *take_label(struct cli *cli, json_t *labels, const char *text, size_t length)
+{
+    static const char blanks[] = " \t";
+    const char *pair = arena_text(&cli->arena, text, length), *equals = strchr(pair, '=');
+    if (!equals || equals == pair)
+        return "names no label: label=KEY=VALUE; is a variable unset?";
+    const char *key = arena_text(&cli->arena, pair, (size_t)(equals - pair)), *value = equals + 1;
+    if (key[strcspn(key, "!<>~")] || *value == '=' || *value == '~')
+        return "isn't understood; a label is compared for equality only: label=KEY=VALUE";
+    if (!*value)
+        return "has no value; is a variable unset? A plan file may say that a label is empty: {KEY: \"\"}";
+    if (strchr(blanks, *key) || strchr(blanks, equals[-1]) || strchr(blanks, *value))
+        return "has spaces around its =";
+    if (json_object_get(labels, key))
+        return "repeats a label of the target";
+    json_object_set_new(labels, key, json_string(value));
+    return NULL;
+}
+
+json_t *plan_labels_parse(struct cli *cli, const char *text, const char **why)
+{
+    json_t *labels = json_object();
+    do {
+        size_t length = strcspn(text, ",");
+        *why = take_label(cli, labels, text, length);
+        text += length + (text[length] == ',' ? 1 : 0);
+    } while (!*why && *text);
+    if (!*why)
+        return labels;
+    json_decref(labels);
+    return NULL;
+}

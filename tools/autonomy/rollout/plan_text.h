@@ -9,3 +9,6 @@ const char *plan_phase_text(struct cli *cli, const struct json_t *plan);
 const char *plan_gates_text(struct cli *cli, const struct json_t *gates);
 /** "5%", "site=lab, rack=2", "edge-1, edge-2" */
 const char *plan_target_text(struct cli *cli, const struct json_t *target);
+
+/** "site=lab,tier=web" as an object: a new reference. @return NULL, and why, if it isn't that */
+struct json_t *plan_labels_parse(struct cli *cli, const char *text, const char **why);

@@ -40,10 +40,10 @@ static enum cli_exit no_way_back(struct cli *cli, const char *artifact, const ch
     return CLI_FAILED;
 }
 
-static enum cli_exit roll_back(struct cli *cli, const char *plan_id, json_t **out)
+static enum cli_exit roll_back(struct cli *cli, const char *plan_id, const char *pace, json_t **out)
 {
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
-                             "pace", cli_value(cli, "pace"));
+                             "pace", cli_typed(cli, "pace") ? cli_value(cli, "pace") : pace);
     put_wave_seconds(cli, body);
     wait_add(cli, WAIT_ROLLBACK, plan_id);
     const enum cli_exit exit =
@@ -52,10 +52,32 @@ static enum cli_exit roll_back(struct cli *cli, const char *plan_id, json_t **ou
     return exit;
 }
 
+/* Previews each rollback, so that none happens if one would be refused. A node that can't preview stops nothing. */
+static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
+{
+    enum cli_exit exit = CLI_DONE;
+    for (size_t i = 0; exit == CLI_DONE && i < json_array_size(plans); i++) {
+        const char *plan_id = json_string_value(json_array_get(plans, i));
+        const char *question = arena_printf(
+            &cli->arena, "{\"target\":\"rollout_plan\",\"resource\":\"%s\",\"strategy\":\"rollback\"}",
+            plan_id);
+        struct cluster_answer answer;
+        cluster_client_send(cli->client, "POST", "/v1/rollback/preview", question, &answer);
+        if (json_is_false(json_object_get(answer.json, "allowed")))
+            exit = cli_fail(cli,
+                            strcmp(member_text(cli, answer.json, "code"), "forbidden") == 0 ? CLI_DENIED
+                                                                                            : CLI_FAILED,
+                            "plan %s can't be rolled back, so nothing was changed: %s", plan_id,
+                            member_text(cli, answer.json, "refusal"));
+        cluster_answer_done(&answer);
+    }
+    return exit;
+}
+
 /* Asks before the plans are rolled back, the newest first. The answer to that one is printed; in JSON, it has those to the
  * others. */
 static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const json_t *plans,
-                                   const char *effect)
+                                   const char *pace, const char *effect)
 {
     json_t *first = NULL, *older = json_array();
     enum cli_exit exit = confirm(cli, effect, artifact);
@@ -63,7 +85,7 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
         json_t *answer = NULL;
         if (i > 0)
             random_id(cli->client->request_id); /* each is a change of its own */
-        exit = roll_back(cli, json_string_value(json_array_get(plans, i)), &answer);
+        exit = roll_back(cli, json_string_value(json_array_get(plans, i)), pace, &answer);
         if (first == NULL)
             first = answer;
         else if (answer != NULL)
@@ -115,12 +137,11 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
                      "that may be installing it",
                      plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
                      to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
-    if (cli_on(cli, "dry-run")) {
-        fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
-        return CLI_DONE;
-    }
     json_t *plans = json_pack("[s]", plan_id);
-    const enum cli_exit exit = roll_back_all(cli, artifact, plans, effect);
+    const enum cli_exit exit = cli_on(cli, "dry-run") ? check_rollbacks(cli, plans)
+                                                      : roll_back_all(cli, artifact, plans, NULL, effect);
+    if (exit == CLI_DONE && cli_on(cli, "dry-run"))
+        fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
     json_decref(plans);
     return exit;
 }
@@ -222,8 +243,12 @@ static enum cli_exit undo_version(struct cli *cli, const char *artifact, const j
     const char *effect = arena_printf(
         &cli->arena, "takes back %s %s (plan%s %s): %s", artifact, member_text(cli, undo, "version"),
         json_array_size(plans) == 1 ? "" : "s", names, member_text(cli, undo, "effect"));
+    const enum cli_exit exit =
+        cli_on(cli, "dry-run") || json_array_size(plans) > 1 ? check_rollbacks(cli, plans) : CLI_DONE;
+    if (exit != CLI_DONE)
+        return exit;
     if (!cli_on(cli, "dry-run"))
-        return roll_back_all(cli, artifact, plans, effect);
+        return roll_back_all(cli, artifact, plans, json_string_value(json_object_get(undo, "pace")), effect);
     if (cli->json)
         json_print(cli, undo);
     else

@@ -278,6 +278,14 @@ static void alert_halts_the_running_plan_of_its_artifact(void **state)
     assert_int_equal(halts(self, "web", self->log->wall_ms, &why), 0);
     assert_int_equal(halts(self, "app", self->log->wall_ms - HOUR_MS / 2, &why), 0);
     assert_string_equal(why, "the alert is older than plan p");
+    assert_result(fixture_run(self, "rollout.create",
+                              "{\"plan_id\": \"elsewhere\", \"artifact\": {\"name\": \"app\", \"version\": "
+                              "\"9\"}, \"publish\": true, \"stages\": [{\"target\": {\"labels\": "
+                              "{\"service\": \"other\"}}, \"gates\": [{\"kind\": \"manual\"}]}]}"),
+                  RESULT_CREATED);
+    assert_int_equal(halts(self, "app", self->log->wall_ms, &why), 1);
+    assert_string_equal(why, "plan elsewhere is for hosts with other labels");
+    assert_result(fixture_run(self, "rollout.cancel", "{\"plan_id\": \"elsewhere\"}"), RESULT_OK);
     verb(self, "halt");
     assert_int_equal(halts(self, "app", self->log->wall_ms, &why), 0);
     assert_string_equal(why, "plan p is halted already");

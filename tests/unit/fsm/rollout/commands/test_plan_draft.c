@@ -17,7 +17,7 @@ static const char *trial(struct fixture *fixture, const char *text)
     json_decref(json);
     bytes_init(&refusal.body, 0);
     struct view *view = view_open(fixture->fsm);
-    assert_int_equal(view_plan_trial(view, &body, "ann", fixture->log->wall_ms, &refusal, &out, &error),
+    assert_int_equal(view_plan_trial(view, &body, "ann", "", fixture->log->wall_ms, &refusal, &out, &error),
                      ERROR_OK);
     view_close(view);
     const char *answer;

@@ -184,7 +184,8 @@ static void destination_outlives_later_plans(void **state)
     assert_shown(&fleet, "revert.state", "done");
 }
 
-/* Goal: if previous_version was withdrawn and nothing came before it, hosts stay, and everything says so. */
+/* Goal: if previous_version was withdrawn and nothing came before it, hosts stay, and everything says so.
+ * Since level 4 they return to what they ran. */
 static void hosts_without_a_destination_stay(void **state)
 {
     struct fleet fleet;
@@ -192,6 +193,13 @@ static void hosts_without_a_destination_stay(void **state)
     roll_out(&fleet, "old", "2", NULL, ALL);
     roll_out(&fleet, "p", "3", "2", ALL);
     (void)roll_back(&fleet, "old", "");
+    if (fixture_describe(fleet.fixture).level >= LEVEL_4) {
+        assert_shown(&fleet, "rollback_to", "1");
+        (void)roll_back(&fleet, "p", "");
+        fleet_settle(&fleet);
+        assert_int_equal(fleet_on(&fleet, "1"), 8);
+        return;
+    }
     assert_shown(&fleet, "rollback_to", "null");
     assert_dry_run(&fleet, "version 3 would stay on 8 hosts: there is no version to go back to, or another "
                            "plan has the same one");

@@ -69,7 +69,8 @@ static void dry_run_only_tells(void **state)
     ran = run("rollout", "undo", "web", "--dry-run", "--orchestrator-url", server->url, NULL);
     fake_stop(server);
     assert_int_equal(ran.exit, CLI_DONE);
-    assert_int_equal(server->request_count, 2);
+    assert_int_equal(server->request_count, 3);
+    assert_non_null(strstr(server->requests[2], "POST /v1/rollback/preview"));
     assert_non_null(strstr(ran.out, "plan o2 (completed): web goes from 10 to 9 on 7 hosts"));
     fake_free(server);
     ran_done(&ran);
@@ -145,28 +146,48 @@ static void all_plans_are_rolled_back(void **state)
     static const struct fake_reply replies[] = {
         {200, PLAN("active", "\"9\"", "null"), FAKE_ANSWER},
         {200, UNDO("\"3\"", "[\"p3b\", \"p3\"]", ""), FAKE_ANSWER},
+        {200, "{\"allowed\": true}", FAKE_ANSWER},
+        {200, "{\"allowed\": true}", FAKE_ANSWER},
         {200, "{\"plan_id\": \"p3b\", \"phase\": \"rolled_back\"}", FAKE_ANSWER},
         {200, "{\"plan_id\": \"p3\", \"phase\": \"rolled_back\"}", FAKE_ANSWER}};
     char ids[2][64] = {"", ""};
     struct ran ran;
     (void)state;
-    struct fake_server *server = fake_start(replies, 4);
+    struct fake_server *server = fake_start(replies, 6);
     ran = run("rollout", "undo", "web", "--reason=bad", "--yes", "--output=json", "--orchestrator-url",
               server->url, NULL);
     fake_stop(server);
     assert_int_equal(ran.exit, CLI_DONE);
-    assert_int_equal(server->request_count, 4);
-    assert_non_null(strstr(server->requests[2], "POST /v1/rollouts/p3b/recover"));
-    assert_non_null(strstr(server->requests[3], "POST /v1/rollouts/p3/recover"));
+    assert_int_equal(server->request_count, 6);
+    assert_non_null(strstr(server->requests[4], "POST /v1/rollouts/p3b/recover"));
+    assert_non_null(strstr(server->requests[5], "POST /v1/rollouts/p3/recover"));
     for (int i = 0; i < 2; i++)
         assert_int_equal(
-            sscanf(strstr(server->requests[2 + i], "Idempotency-Key: "), "Idempotency-Key: %63s", ids[i]), 1);
+            sscanf(strstr(server->requests[4 + i], "Idempotency-Key: "), "Idempotency-Key: %63s", ids[i]), 1);
     assert_string_not_equal(ids[0], ids[1]);
     json_t *answer = json_loads(ran.out, 0, NULL);
     assert_string_equal(json_string_value(json_object_get(answer, "plan_id")), "p3b");
     assert_int_equal(json_array_size(json_object_get(answer, "older_plans")), 1);
     assert_non_null(strstr(json_string_value(json_object_get(answer, "message")), "90 hosts go from 3 to 2"));
     json_decref(answer);
+    fake_free(server);
+    ran_done(&ran);
+}
+
+/* Goal: if the second of two plans would be refused, the first isn't rolled back either. */
+static void one_refusal_stops_all(void **state)
+{
+    static const struct fake_reply replies[] = {
+        {200, PLAN("active", "\"9\"", "null"), FAKE_ANSWER},
+        {200, UNDO("\"3\"", "[\"p3b\", \"p3\"]", ""), FAKE_ANSWER},
+        {200, "{\"allowed\": true}", FAKE_ANSWER},
+        {200, "{\"allowed\": false, \"code\": \"forbidden\", \"refusal\": \"staging only\"}", FAKE_ANSWER}};
+    struct ran ran;
+    (void)state;
+    struct fake_server *server = undo(replies, 4, "--yes", &ran);
+    assert_int_equal(ran.exit, CLI_DENIED);
+    for (size_t i = 0; i < server->request_count; i++)
+        assert_null(strstr(server->requests[i], "/recover"));
     fake_free(server);
     ran_done(&ran);
 }
@@ -181,7 +202,8 @@ static void dry_run_tells_where_hosts_go(void **state)
     (void)state;
     struct fake_server *server = undo(replies, 2, "--dry-run", &ran);
     assert_int_equal(ran.exit, CLI_DONE);
-    assert_int_equal(server->request_count, 2);
+    assert_int_equal(server->request_count, 3);
+    assert_non_null(strstr(server->requests[2], "POST /v1/rollback/preview"));
     assert_non_null(strstr(ran.out, "takes back web 3 (plan p3): 90 hosts go from 3 to 2, 4 stay on 1."));
     fake_free(server);
     ran_done(&ran);
@@ -261,6 +283,7 @@ int main(void)
         TEST(no_previous_version_is_refused),
         TEST(other_version_needs_its_plan),
         TEST(all_plans_are_rolled_back),
+        TEST(one_refusal_stops_all),
         TEST(dry_run_tells_where_hosts_go),
         TEST(question_is_no_yes),
         TEST(way_back_is_shown),

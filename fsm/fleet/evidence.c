@@ -1,0 +1,255 @@
+#include "fsm/fleet/evidence.h"
+
+#include <string.h>
+
+#include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/health/monitor_rule.h"
+
+#define EXITS_MAX      3u
+#define OWN_TRIAL_MS   3600000u /* after which a worker that no plan has proven is no longer "being released" */
+#define RECENT_EXIT_MS 120000u /* a worker that has exited since then counts as failing */
+
+static const struct field evidence_fields[] = {
+    ROW(evidence, has_worker, FIELD_BOOL),
+    ROW(evidence, exits, FIELD_U64),
+    ROW(evidence, exited_ms, FIELD_U64),
+    ROW(evidence, counts, FIELD_BOOL),
+    ROW_AS(evidence, counted.errors, "errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(evidence, counted.requests, "requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW(evidence, healthy_ms, FIELD_U64),
+    ROW(evidence, unhealthy_ms, FIELD_U64),
+    ROW(evidence, crashes, FIELD_U64),
+    ROW(evidence, is_proven, FIELD_BOOL),
+    ROW(evidence, culprit, FIELD_NAME),
+    ROW(evidence, excused, FIELD_TEXTS, .count_offset = offsetof(struct evidence, excused_count),
+        .max = EVIDENCE_EXCUSED_MAX),
+    ROW(evidence, asked, FIELD_U64),
+    ROW(evidence, asked_ms, FIELD_U64),
+    ROW(evidence, answered_ms, FIELD_U64),
+    ROW(evidence, ran, FIELD_TEXTS, .count_offset = offsetof(struct evidence, ran_count),
+        .max = EVIDENCE_RAN_MAX),
+};
+const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
+
+static bool is_listed(const char *const *texts, size_t count, const char *text)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(texts[i], text) == 0)
+            return true;
+    return false;
+}
+
+bool evidence_is_reader(const struct host_told *files, const char *worker)
+{
+    return files->reader_count == 0 || is_listed(files->readers, files->reader_count, worker);
+}
+
+static bool is_judged_by(const struct host_artifact *row, const struct host_artifact *worker)
+{
+    if (row->evidence.has_worker)
+        return worker == row;
+    return worker->evidence.has_worker && worker->on != NULL &&
+           evidence_is_reader(&row->told, worker->told.name);
+}
+
+static bool is_up(const struct host_artifact *row)
+{
+    return text_given(row->told.version);
+}
+
+bool evidence_is_switching(const struct host_artifact *row)
+{
+    const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED;
+    return (has_offer || row->restart_id != NULL) && host_waits(row) == NULL;
+}
+
+bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms)
+{
+    const struct evidence *self = &row->evidence;
+    return self->has_worker &&
+           (!is_up(row) || (self->exited_ms != 0 && now_ms < self->exited_ms + RECENT_EXIT_MS));
+}
+
+static bool is_being_released(const struct host_artifact *row, uint64_t now_ms)
+{
+    return row->version != NULL && now_ms < row->offered_ms + OWN_TRIAL_MS && row->action == HOST_ACTIVATE &&
+           !row->evidence.is_proven;
+}
+
+/* --- one worker --- */
+
+/* @return how often it has exited since the last recorded report */
+static uint64_t take_counters(struct evidence *self, const struct host_told *told, uint64_t now_ms)
+{
+    if (told == NULL || told->files)
+        self->has_worker = false;
+    if (told == NULL || !told->worker.runs)
+        return 0;
+    const uint64_t exits = told->worker.exits, news = !self->has_worker      ? 0
+                                                      : exits >= self->exits ? exits - self->exits
+                                                                             : exits;
+    self->has_worker = true;
+    self->exits = exits;
+    self->counts = told->worker.counts;
+    self->counted = told->worker.counted;
+    self->exited_ms = news > 0 ? now_ms : self->exited_ms;
+
+    return news;
+}
+
+/* @return whether another version is healthy now than before */
+static bool remember_version(struct evidence *self, const char *version, struct arena *arena)
+{
+    if (!text_given(version) || (self->ran_count > 0 && strcmp(self->ran[0], version) == 0))
+        return false;
+    const char **ran = arena_new(arena, EVIDENCE_RAN_MAX * sizeof *ran);
+    size_t count = 1;
+    ran[0] = version;
+    for (size_t i = 0; i < self->ran_count && count < EVIDENCE_RAN_MAX; i++)
+        if (strcmp(self->ran[i], version) != 0)
+            ran[count++] = self->ran[i];
+    self->ran = ran;
+    self->ran_count = count;
+    self->healthy_ms = self->unhealthy_ms = 0;
+    return true;
+}
+
+/* --- one artifact --- */
+
+static size_t count_judges(const struct host *host, const struct host_artifact *row)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        count += is_judged_by(row, &host->artifacts[i]);
+    return count;
+}
+
+/* @param exits  of each row, since the last recorded report */
+static void judge_version(const struct host *host, struct host_artifact *row, const uint64_t *exits,
+                          uint64_t now_ms)
+{
+    struct evidence *self = &row->evidence;
+    bool is_healthy = is_up(row), is_blamed = false;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *worker = &host->artifacts[i];
+        if (!is_judged_by(row, worker) || (is_up(worker) && exits[i] == 0))
+            continue;
+        const bool is_excused = is_listed(self->excused, self->excused_count, worker->told.name);
+        if (is_excused && row->told.reader_count == 0 && count_judges(host, row) > 1)
+            continue;
+        self->healthy_ms = 0;
+        is_healthy &= is_up(worker);
+        self->culprit = worker->told.name;
+        if (is_excused || !host_text_same(row->on, row->version) || evidence_is_switching(worker) ||
+            (worker != row && is_being_released(worker, now_ms)))
+            continue;
+        self->crashes += self->crashes < EXITS_MAX ? exits[i] : 0;
+        is_blamed |= !is_up(worker);
+    }
+    self->unhealthy_ms = !is_blamed ? 0 : self->unhealthy_ms != 0 ? self->unhealthy_ms : now_ms;
+    self->healthy_ms = !is_healthy ? 0 : self->healthy_ms != 0 ? self->healthy_ms : now_ms;
+}
+
+void evidence_take_report(struct apply *apply, struct host *host, const struct host_report *report,
+                          bool *changed)
+{
+    uint64_t *exits = arena_new(apply->arena, (host->artifact_count + 1) * sizeof *exits);
+    const bool has_restarted = !host_text_same(host->incarnation, report->incarnation);
+    bool was_rolled_back = false;
+    host->answers |= report->seen != 0;
+    if (!host->answers)
+        return;
+    host->incarnation = report->incarnation;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_artifact *row = &host->artifacts[i];
+        exits[i] = take_counters(&row->evidence, host_told_of(report, row->told.name), apply->time_ms);
+        const bool ran_before =
+            is_up(row) && is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
+        was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;
+    }
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct evidence *self = &host->artifacts[i].evidence;
+        const struct evidence before = *self;
+        self->healthy_ms = has_restarted ? 0 : self->healthy_ms;
+        self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
+        judge_version(host, &host->artifacts[i], exits, apply->time_ms);
+        if (self->asked != 0 && report->seen >= self->asked) {
+            self->asked = 0;
+            self->answered_ms = self->asked_ms;
+        }
+        changed[i] |= self->asked != before.asked || self->healthy_ms != before.healthy_ms ||
+                      self->culprit != before.culprit || self->unhealthy_ms != before.unhealthy_ms ||
+                      self->crashes != before.crashes;
+    }
+}
+
+void evidence_begin_trial(struct apply *apply, const struct host *host, struct host_artifact *row)
+{
+    struct evidence *self = &row->evidence;
+    if (apply->level < LEVEL_4)
+        return;
+    if (self->ran_count == 0) /* no report has been judged yet */
+        (void)remember_version(self, row->told.version, apply->arena);
+    self->culprit = NULL;
+    self->crashes = self->unhealthy_ms = self->excused_count = 0;
+    self->is_proven = false;
+    self->excused = arena_new(apply->arena, EVIDENCE_EXCUSED_MAX * sizeof *self->excused);
+    for (size_t i = 0; i < host->artifact_count && self->excused_count < EVIDENCE_EXCUSED_MAX; i++) {
+        const struct host_artifact *worker = &host->artifacts[i];
+        if (evidence_is_failing(worker, apply->time_ms) && (worker == row || !evidence_is_switching(worker)))
+            self->excused[self->excused_count++] = worker->told.name;
+    }
+}
+
+void evidence_ask(struct apply *apply, const char *host_id, const char *artifact)
+{
+    struct host host;
+    if (!host_read(apply_reader(apply), host_id, apply->arena, &host))
+        return;
+    struct evidence *self = &host_add_artifact(&host, artifact, apply->arena)->evidence;
+    self->asked = apply->index;
+    self->asked_ms = apply->time_ms;
+    if (host.artifact_count <= HOST_ROWS_MAX)
+        host_write(apply, &host);
+}
+
+const char *evidence_say_trouble(const struct host_artifact *row, struct arena *arena)
+{
+    const struct evidence *self = &row->evidence;
+    if (self->has_worker || self->culprit == NULL)
+        return NULL;
+    return arena_printf(arena, "%s, which may read these files, %s", self->culprit,
+                        self->healthy_ms == 0 ? "is unhealthy" : "has restarted since they came");
+}
+
+void evidence_note_proof(struct apply *apply, const char *host_id, const char *artifact)
+{
+    struct host host;
+    if (!host_read(apply_reader(apply), host_id, apply->arena, &host))
+        return;
+    host_add_artifact(&host, artifact, apply->arena)->evidence.is_proven = true;
+    host_write(apply, &host);
+}
+
+const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, struct arena *arena)
+{
+    const struct evidence *self = &row->evidence;
+    if (self->crashes >= EXITS_MAX)
+        return arena_printf(arena, "the worker of %s exited %u times", self->culprit, EXITS_MAX);
+    if (self->unhealthy_ms != 0 && now_ms >= self->unhealthy_ms + EVIDENCE_UNHEALTHY_MS)
+        return arena_printf(arena, "the worker of %s was unhealthy for two minutes", self->culprit);
+    return NULL;
+}
+
+bool evidence_count_requests(const struct host *host, const struct host_artifact *row,
+                             struct monitor_counts *sum)
+{
+    bool counts = false;
+    for (size_t i = 0;
+         row != NULL && (row->evidence.has_worker || row->told.files) && i < host->artifact_count; i++)
+        if (is_judged_by(row, &host->artifacts[i]) && host->artifacts[i].evidence.counts) {
+            monitor_counts_add(sum, host->artifacts[i].evidence.counted);
+            counts = true;
+        }
+    return counts;
+}

@@ -1,0 +1,151 @@
+/* Checks a plan that hasn't started against the other plans of its artifact. Only for plans created at level 4. */
+#include <string.h>
+
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define FAILURES_MAX 3u
+
+const char *const plan_finding_names[FINDING_COUNT] = {"bytes", "withdrawn", "newer", "failures"};
+
+/* What the plans that were read so far, the newest first, have shown. */
+struct history {
+    const struct plan *plan;
+    struct plan_findings found;
+    uint32_t plans, failures; /* failures: in a row, from the newest on */
+    bool has_version;         /* one of them has brought this version to a host */
+    const char *completed;    /* the newest other version whose plan has completed */
+};
+
+static bool has_other_bytes(const struct plan_artifact *a, const struct plan_artifact *b)
+{
+    return a->sha256.bytes != 0 && b->sha256.bytes != 0 && !span_equal(a->sha256, b->sha256);
+}
+
+static bool has_run(const struct plan *plan)
+{
+    return plan->phase == PLAN_COMPLETED || plan->guard.has_started ||
+           plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_REVERT_OFFERED) +
+                   plan_sum(plan, NODE_REVERTED) + plan_sum(plan, NODE_REVERT_FAILED) >
+               0;
+}
+
+static void compare_same_version(struct history *self, const struct plan *other)
+{
+    const struct plan *plan = self->plan;
+    const char **texts = self->found.texts;
+    if (has_other_bytes(&plan->artifact, &other->artifact) && !self->found.covers_bytes) {
+        self->found.covers_bytes = plan_covers(plan, other);
+        texts[FINDING_BYTES] = arena_printf(plan->arena,
+                                            "hosts have run version %s with another digest (plan %s), and "
+                                            "would keep that file; give the new file a new version",
+                                            plan->artifact.version, other->plan_id);
+    }
+    if (!self->has_version && plan_is_withdrawn(other))
+        texts[FINDING_WITHDRAWN] =
+            arena_printf(plan->arena, "this version or file was rolled back in plan %s", other->plan_id);
+    else if (!self->has_version && self->completed != NULL)
+        texts[FINDING_NEWER] = arena_printf(plan->arena, "version %s has replaced this one", self->completed);
+    self->has_version = true;
+}
+
+static void compare_plans(struct history *self, const struct plan *other)
+{
+    const struct plan *plan = self->plan;
+    const struct plan_artifact *ours = &plan->artifact, *theirs = &other->artifact;
+    const bool is_same = strcmp(ours->version, theirs->version) == 0 ||
+                         (ours->sha256.bytes != 0 && span_equal(ours->sha256, theirs->sha256));
+    self->failures +=
+        self->failures == self->plans++ && other->guard.harm != NULL && other->guard.has_started;
+    if (other->phase == PLAN_COMPLETED && self->failures >= FAILURES_MAX)
+        self->found.texts[FINDING_FAILURES] =
+            "the last three releases were all rolled back automatically; check what builds them";
+    if (is_same && has_run(other))
+        compare_same_version(self, other);
+    if (!is_same && other->phase == PLAN_COMPLETED && self->completed == NULL)
+        self->completed = arena_printf(plan->arena, "%s", theirs->version);
+    if (!is_same && other->created_ms > plan->created_ms && !plan_is_withdrawn(other) &&
+        self->found.overtaken == NULL)
+        self->found.texts[FINDING_NEWER] = self->found.overtaken =
+            arena_printf(plan->arena, "plan %s has brought version %s since this plan was created",
+                         other->plan_id, theirs->version);
+}
+
+static bool has_same_scope(const struct plan *plan, const struct plan *other)
+{
+    const struct plan_target *last = &other->stages[other->stage_count - 1].spec.target;
+    return plan_covers(plan, other) && last->node_count == 0 &&
+           last->label_count == plan->stages[0].spec.target.label_count;
+}
+
+struct plan_findings plan_findings(struct reader reader, const struct plan *plan)
+{
+    struct history history = {.plan = plan};
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct arena one;
+    struct plan other;
+
+    if (plan->rules < LEVEL_4)
+        return history.found;
+    const uint32_t count = plan_started(reader, plan->artifact.name, plan->arena, PLAN_STARTED_MAX, plan_ids);
+    arena_init(&one, PLAN_ARENA_BYTES);
+    for (uint32_t i = 0; i < count && plan_read_alone(reader, plan_ids[i], &one, &other); i++) {
+        if (plans_overlap(plan, &other))
+            compare_plans(&history, &other);
+        if (plan->guard.spec.scope_assumed && other.node_count > 0 && !has_same_scope(plan, &other))
+            history.found.other_scope = plan_ids[i];
+        arena_clear(&one);
+    }
+    arena_done(&one);
+    return history.found;
+}
+
+enum plan_finding plan_find_refusal(const struct plan *plan, const struct plan_findings *found)
+{
+    const struct plan_guard_spec *spec = &plan->guard.spec;
+    for (enum plan_finding finding = 0; plan_is_guarded(plan) && finding < FINDING_COUNT; finding++) {
+        bool refuses = found->texts[finding] != NULL;
+        for (size_t i = 0; i < spec->despite_count; i++)
+            refuses &= strcmp(spec->despite[i], plan_finding_names[finding]) != 0;
+        if (refuses)
+            return finding;
+    }
+    return found->covers_bytes ? FINDING_BYTES : FINDING_COUNT;
+}
+
+bool plan_history_permit(struct apply *apply, struct reader reader, const struct plan *plan)
+{
+    if (!plan_is_guarded(plan) && plan->artifact.sha256.bytes == 0)
+        return true;
+    const struct plan_findings found = plan_findings(reader, plan);
+    const enum plan_finding refusal = plan_find_refusal(plan, &found);
+    if (found.other_scope != NULL)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "guard.scope_assumed",
+                          "earlier plans of %s, such as %s, went to different hosts; say which are meant "
+                          "with --labels or --all-hosts",
+                          plan->artifact.name, found.other_scope);
+    else if (refusal == FINDING_BYTES)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "artifact.sha256", "%s", found.texts[refusal]);
+    else if (refusal != FINDING_COUNT)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "guard.despite",
+                          "%s. To release it anyway, add --despite %s", found.texts[refusal],
+                          plan_finding_names[refusal]);
+    return !apply_refused(apply);
+}
+
+void plan_history_fill_url(struct reader reader, struct plan *plan)
+{
+    struct plan_artifact *ours = &plan->artifact;
+    struct plan older;
+    if (plan->rules < LEVEL_4 || text_given(ours->url))
+        return;
+    const char *plan_id = plan_of_version(reader, ours->name, ours->version, plan->arena);
+    if (plan_id == NULL || !plan_read_alone(reader, plan_id, plan->arena, &older) ||
+        has_other_bytes(ours, &older.artifact))
+        return;
+    ours->url = older.artifact.url;
+    ours->sha256 = ours->sha256.bytes != 0 ? ours->sha256 : older.artifact.sha256;
+    ours->signature = text_given(ours->signature) ? ours->signature : older.artifact.signature;
+}

@@ -1,0 +1,120 @@
+#include "fsm/rollout/gates/guard.h"
+
+#include "fsm/fsm.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+
+const struct guard_stage guard_stages[GUARD_STAGES] = {
+    {"canary", 0}, {"early", 5}, {"quarter", 25}, {"rest", 100}};
+
+uint64_t guard_quota(uint64_t hosts, uint64_t stage)
+{
+    const uint64_t share = stage < GUARD_STAGES ? (hosts * guard_stages[stage].percent + 99) / 100 : hosts;
+    return share > 0 ? share : 1;
+}
+
+uint64_t guard_count_scope(const struct plan *plan)
+{
+    uint64_t hosts = plan->node_count;
+    for (size_t i = 0; i < NODE_STATE_COUNT; i++)
+        hosts -= plan->outside.state[i];
+    return hosts;
+}
+
+static uint64_t count_reached(const struct plan_counts *counts)
+{
+    return counts->state[NODE_OFFERED] + counts->state[NODE_ACTIVATED] + counts->state[NODE_FAILED];
+}
+
+struct totals {
+    uint64_t reached, switching, called, queued, proven, overtaken;
+    uint64_t lacking; /* of the open stage's quota */
+};
+
+static struct totals add_stages(const struct plan *plan)
+{
+    struct totals sum = {0};
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        const struct plan_counts *counts = &plan->stages[i].counts;
+        sum.reached += count_reached(counts);
+        sum.switching += plan->stages[i].forced ? 0 : counts->state[NODE_OFFERED];
+        sum.called += counts->called;
+        sum.queued += counts->queued;
+        sum.proven += counts->state[NODE_ACTIVATED] - counts->unproven;
+        sum.overtaken += counts->state[NODE_SUPERSEDED];
+    }
+    const uint64_t quota = guard_quota(guard_count_scope(plan), plan->current);
+    sum.lacking = quota > sum.reached + sum.called ? quota - sum.reached - sum.called : 0;
+    return sum;
+}
+
+uint64_t guard_count_reached(const struct plan *plan)
+{
+    return add_stages(plan).reached;
+}
+
+static bool has_too_many_failures(const struct plan *plan, const struct totals *sum)
+{
+    const struct plan_counts *open = &plan->stages[plan->current].counts;
+    const uint64_t most =
+        count_reached(open) + sum->called + (sum->queued < sum->lacking ? sum->queued : sum->lacking);
+    return (open->state[NODE_FAILED] + open->harmed) * 100 > (100 - GUARD_PROVEN_PERCENT) * most;
+}
+
+uint64_t guard_room(const struct plan *plan)
+{
+    const struct totals sum = add_stages(plan);
+    const uint64_t most = plan->stages[plan->current].spec.max_parallel, busy = sum.switching + sum.called;
+    if (plan->guard.harm != NULL || plan->guard.score.doubt != DOUBT_NONE ||
+        has_too_many_failures(plan, &sum) || busy >= most)
+        return 0;
+    return most - busy < sum.lacking ? most - busy : sum.lacking;
+}
+
+bool guard_stage_is_empty(const struct plan *plan)
+{
+    return count_reached(&plan->stages[plan->current].counts) == 0;
+}
+
+/* @param hosts  that count towards half of the scope, which the last stage needs */
+static bool has_enough_hosts(const struct plan *plan, const struct totals *sum, uint64_t hosts)
+{
+    if (plan->current + 1 == plan->stage_count)
+        return hosts > 0 && 2 * hosts >= guard_count_scope(plan);
+    return sum->lacking == 0 || !guard_stage_is_empty(plan);
+}
+
+bool guard_stage_is_filled(const struct plan *plan)
+{
+    const struct totals sum = add_stages(plan);
+    return plan->guard.harm == NULL && sum.called == 0 && (sum.lacking == 0 || sum.queued == 0) &&
+           has_enough_hosts(plan, &sum, sum.proven);
+}
+
+const char *guard_find_wait(const struct plan *plan)
+{
+    if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan->guard.harm != NULL)
+        return NULL;
+    const struct totals sum = add_stages(plan);
+    if (plan->guard.score.doubt != DOUBT_NONE)
+        return release_score_say_doubt(&plan->guard.score);
+    if (plan->unsettled && !plan->guard.wait_recorded)
+        return NULL;
+    if (has_too_many_failures(plan, &sum))
+        return "it has failed on too many hosts to pass, and on too few for a rollback";
+    if (sum.queued + sum.called + sum.switching + sum.overtaken > 0 ||
+        has_enough_hosts(plan, &sum, sum.reached))
+        return NULL;
+    return guard_count_scope(plan) == 0
+               ? "no host is in its scope"
+               : "too many hosts are offline, on hold or outside their update window";
+}
+
+uint64_t guard_due_ms(const struct plan *plan)
+{
+    if (!plan_is_guarded(plan) || plan_phase_terminal(plan->phase))
+        return 0;
+    if (plan->guard.harm != NULL || (!plan->guard.wait_recorded && guard_find_wait(plan) != NULL))
+        return FSM_DEADLINE_SWEEP;
+    return plan->guard.look_ms;
+}

@@ -1,0 +1,34 @@
+/* The rules of a guarded plan, which `autonomy release` creates. Pure. Since level 4.
+ *
+ * Only evidence of health promotes it, and only evidence of harm rolls it back. With neither, it waits for a person.
+ *
+ * Its four stages have the same target, the scope, and each has a quota. Hosts wait in the last stage, and move to the open one when
+ * they get their turn. So a stage consists of hosts that were there, and offline hosts hold nothing up. */
+#pragma once
+
+#include "fsm/rollout/record/plan.h"
+
+#define GUARD_STAGES         4u
+#define GUARD_PROVEN_PERCENT 95u
+
+struct guard_stage {
+    const char *stage_id;
+    uint64_t percent; /* of the scope, with the earlier stages; 0: one host */
+};
+extern const struct guard_stage guard_stages[GUARD_STAGES];
+
+/** How many of so many hosts have the version after this stage. */
+uint64_t guard_quota(uint64_t hosts, uint64_t stage);
+uint64_t guard_count_scope(const struct plan *plan);
+/** Hosts that were offered the version, and haven't gone on to another. */
+uint64_t guard_count_reached(const struct plan *plan);
+/** How many more hosts may get their turn now. */
+uint64_t guard_room(const struct plan *plan);
+/** Does the open stage have all the hosts that it can get, and enough of them? */
+bool guard_stage_is_filled(const struct plan *plan);
+/** Does the open stage add no host? Once it is filled, it is omitted. */
+bool guard_stage_is_empty(const struct plan *plan);
+/** Why it waits for a person; NULL: it doesn't, or isn't guarded. */
+const char *guard_find_wait(const struct plan *plan);
+/** When its guard needs a tick; 0: never. */
+uint64_t guard_due_ms(const struct plan *plan);

@@ -1,0 +1,193 @@
+/* Which host gets the next turn in a guarded plan, and what its failure or silence means.
+ *
+ * A host is called before it is offered anything: it must answer a question. So a host that goes silent afterwards was there when
+ * it got the version, and one that was gone already is passed over. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "fsm/fleet/evidence.h"
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/wanted/seat.h"
+
+#define CALL_MS      15000u /* for an answer to a call */
+#define LOOK_MS      10000u /* between two looks at the canary */
+#define MISSES_MAX   12u    /* looks in a row without its answer */
+#define DAY_MS       86400000u
+#define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
+
+/* --- turns --- */
+
+static const struct evidence *evidence_of(const struct seats *seats)
+{
+    static const struct evidence none;
+    return seats->row != NULL ? &seats->row->evidence : &none;
+}
+
+static bool comes_and_goes(const struct apply *apply, const struct host *host)
+{
+    return host->returned_ms != 0 && apply->time_ms < host->returned_ms + DAY_MS;
+}
+
+bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat)
+{
+    const struct evidence *evidence = evidence_of(seats);
+    return seats->host.silent_ms == 0 && seat->node.deferred_ms <= apply->time_ms &&
+           (evidence->asked == 0 || apply->time_ms < evidence->asked_ms + CALL_MS);
+}
+
+/* In which search for a canary the host is good enough. */
+static uint64_t rank_canary(const struct apply *apply, const struct seats *seats)
+{
+    struct monitor_counts counted = {0};
+    bool is_calm = !comes_and_goes(apply, &seats->host);
+    for (size_t i = 0; i < seats->host.artifact_count; i++)
+        is_calm &= !evidence_is_switching(&seats->host.artifacts[i]) &&
+                   !evidence_is_failing(&seats->host.artifacts[i], apply->time_ms);
+    (void)evidence_count_requests(&seats->host, seats->row, &counted);
+    return !is_calm ? 3 : counted.requests == 0 ? 2 : 1;
+}
+
+static void set_called(struct apply *apply, struct seat *seat, bool called)
+{
+    struct plan *plan = seat->plan;
+    if (seat->node.state != NODE_PENDING)
+        plan_node_count(apply, plan, &seat->node, NODE_PENDING);
+    plan_node_restage(apply, plan, &seat->node, called ? plan->current : plan->stage_count - 1);
+    plan_node_set_called(plan, &seat->node, called);
+    seat->node.answers = seat->changed = true;
+}
+
+void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat)
+{
+    if (seat->node.state != NODE_OFFERED || seat->node.ran || seats->row == NULL ||
+        host_waits(seats->row) == NULL)
+        return;
+    set_called(apply, seat, false);
+    seat->node.deferred_ms = apply->time_ms + seat->plan->guard.spec.prove_seconds * 1000;
+    seat_look(seats, seat);
+}
+
+static void begin_turn(const struct apply *apply, const struct seats *seats, struct plan *plan)
+{
+    (void)evidence_count_requests(&seats->host, seats->row, &plan->guard.score.before);
+    if (plan->current > 0)
+        return;
+    plan->guard.canary = arena_printf(plan->arena, "%s", seats->host.host_id);
+    plan->guard.look_ms = apply->time_ms + LOOK_MS;
+    plan->guard.misses = 0;
+}
+
+bool guard_call_host(struct apply *apply, const struct seats *seats, struct seat *seat)
+{
+    const struct evidence *evidence = evidence_of(seats);
+    struct plan *plan = seat->plan;
+    struct plan_node *node = &seat->node;
+    if (!guard_host_is_available(apply, seats, seat) || plan->guard.harm != NULL) {
+        if (node->called || node->state != NODE_PENDING)
+            set_called(apply, seat, false);
+        seat->changed |= plan_proof_set_timer(apply, plan, node,
+                                              node->deferred_ms > apply->time_ms ? node->deferred_ms : 0);
+        return false;
+    }
+    if (node->called && evidence->asked == 0) {
+        begin_turn(apply, seats, plan);
+        return true;
+    }
+    if (!node->called &&
+        (guard_room(plan) == 0 || (plan->current == 0 && rank_canary(apply, seats) > plan->guard.searches)))
+        return false;
+    if (evidence->asked == 0)
+        evidence_ask(apply, node->node_id, plan->artifact.name);
+    set_called(apply, seat, true);
+    (void)plan_proof_set_timer(apply, plan, node,
+                               (evidence->asked == 0 ? apply->time_ms : evidence->asked_ms) + CALL_MS);
+    return false;
+}
+
+/* --- harm --- */
+
+static const char *find_failure(const struct apply *apply, const struct seats *seats,
+                                const struct plan_node *node)
+{
+    if (node->state == NODE_FAILED && node->failed_ms != 0)
+        return text_given(node->detail) ? node->detail : "its agent gave up";
+    return node->state == NODE_ACTIVATED && node->exposed
+               ? evidence_of_harm(seats->row, apply->time_ms, apply->arena)
+               : NULL;
+}
+
+/* The first line says what happened, and the last line of the worker's output mostly says why. */
+static const char *shorten_failure(const char *failure, struct arena *arena)
+{
+    const char *first = arena_text(arena, failure, strcspn(failure, "\n")), *last = "";
+    for (const char *at = strchr(failure, '\n'); at != NULL; at = strchr(at + 1, '\n'))
+        last = at[1] == '\0' || at[1] == '\n' ? last : at + 1;
+    const char *both =
+        arena_printf(arena, "%s%s%.*s", first, *last ? " " : "", (int)strcspn(last, "\n"), last);
+    return arena_text(arena, both, utf8_fit(both, DETAIL_BYTES));
+}
+
+/* Every released agent names the URL when it can't get or unpack the file. */
+static bool is_about_download(const struct plan *plan, const char *failure)
+{
+    return strstr(failure, "download of ") != NULL ||
+           (text_given(plan->artifact.url) && strstr(failure, plan->artifact.url) != NULL);
+}
+
+void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat)
+{
+    struct plan *plan = seat->plan;
+    struct plan_guard *guard = &plan->guard;
+    struct plan_node *node = &seat->node;
+    const char *failure = find_failure(apply, seats, node);
+    struct monitor_counts counted = {0};
+    guard->has_started |= node->exposed || (failure != NULL && !is_about_download(plan, failure));
+    guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
+    const bool harmed = failure != NULL && node->state == NODE_ACTIVATED && node->unproven;
+    plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
+    seat->changed |= node->harmed != harmed;
+    node->harmed = harmed;
+    if (failure == NULL || node->has_failed || guard->harm != NULL)
+        return;
+    node->has_failed = seat->changed = true;
+    guard->failures++;
+    failure = shorten_failure(failure, apply->arena);
+    if (node->stage == 0)
+        guard->harm = arena_printf(plan->arena, "it failed on its canary %s: %s", node->node_id, failure);
+    else if (guard->failures >= 2 &&
+             guard->failures * 100 > (100 - GUARD_PROVEN_PERCENT) * guard_count_reached(plan))
+        guard->harm = arena_printf(plan->arena, "it failed on %" PRIu64 " hosts, such as %s: %s",
+                                   guard->failures, node->node_id, failure);
+}
+
+/* Looks are counted rather than time, and a late look starts the count over: while the cluster is down, no host can answer. */
+void guard_watch_canary(struct apply *apply, struct plan *plan)
+{
+    struct plan_guard *guard = &plan->guard;
+    struct host host;
+    uint32_t state;
+    if (guard->look_ms == 0 || guard->look_ms > apply->time_ms)
+        return;
+    const bool is_late = apply->time_ms > guard->look_ms + LOOK_MS;
+    guard->look_ms = 0;
+    if (plan->current > 0 || guard->canary == NULL ||
+        !plan_node_state(apply, plan->plan_id, guard->canary, &state) ||
+        (state != NODE_OFFERED && state != NODE_ACTIVATED) ||
+        !host_read(apply_reader(apply), guard->canary, apply->arena, &host))
+        return;
+    const struct host_artifact *row = host_add_artifact(&host, plan->artifact.name, apply->arena);
+    const struct evidence *evidence = &row->evidence;
+    guard->look_ms = apply->time_ms + LOOK_MS;
+    guard->misses =
+        evidence->asked == 0 || is_late || !version_same(row->plan_id, plan->plan_id) ? 0 : guard->misses + 1;
+    if (evidence->asked == 0)
+        evidence_ask(apply, guard->canary, plan->artifact.name);
+    if (guard->misses < MISSES_MAX || comes_and_goes(apply, &host))
+        return;
+    guard->lost_canary = guard->has_started = true;
+    guard->harm =
+        arena_printf(plan->arena, "its canary %s got it, and then was silent for two minutes", guard->canary);
+}

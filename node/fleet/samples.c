@@ -1,0 +1,40 @@
+#include "node/fleet/samples.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+
+#include "base/logger.h"
+
+/* Not fuzzed. Input: reports that node/fleet/sync.c has taken by the same tables */
+
+bool sample_read(const char *host_id, const struct host_told *told, struct arena *arena,
+                 struct monitor_reading *out)
+{
+    struct error error = {0};
+    json_t *json = NULL;
+    if (told->sample.bytes == 0 || value_to_json(told->sample, &json, &error) != ERROR_OK)
+        return false;
+    json_object_set_new(json, "host", json_string(host_id));
+    json_object_set_new(json, "artifact", json_string(told->name));
+    if (json_object_get(json, "version") == NULL &&
+        told->version != NULL) /* agents of 0.2.0 don't say it here */
+        json_object_set_new(json, "version", json_string(told->version));
+    if (schema_from_json(&monitor_heard_schema, json, arena, out, &error) != ERROR_OK)
+        log_debug("fleet", "a sample can't be read", "host=%s why=\"%s\"", host_id, error.message);
+    json_decref(json);
+    return error.code == ERROR_OK;
+}
+
+void sample_add_reader(struct monitor_reading *sum, const struct monitor_reading *reader, struct arena *arena)
+{
+    struct monitor_counts counted = {sum->errors, sum->requests};
+    monitor_counts_add(&counted, monitor_reading_counts(reader));
+    sum->errors = counted.errors;
+    sum->requests = counted.requests;
+    sum->process = arena_printf(arena, "%" PRIx64,
+                                span_hash(span_text(reader->process)) +
+                                    (sum->counts ? span_hash(span_text(sum->process)) : 0));
+    sum->seq = reader->seq;
+    sum->unmeasured = text_given(reader->unmeasured) ? reader->unmeasured : sum->unmeasured;
+    sum->counts = sum->probe_ok = true;
+}

@@ -1,0 +1,271 @@
+/* `autonomy release FILE`: creates a guarded plan, or finds the one that an earlier run created, and follows it. */
+#include <ctype.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/archive.h"
+#include "tools/autonomy/rollout/plan_text.h"
+
+#define ATTEMPTS_MAX 1000u /* plans of one version */
+
+struct release {
+    json_t *artifact, *scope;
+    const char *plan_id;
+    json_t *existing; /* that plan; NULL: it is to be created */
+};
+
+/* @param out  stays NULL if there is no such thing */
+static enum cli_exit get_if_there(struct cli *cli, const char *path, json_t **out)
+{
+    struct cluster_answer answer;
+    cluster_client_send(cli->client, "GET", path, NULL, &answer);
+    const bool is_missing = answer.status == 404;
+    *out = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
+    cluster_answer_done(&answer);
+    return *out != NULL || is_missing ? CLI_DONE : cli_call(cli, "GET", path, NULL, out); /* which says why */
+}
+
+/* The labels of its last stage; NULL: it has none. */
+static json_t *scope_of(const json_t *plan)
+{
+    const json_t *stages = json_object_get(plan, "stages");
+    return json_object_get(json_object_get(json_array_get(stages, json_array_size(stages) - 1), "target"),
+                           "labels");
+}
+
+static enum cli_exit read_archive(struct cli *cli, struct release *self)
+{
+    const char *path = cli->positional[0];
+    struct error error = {0};
+    self->artifact = json_pack("{s:s*}", "url", cli_value(cli, "url"));
+    if (archive_put_file(cli, path, self->artifact, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    if (archive_put_identity(cli, path, self->artifact, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s isn't an artifact: %s\nbuild one: autonomy artifact build FOLDER",
+                        path, error.message);
+    return CLI_DONE;
+}
+
+static enum cli_exit find_scope(struct cli *cli, struct release *self)
+{
+    const char *labels = cli_value(cli, "labels"), *why = NULL;
+    json_t *newest = NULL;
+    if (labels != NULL && cli_on(cli, "all-hosts"))
+        return cli_fail(cli, CLI_USAGE, "give either --labels or --all-hosts");
+    if (labels != NULL) {
+        self->scope = plan_labels_parse(cli, labels, &why);
+        return why == NULL ? CLI_DONE
+                           : cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,...; \"%s\" %s", labels, why);
+    }
+    if (cli_on(cli, "all-hosts"))
+        return CLI_DONE;
+    const enum cli_exit exit = get_if_there(
+        cli, arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", member_text(cli, self->artifact, "name")),
+        &newest);
+    self->scope = json_incref(scope_of(newest));
+    json_decref(newest);
+    return exit;
+}
+
+static const char *name_plan(struct cli *cli, const json_t *artifact, uint32_t attempt)
+{
+    char *name = arena_printf(&cli->arena, "%.56s-%.64s", member_text(cli, artifact, "name"),
+                              member_text(cli, artifact, "version"));
+    for (char *at = name; *at != '\0'; at++)
+        if (!isalnum((unsigned char)*at) && strchr("._-", *at) == NULL)
+            *at = '_';
+    return attempt == 1 ? name : arena_printf(&cli->arena, "%s-%u", name, attempt);
+}
+
+static bool is_same_release(const struct release *self, const json_t *plan)
+{
+    return json_object_get(plan, "guard") != NULL &&
+           (self->scope == scope_of(plan) || json_equal(self->scope, scope_of(plan))) &&
+           json_equal(json_object_get(self->artifact, "sha256"),
+                      json_object_get(json_object_get(plan, "artifact"), "sha256"));
+}
+
+/* A plan that has ended without success is tried again with --despite, or if it started on no host. */
+static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
+{
+    const char *outcome = member_text(cli, plan, "outcome");
+    if (*outcome == '\0' || strcmp(outcome, "completed") == 0)
+        return false;
+    return cli_typed(cli, "despite") ||
+           (strcmp(outcome, "rolled_back") == 0 &&
+            json_is_false(json_object_get(json_object_get(plan, "guard"), "has_started")));
+}
+
+/* The plans of a version are NAME-VERSION, NAME-VERSION-2 and so on. */
+static enum cli_exit find_plan(struct cli *cli, struct release *self)
+{
+    for (uint32_t attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+        const char *plan_id = name_plan(cli, self->artifact, attempt);
+        json_t *plan = NULL;
+        const enum cli_exit exit =
+            get_if_there(cli, arena_printf(&cli->arena, "/v1/rollouts/%s?nodes=false", plan_id), &plan);
+        if (plan == NULL) {
+            self->plan_id = self->existing != NULL ? self->plan_id : plan_id;
+            return exit;
+        }
+        if (is_same_release(self, plan)) {
+            self->plan_id = plan_id;
+            json_decref(self->existing);
+            self->existing = is_to_be_repeated(cli, plan) ? NULL : json_incref(plan);
+        }
+        json_decref(plan);
+    }
+    return cli_fail(cli, CLI_FAILED, "this version has %u plans already; give it a new version",
+                    ATTEMPTS_MAX);
+}
+
+static void print_stages(struct cli *cli, const struct release *self, const json_t *trial)
+{
+    size_t i;
+    json_t *item;
+    const json_t *stages = json_object_get(trial, "stages");
+    fprintf(cli->out, "%s %s goes to %s, as plan %s:\n", member_text(cli, self->artifact, "name"),
+            member_text(cli, self->artifact, "version"),
+            self->scope == NULL ? "all hosts"
+                                : plan_target_text(cli, json_object_get(json_array_get(stages, 0), "target")),
+            self->plan_id);
+    json_array_foreach(stages, i, item) fprintf(cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"),
+                                                member_text(cli, item, "covers"));
+    json_array_foreach(json_object_get(trial, "warnings"), i, item)
+        fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
+    fputs(cli_on(cli, "dry-run") ? "Nothing was changed.\n"
+                                 : "Ctrl-C stops following it. The release continues.\n",
+          cli->out);
+}
+
+/* A typo in a label would leave a plan that waits for ever, and whose scope later releases inherit. */
+static enum cli_exit check_scope(struct cli *cli, const json_t *trial)
+{
+    const json_t *stages = json_object_get(trial, "stages");
+    const char *warning = json_string_value(json_array_get(json_object_get(trial, "warnings"), 0));
+    if (warning == NULL ||
+        !json_is_true(json_object_get(json_array_get(stages, json_array_size(stages) - 1), "no_host")))
+        return CLI_DONE;
+    return cli_fail(cli, CLI_FAILED, "nothing was released: %s. Give other --labels, or --all-hosts",
+                    printable(cli, warning));
+}
+
+static enum cli_exit create_plan(struct cli *cli, const struct release *self)
+{
+    json_t *trial = NULL, *created = NULL;
+    json_t *plan = json_pack(
+        "{s:s, s:O, s:[{s:o*}], s:b, s:s*, s:s*, s:{s:I, s:o*, s:b}}", "plan_id", self->plan_id, "artifact",
+        self->artifact, "stages", "target", self->scope ? json_pack("{s:O}", "labels", self->scope) : NULL,
+        "publish", 1, "reason", cli_value(cli, "reason"), "start_at", cli_value(cli, "start-at"), "guard",
+        "prove_seconds", (json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000), "despite",
+        cli_typed(cli, "despite") ? cli_split(cli_value(cli, "despite")) : NULL, "scope_assumed",
+        !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"));
+    enum cli_exit exit = cli_call(cli, "POST", "/v1/rollouts?dry_run=true", plan, &trial);
+    if (exit == CLI_DONE)
+        exit = check_scope(cli, trial);
+    if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
+        exit = cli_call(cli, "POST", "/v1/rollouts", plan, &created);
+    if (exit == CLI_DONE && !cli->json)
+        print_stages(cli, self, trial);
+    else if (exit == CLI_DONE && cli_on(cli, "dry-run"))
+        json_print(cli, trial);
+    json_decref(created);
+    json_decref(trial);
+    json_decref(plan);
+    return exit;
+}
+
+static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self)
+{
+    const json_t *url = json_object_get(json_object_get(self->existing, "artifact"), "url");
+    const char *outcome = member_text(cli, self->existing, "outcome");
+    if (cli->json && cli_on(cli, "dry-run"))
+        return answer_print(cli, CLI_DONE,
+                            json_pack("{s:b, s:s, s:b, s:O?}", "dry_run", 1, "plan_id", self->plan_id,
+                                      "exists", 1, "outcome", json_object_get(self->existing, "outcome")));
+    fprintf(cli->err, "Plan %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
+            *outcome ? outcome : "under way");
+    if (*outcome == '\0' && !json_equal(url, json_object_get(self->artifact, "url")))
+        fprintf(cli->err,
+                "It keeps its own URL. If that is wrong, run `autonomy rollout plan cancel --plan-id %s`, "
+                "and repeat this.\n",
+                self->plan_id);
+    else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
+        fprintf(cli->err, "To release it again, add --despite %s.\n",
+                strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
+    return CLI_DONE;
+}
+
+static enum cli_exit run_release(struct cli *cli)
+{
+    struct release self = {0};
+    enum cli_exit exit = read_archive(cli, &self);
+    if (exit == CLI_DONE)
+        exit = cli_client(cli) == NULL ? CLI_USAGE : find_scope(cli, &self);
+    if (exit == CLI_DONE)
+        exit = find_plan(cli, &self);
+    if (exit == CLI_DONE)
+        exit = self.existing != NULL ? say_plan_exists(cli, &self) : create_plan(cli, &self);
+    json_decref(self.artifact);
+    json_decref(self.scope);
+    json_decref(self.existing);
+    return exit != CLI_DONE || cli_on(cli, "dry-run") ? exit : wait_for_release(cli, self.plan_id);
+}
+
+static const struct flag with_release[] = {
+    REASON_ROW(false),
+    {.name = "url",
+     .type = FLAG_WORD,
+     .value = "URL",
+     .help = "where hosts download it; when absent, they must see FILE at the same path"},
+    {.name = "labels",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "only hosts that have all of these; when absent, the hosts of earlier plans, or all"},
+    {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier plans had"},
+    {.name = "prove",
+     .type = FLAG_DURATION,
+     .value = "DURATION",
+     .fallback = "5m",
+     .help = "how long each stage must stay healthy"},
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .optional = true,
+     .value = "[DURATION]",
+     .fallback = "24h",
+     .help =
+         "keep following while it waits for a person, hosts or its start time; exit with 11 after DURATION"},
+    {.name = "start-at",
+     .type = FLAG_TIME,
+     .side = TIME_AHEAD,
+     .value = "TIME",
+     .help = "don't start before this time"},
+    {.name = "despite",
+     .type = FLAG_WORD,
+     .value = "FINDING,...",
+     .help = "release although history speaks against it: withdrawn, newer or failures; needs --reason"},
+    DRY_RUN_ROW,
+    {0}};
+
+static const struct command release_row = {
+    .path = "release",
+    .summary = "Ship a version; a bad one stops at its first host",
+    .run = run_release,
+    .sets = {with_release, with_server_write, with_output_text},
+    .positional = "FILE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "FILE is an archive from `artifact build`. It goes to one host, then to 5%, 25% and the rest. "
+              "Each stage must prove itself, and a failure is rolled back "
+              "automatically. Repeating the command follows the same plan. Exit codes: 0 proven, 1 refused, "
+              "8 rolled back, 9 failed and some hosts still run it, 10 superseded, 11 still under way.",
+    .example = "autonomy release checkout-2.4.1.tar.gz --reason \"Pay on one page\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a local file, and may take an hour"},
+};
+
+const struct command *const release_rows[] = {&release_row, NULL};

@@ -1,0 +1,71 @@
+/* The progress lines and the last sentence of `autonomy release`. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/clock.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/rollout/release.h"
+
+#define LINE_MIN_MS 1000u
+#define LINE_MAX_MS 300000u
+
+void release_log_progress(struct cli *cli, const json_t *plan, struct release_log *log)
+{
+    const json_t *guard = json_object_get(plan, "guard");
+    const char *waits = member_text(cli, guard, "waits"), *harm = member_text(cli, guard, "harm");
+    const char *line = *harm    ? arena_printf(&cli->arena, "rolling back: %s", harm)
+                       : *waits ? arena_printf(&cli->arena, "waiting: %s", waits)
+                                : member_text(cli, guard, "progress");
+    const uint64_t hash = span_hash(span_text(line)), now_ms = clock_monotonic_ms();
+    char time[TIME_TEXT_BYTES];
+    if (*line == '\0' || json_is_string(json_object_get(plan, "outcome")) ||
+        now_ms < log->printed_ms + (hash == log->line_hash ? LINE_MAX_MS : LINE_MIN_MS))
+        return;
+    *log = (struct release_log){hash, now_ms};
+    time_format(clock_utc_ms(), time);
+    progress_wipe(&cli->progress);
+    fprintf(cli->err, "%.8sZ %s\n", time + strcspn(time, "T") + 1, printable(cli, line));
+}
+
+static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit exit)
+{
+    const json_t *guard = json_object_get(plan, "guard");
+    const char *hosts = member_text(cli, plan, "awaited"), *why = member_text(cli, plan, "last_reason");
+    if (exit == CLI_SUPERSEDED)
+        return arena_printf(&cli->arena, "was superseded by %s.",
+                            json_object_get(plan, "superseded_by") ? member_text(cli, plan, "superseded_by")
+                                                                   : "a later release");
+    if (exit == CLI_DONE)
+        return arena_printf(&cli->arena, "runs on %s of %s hosts; %s.%s", member_text(cli, guard, "running"),
+                            member_text(cli, guard, "hosts"), member_text(cli, guard, "requests"),
+                            *hosts ? arena_printf(&cli->arena, " Left out so far: %s.", hosts) : "");
+    if (exit == CLI_ROLLED_BACK)
+        return arena_printf(&cli->arena, "%s.%s%s", member_text(cli, plan, "text"),
+                            *why ? " The reason: " : "", why);
+    if (*hosts)
+        return arena_printf(&cli->arena, "was rolled back, but may still run on %s. The reason: %s", hosts,
+                            why);
+    return arena_printf(&cli->arena, "%s. %s The reason: %s", member_text(cli, plan, "text"),
+                        member_text(cli, plan, "detail"), why);
+}
+
+const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit exit)
+{
+    const char *subject = member_text(cli, plan, "subject"),
+               *waits = member_text(cli, json_object_get(plan, "guard"), "waits");
+    if (exit != CLI_UNDER_WAY)
+        return arena_printf(&cli->arena, "%s %s", subject, say_end(cli, plan, exit));
+    if (*waits == '\0' || strcmp(member_text(cli, plan, "phase"), "active") != 0 ||
+        json_is_true(json_object_get(plan, "halted")))
+        return arena_printf(&cli->arena, "%s %s.", subject, member_text(cli, plan, "text"));
+    const json_t *artifact = json_object_get(plan, "artifact");
+    const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
+    return arena_printf(&cli->arena,
+                        "%s waits: %s. %s Take it back with `autonomy rollout undo %s --version %s --reason "
+                        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
+                        subject, waits,
+                        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
+                        member_text(cli, artifact, "name"), member_text(cli, artifact, "version"),
+                        member_text(cli, plan, "plan_id"));
+}

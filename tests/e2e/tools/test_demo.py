@@ -9,22 +9,27 @@ from network import free_base_port
 
 def demo(*words: str) -> str:
     with tempfile.TemporaryDirectory(prefix="autonomy-demo-") as folder:
-        done = subprocess.run([str(ROOT / "tools/demo"), "rollback", "--debug", "--agents", "6", "--dir", str(pathlib.Path(folder) / "run"),
+        done = subprocess.run([str(ROOT / "tools/demo"), "--debug", "--agents", "6", "--dir", str(pathlib.Path(folder) / "run"),
                                "--base-port", str(free_base_port()), *words], capture_output=True, text=True, timeout=400, check=False)
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
 
 
 def test_rollback_happens_by_itself_though_the_leader_dies() -> None:
-    shown = demo("--kill-leader")
+    shown = demo("rollback", "--kill-leader")
     for words in ("the leader, is killed", "the plan is rolled_back: High error rate", "kill switch came on: DISABLE_NEW",
                   "1.0 is back on 6 hosts", "monitor.decision", "rollout.node.reverted"):
         assert words in shown, (words, shown)
 
 
 def test_rollback_reaches_a_host_that_was_cut_off() -> None:
-    shown = demo("--unplug")
+    shown = demo("rollback", "--unplug")
     assert "1.0 is back on 5 hosts" in shown and "1.0 is back on all 6" in shown, shown
+
+
+def test_outages_stop_at_one_host():
+    assert "exit code 9" in demo("crowdstrike")
+    assert "last three releases" in demo("cloudflare")
 
 
 if __name__ == "__main__":

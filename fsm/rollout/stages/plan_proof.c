@@ -3,7 +3,7 @@
  * how long, it also keeps its place among those that may change at the same time.
  *
  * Key 't' has a stage's unproven nodes by when they count. One that isn't well has no time, and no key, until it
-  * is well again.
+ * is well again.
  *
  * In plans created at level 4, time alone proves no host with an agent: when it is over, the host is asked for a report. */
 
@@ -13,9 +13,8 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 
-#define ANSWER_MS                                                                                            \
-    60000u             /* that a deadline waits for an answer: an agent may have to find another node first */
-#define FRESH_MS 1000u /* an answer to a question this recent also does for the stage's question */
+#define ANSWER_MS 60000u /* that a deadline waits for an answer: the agent may have to change nodes */
+#define FRESH_MS  1000u  /* an answer to a question this recent also does for the stage's question */
 
 static struct store_key stage_prefix(const struct plan *plan, uint64_t stage)
 {

@@ -5,7 +5,7 @@ import signal
 from catalog import fault
 from common import Violation, wait_for
 from nodes import Node
-from world import WIRE_PORT
+from world import WIRE_PORT, WIRE_PORTS
 
 
 @fault("wipe", "members", "a node's folder is gone: it is taken out and comes back under a new id", lossy=True)
@@ -41,7 +41,7 @@ def move(run):
     with run.take() as node, run.fault("move", node):
         node.end(run.random().choice((signal.SIGTERM, signal.SIGKILL)))
         host, port = node.wire
-        node.wire = host, WIRE_PORT + (port + 1 - WIRE_PORT) % 10
+        node.wire = host, WIRE_PORT + (port + 1 - WIRE_PORT) % WIRE_PORTS
         node.configure()
         node.start()
 

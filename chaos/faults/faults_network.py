@@ -184,6 +184,7 @@ def lost_answers(run: Any) -> None:
             run.hold(0.5, 1)  # their connections to the leader are kept by now
             for node in [leader, *followers]:  # the leader first: it hands out entries that it can't commit
                 faults.enter_context(run.world.losing_answers(node.number))
+            wait_for("changes to fail without a quorum", lambda: all(probe.done() for probe in probes), 60)
             refused = [key for probe in probes if (key := probe.result())]
         finally:
             healed.set()

@@ -21,6 +21,7 @@ from name_server import MOUNTS, NameServer
 SUBNET = "10.77.0"  # where clients find a node, always
 PLACES = "10.78"    # and, by its name, other nodes: PLACES.PLACE.NUMBER
 API_PORT, WIRE_PORT = 7101, 7201
+WIRE_PORTS = 10  # from WIRE_PORT on: a node that moves takes the next one
 
 
 def command(*words, stdin=None, check=True):
@@ -228,7 +229,8 @@ class Network:
         ports = [line.split()[2].rpartition(":")[2] for line in kept]
         # libcurl resends after an orderly close, not after a reset. So the packet is cut down to its headers and marked FIN, ACK.
         close = "tcp flags & psh == psh tcp doff 8 ip length set 52 @th,104,8 set 17"
-        rules = [f"tcp dport {WIRE_PORT} drop", f"tcp sport {WIRE_PORT} drop",
+        wire = f"{WIRE_PORT}-{WIRE_PORT + WIRE_PORTS - 1}"
+        rules = [f"tcp dport {wire} drop", f"tcp sport {wire} drop",
                  *(f"tcp sport {API_PORT} tcp dport {port} {close}" for port in ports)]
         self._rules(target, "add table netdev answers\nadd chain netdev answers entrance { type filter hook ingress device eth0 priority 0; }"
                     + "".join(f"\nadd rule netdev answers entrance {rule}" for rule in rules))

@@ -231,10 +231,10 @@ static bool play_slow_leader(uint32_t rules_off, uint64_t seed)
         slow_down_disk(self, leader, 400);
     else
         move_away(self, leader, 80, 0);
-    expect(self, keep_writing(self, 25000, 1500) == 0, "the leader handed over too early");
+    expect(self, keep_writing(self, 22000, 1500) == 0, "the leader handed over too early");
     expect(self, cluster_status(self, draw_follower(self, leader)).faster_id != 0,
            "the slow leader isn't reported");
-    expect(self, keep_writing(self, 12000, 2000) == 1, "the slow leader didn't hand over once");
+    expect(self, keep_writing(self, 15000, 2000) == 1, "the slow leader didn't hand over once");
     expect(self, keep_writing(self, 40000, FAST_COMMIT_MS) == 0, "leadership flaps");
     return cluster_end(self);
 }

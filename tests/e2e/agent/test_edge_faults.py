@@ -68,7 +68,7 @@ def test_full_disk_keeps_no_worker_from_its_way_back() -> None:
         os.kill(host.processes("keeper")[0], 9)
         wait_for("another keeper", lambda: (now := get(port)).startswith("checkout 1") and now != old)
         plane.wait_runs("checkout", "1")
-        edgectl(host, "revert", "checkout")
+        edgectl(host, "revert", "checkout", "2")
         assert get(port).startswith("checkout 2")
         host.clean()
 

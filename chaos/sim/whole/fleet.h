@@ -59,6 +59,7 @@ struct fleet {
 };
 extern struct fleet fleet;
 
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): it declares a variable */
 #define EACH_HOST(host) for (struct sim_host *host = fleet.hosts; host < fleet.hosts + fleet.count; host++)
 
 /* agent.c */

@@ -117,7 +117,7 @@ static void read_ended(struct ended *self, uint32_t place)
     bytes_init(&packed, 0);
     plan_time_key_read(store_key_span(&self->keys[place]), self->head, &one, &owner.order, &owner.plan_id);
     const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
-    if (found && plan.superseded_by != NULL && plan_exposed(&plan) == 0 && place >= PLAN_WAY_BACK_MAX)
+    if (found && plan.superseded_by != NULL && plan_exposed(&plan) == 0)
         self->superseded = &self->keys[place];
     self->hides[place] =
         found && plan.phase == PLAN_COMPLETED && !stage_is_share(&plan.stages[plan.stage_count - 1]);
@@ -148,7 +148,8 @@ static void thin_ended(struct apply *apply, const char *artifact)
         if (newer_alike >= PLAN_WAY_BACK_MAX)
             surplus = &all->keys[i];
     }
-    surplus = all->superseded != NULL ? all->superseded : surplus;
+    if (all->superseded != NULL && all->superseded - all->keys >= PLAN_WAY_BACK_MAX)
+        surplus = all->superseded;
     if (surplus != NULL)
         store_delete(apply->store, surplus);
     free(all);

@@ -63,7 +63,7 @@ def test_counter_with_another_name_lets_no_stage_pass() -> None:
         assert "metrics of web" in edgectl(hosts[0], "doctor", code=1)
         answer = cluster.client().change("POST", "/v1/monitors/p-2/acknowledge", {"reason": "test"})
         assert answer.status == 200, answer
-        assert cluster.wait_leader().ask("GET", "/v1/rollouts/p-2").json()["current_stage_id"] == "all"
+        wait_for("the next stage", lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/p-2").json()["current_stage_id"] == "all")
 
 
 def test_labelled_errors_just_above_the_threshold_roll_back() -> None:

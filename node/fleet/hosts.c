@@ -20,8 +20,6 @@
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 
-/* Not fuzzed. Input: reports that node/fleet/sync.c has taken by the same tables */
-
 #define BATCH_ARENA        (16u << 20) /* the reports of one command, unpacked */
 #define BUCKETS            65536u      /* 100,000 hosts: one or two in each */
 #define REPORT_AGAIN_MS    1000u

@@ -21,6 +21,7 @@ struct agent {
     struct relay *relay;
     struct edge_flags *flags;
     _Atomic uint64_t changes;
+    _Atomic uint64_t lost_ms; /* since when no node answers, by the steady clock; 0: one does */
     atomic_bool stopping;
     int wake_fd;
 
@@ -95,6 +96,8 @@ void agent_note_contact(struct agent *self, const struct contact *contact)
     const uint64_t before_ms = self->contact.answered_ms;
     self->contact = *contact;
     self->contact.answered_ms = contact->answered ? clock_utc_ms() : before_ms;
+    if (contact->answered || self->lost_ms == 0)
+        self->lost_ms = contact->answered ? 0 : clock_monotonic_ms();
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -165,7 +168,7 @@ static bool is_on_its_way(void *context, const char *name)
 /** @return the unit, made if need be; NULL with `error`. `changing` is held. */
 static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
 {
-    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self};
+    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self, &self->lost_ms};
     struct unit *unit;
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)
@@ -252,6 +255,22 @@ void agent_order_restarts(struct agent *self, const struct agent_restart *restar
             if (strcmp(restarts[j].name, self->names[i]) == 0)
                 order = &restarts[j].order;
         unit_order_restart(self->units[i], order);
+    }
+    pthread_mutex_unlock(&self->changing);
+}
+
+void agent_note_canaries(struct agent *self, const char *const *names, size_t count)
+{
+    struct error ignored = {0}; /* agent_want() reports it */
+    pthread_mutex_lock(&self->changing);
+    for (size_t i = 0; i < count; i++)
+        if (name_valid(names[i]))
+            (void)unit_of(self, names[i], &ignored); /* a first offer may follow */
+    for (uint32_t i = 0; i < self->unit_count; i++) {
+        bool is_canary = false;
+        for (size_t j = 0; j < count; j++)
+            is_canary |= strcmp(names[j], self->names[i]) == 0;
+        unit_note_canary(self->units[i], is_canary);
     }
     pthread_mutex_unlock(&self->changing);
 }

@@ -85,6 +85,8 @@ struct agent_restart {
 };
 /** In place of those before; agent_want() follows with the rest of the same answer. */
 void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count);
+/** The artifacts of which this host is still the canary. */
+void agent_note_canaries(struct agent *self, const char *const *names, size_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held);
 /** Removes an old archive, or else an old version, of any artifact.

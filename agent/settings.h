@@ -26,6 +26,7 @@ struct edge_limits {
     uint64_t check_seconds;                        /* how long a check may take */
     uint64_t start_seconds;                        /* how long a worker may take until its probe answers */
     uint64_t crash_seconds;                        /* how long a new version must run once */
+    uint64_t canary_seconds;                       /* how long a canary may reach no node */
     uint64_t verify_seconds;                       /* how often the files in use are looked at */
     uint64_t log_bytes;                            /* of a worker's log, and of the older one */
     uint64_t versions;                             /* of an artifact that stay on disk */

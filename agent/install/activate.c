@@ -603,6 +603,17 @@ static void plan_return(struct journal *journal)
     journal->kept[JOURNAL_KEPT_MAX - 1] = (struct release){0};
 }
 
+void activate_undo_offer(struct unit *self, const char *reason)
+{
+    struct journal *journal = &self->journal;
+    journal->offer_id[0] = '\0';
+    plan_return(journal);
+    snprintf(journal->detail, sizeof journal->detail, "%s", reason);
+    if (unit_record(self))
+        activate_finish(self);
+    unit_publish(self, UNIT_RESTING);
+}
+
 /** The time that it took to come up doesn't count. */
 static void end_trial(struct unit *self, const struct keeper_status *status)
 {

@@ -162,6 +162,8 @@ static enum error_code pause_before(const struct fetch *fetch, uint64_t end_ms, 
                                     struct error *error)
 {
     const uint64_t until_ms = clock_monotonic_ms() + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, pauses);
+    if (pauses == 0 && fetch->retries != NULL)
+        fetch->retries(fetch->context, error->message);
     while (clock_monotonic_ms() < until_ms) {
         if (!fetch->go_on(fetch->context))
             return error_set(error, ERROR_CLOSED, "the download was ended");

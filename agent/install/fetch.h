@@ -15,6 +15,7 @@ struct fetch {
     const char *sha256;     /* what it has to be; "": whatever it is */
     uint64_t bytes_max, free_bytes, seconds;
     bool (*go_on)(void *context); /* asked about once a second; false ends it with ERROR_CLOSED */
+    void (*retries)(void *context, const char *why); /* after the first failed try; may be NULL */
     void *context;
 };
 

@@ -15,6 +15,7 @@
 /* `by_hand` stands above the tries: earlier releases refuse a record with one field more, and take 32 bits of this. */
 #define BY_HAND            (UINT64_C(1) << 32)
 #define ROLLED_BACK(place) (BY_HAND << (1 + (place))) /* for each of `kept` */
+#define IS_CANARY          ROLLED_BACK(JOURNAL_KEPT_MAX)
 
 struct release_record {
     const char *version, *sha256, *signature;
@@ -85,7 +86,7 @@ void journal_pack(const struct journal *self, struct bytes *out)
         .step = self->step,
         .now = record_of(&self->now),
         .next = record_of(&self->next),
-        .tries = self->tries | (self->by_hand ? BY_HAND : 0),
+        .tries = self->tries | (self->by_hand ? BY_HAND : 0) | (self->is_canary ? IS_CANARY : 0),
         .next_offer = or_null(self->next_offer),
         .offer_id = or_null(self->offer_id),
         .detail = or_null(self->detail),
@@ -121,6 +122,7 @@ static void take(const struct journal_record *record, struct journal *out)
     *out = (struct journal){.step = record->step,
                             .tries = (uint32_t)record->tries,
                             .by_hand = (record->tries & BY_HAND) != 0,
+                            .is_canary = (record->tries & IS_CANARY) != 0,
                             .failed = record->failed,
                             .next_is_back = record->next_is_back,
                             .on_trial = record->on_trial,

@@ -47,6 +47,7 @@ struct journal {
     bool on_trial;                         /* `now` is new, and goes if it ends again and again */
     uint64_t changed_ms;                   /* since when its files are changed by others; 0: never were */
     uint64_t unlocked_ms;                  /* until when its files may be changed by hand */
+    bool is_canary;                        /* the newest switch is undone if contact is lost */
     bool by_hand;                          /* `now` came from somebody on this host */
     struct release kept[JOURNAL_KEPT_MAX]; /* on disk, the newest activation first; ends with an empty one */
 };

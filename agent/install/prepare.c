@@ -188,6 +188,15 @@ static void archive_path(const struct unit *self, const struct offer *offer, con
         memcpy(out, offer->archive, sizeof offer->archive);
 }
 
+static void report_retry(void *context, const char *why)
+{
+    struct unit *self = context;
+    pthread_mutex_lock(&self->lock);
+    (void)text_print(self->report.detail, sizeof self->report.detail, AGENT_RETRYING "%s", why);
+    pthread_mutex_unlock(&self->lock);
+    self->owner.changed(self->owner.context);
+}
+
 static enum error_code fetch(struct unit *self, const struct offer *offer, struct release *release,
                              const char *archive, uint64_t *whole_bytes, struct error *error)
 {
@@ -206,6 +215,7 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
                                  .bytes_max = limits->archive_bytes,
                                  .free_bytes = limits->free_bytes,
                                  .seconds = limits->fetch_seconds,
+                                 .retries = offer->offer_id[0] ? report_retry : NULL,
                                  .go_on = unit_still_wants,
                                  .context = self};
     const enum error_code code = fetch_file(&wanted, sha256, whole_bytes, error);

@@ -25,7 +25,7 @@ static bool is_calm(const struct unit *self, uint64_t now_ms)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
     const struct restart_record *restart = &self->restart.record;
-    if (self->journal.step != STEP_RESTING || !activate_knows(self) ||
+    if (self->journal.step != STEP_RESTING || self->journal.is_canary || !activate_knows(self) ||
         (restart->order.id[0] && restart->step == RESTART_BEGUN))
         return false;
     if (!has_worker(self))

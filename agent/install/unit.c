@@ -332,6 +332,7 @@ static void follow_offer(struct unit *self)
     } else {
         const bool ran = journal_find(journal, release.version, release.sha256) != NULL;
         journal->kept[0].was_rolled_back |= offer->offer_id[0] && (offer->revert || offer->at_once);
+        canary_begin(self);
         activate_begin(self, &release, offer->offer_id, offer->revert && ran);
         finish(self);
     }
@@ -410,6 +411,8 @@ static void *run(void *context)
         unit_publish(self, UNIT_RESTING);
         if (self->journal.step == STEP_RESTING)
             activate_watch(self);
+        if (self->journal.step == STEP_RESTING)
+            canary_watch(self);
         if (self->journal.step == STEP_RESTING)
             restart_watch(self);
         if (self->journal.step == STEP_RESTING)

@@ -39,9 +39,9 @@ struct offer {
     char url[OFFER_URL_BYTES];     /* "": likewise */
     char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
     bool revert;
-    bool at_once;            /* no revert, but what runs was taken back */
-    bool remove;             /* no version at all: only from this host */
-    bool restart;            /* the worker of the version in use, and nothing else is wanted; likewise */
+    bool at_once; /* no revert, but what runs was taken back */
+    bool remove;  /* no version at all */
+    bool restart; /* the worker of the version in use, and nothing else is wanted; only from this host */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
     char reason[201];
 };
@@ -94,6 +94,7 @@ struct unit_owner {
     bool (*is_on_its_way)(void *context,
                           const char *name); /* has that artifact a version that isn't well yet? */
     void *context;
+    const _Atomic uint64_t *lost_ms; /* since when no node answers, by the steady clock; 0: one does */
 };
 
 /** Begins where the journal ends. */
@@ -115,6 +116,8 @@ void unit_forget(struct unit *self);
 void unit_want(struct unit *self, const struct offer *offer, bool held);
 /** The restart that the control plane wants, with the answer that unit_want() gets next; NULL: none. An offer comes first. */
 void unit_order_restart(struct unit *self, const struct restart_order *order);
+/** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
+void unit_note_canary(struct unit *self, bool is_canary);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */
 enum error_code unit_command(struct unit *self, const struct offer *offer, struct error *error) MUST_USE;
 /** What an artifact is asked when the disk is full: how much could go; then the oldest archive that isn't in use is removed, or

@@ -25,7 +25,8 @@ struct unit {
     pthread_cond_t wake;
     struct offer wanted[WISHES]; /* name "": nothing */
     bool stopping, looked, held;
-    bool heard; /* the control plane, with all that it wants */
+    bool heard;     /* the control plane, with all that it wants */
+    bool is_canary; /* by its last answer */
     uint32_t repairs_asked, repairs_done;
     enum room room_asked;   /* by unit_ask_room(); unit_take_room() waits until it is ROOM_NONE again */
     uint64_t room_until_ms; /* and not longer */
@@ -101,6 +102,8 @@ bool activate_restart(struct unit *self, char reason[DETAIL_BYTES]);
 void activate_look(struct unit *self);
 /** The same, and goes back to the version before when the worker ends again and again. */
 void activate_watch(struct unit *self);
+/** Goes back to the version before, or to none, and forgets the offer, so that the same one can come again. */
+void activate_undo_offer(struct unit *self, const char *reason);
 /** Notes what became of an offer, with the reason if it failed. */
 void activate_dealt(struct unit *self, const char *offer_id, const char *reason);
 /** Somebody on this host wants this version: what was offered before doesn't run, nor does what waits.
@@ -113,6 +116,11 @@ void activate_describe(char out[DETAIL_BYTES], const char *reason, const char *r
 void activate_relink(struct unit *self);
 /** Puts back what somebody has changed in the version in use, when it is time to look. */
 void drift_look(struct unit *self);
+/** Before the switch that an offer asks for: notes in the journal whether this host does it as a canary. */
+void canary_begin(struct unit *self);
+/** Reverts a canary that has reached no node for limits.canary_seconds. */
+void canary_watch(struct unit *self);
+
 /** After a turn in which nothing was wanted: sleeps while there is nothing to see.
  * @return how long to pause before the next turn; UNIT_LOOK_MS at most */
 uint64_t rest_until_due(struct unit *self);

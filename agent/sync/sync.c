@@ -399,8 +399,10 @@ static void take_flags(struct sync *self, bool killed_only)
 static void take_orders(struct sync *self)
 {
     const struct sync_answer *answer = &self->answer;
-    if (!answer->hold) /* a restart that waits goes on waiting */
+    if (!answer->hold) { /* a restart that waits goes on waiting */
         agent_order_restarts(self->agent, answer->restarts, answer->restart_count);
+        agent_note_canaries(self->agent, answer->canary_of, answer->canary_count);
+    }
     agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
 }
 

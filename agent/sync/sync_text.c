@@ -95,6 +95,8 @@ struct listing {
 static void add_artifact(void *context, const struct unit_report *report)
 {
     const struct listing *listing = context;
+    if (!report->now.version[0] && !report->offer_id[0] && !report->by_hand && !report->offered)
+        return; /* nothing is left of it, as after a canary has reverted its first version */
     json_t *artifact = json_object();
     put(artifact, "name", json_string(report->name));
     if (report->well)
@@ -208,7 +210,7 @@ struct offer_record {
     const char *offer_id, *name, *version, *url, *signature;
     struct span sha256;
     uint32_t action;
-    bool at_once;
+    bool at_once, remove;
 };
 struct restart_order_record {
     const char *restart_id, *name;
@@ -232,6 +234,8 @@ struct answer_record {
     size_t relay_order_count;
     const char *flags;
     bool flags_killed_only, stale, stay;
+    const char **canary_of;
+    size_t canary_count;
 };
 
 static const char *const actions[] = {"activate", "revert"};
@@ -245,6 +249,7 @@ static const struct field offer_fields[] = {
     ROW(offer_record, signature, FIELD_TEXT, .max = SIGNATURE_TEXT_BYTES - 1),
     ROW(offer_record, action, FIELD_ENUM, .required = true, .names = actions, .names_count = 2),
     ROW(offer_record, at_once, FIELD_BOOL),
+    ROW(offer_record, remove, FIELD_BOOL),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
@@ -292,6 +297,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
     ROW(answer_record, stay, FIELD_BOOL),
+    ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
+        .max = OFFERS_MAX),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -344,7 +351,8 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
 
 static void offer_of(const struct offer_record *record, struct offer *out)
 {
-    *out = (struct offer){.revert = record->action == 1, .at_once = record->at_once};
+    *out =
+        (struct offer){.revert = record->action == 1, .at_once = record->at_once, .remove = record->remove};
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
     COPY(out->url, record->url);
@@ -381,6 +389,8 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     out->hold = record.hold;
     out->stale = record.stale;
     out->stay = record.stay;
+    out->canary_of = record.canary_of;
+    out->canary_count = record.canary_count;
     out->sync_after_ms = record.sync_after_ms;
     out->flags = span_text(record.flags ? record.flags : "");
     out->flags_killed_only = record.flags_killed_only;

@@ -32,6 +32,8 @@ struct sync_answer {
     uint32_t offer_count;
     struct agent_restart restarts[OFFERS_MAX];
     uint32_t restart_count;
+    const char **canary_of; /* names of artifacts */
+    size_t canary_count;
     uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];
     uint32_t relay_order_count;
@@ -46,7 +48,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
 /** Whether the host is at work on something that this answer asks for; what waits is no work. */
 bool sync_is_at_work(struct agent *agent, const struct sync_answer *last);
 /** Members that this version doesn't know are left aside; what it knows must be as it should.
- * @param arena  gets the texts of `seen` and `hold` */
+ * @param arena  gets the texts of `seen`, `hold` and `canary_of` */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
                           struct error *error) MUST_USE;
 

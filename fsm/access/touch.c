@@ -171,7 +171,8 @@ static const char *monitor_beyond(const struct touch *self, const struct plan_cr
     struct monitor_settings settings = {0};
     struct error error = {0};
     if (!monitor_is_given(body->monitor) ||
-        monitor_settings_read(body->monitor, self->arena, &settings, &error) != ERROR_OK)
+        monitor_settings_read(body->monitor, self->arena, &settings, &error) != ERROR_OK ||
+        (body->guard.prove_seconds != 0 && settings.kill_switch == NULL))
         return NULL;
     const char *name = monitor_switch(self->reader, &settings, body->artifact.name, self->arena);
     if (name == NULL || (strcmp(name, body->artifact.name) == 0 && strcmp(name, FLAG_DISABLE_NEW) != 0) ||

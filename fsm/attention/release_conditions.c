@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -171,6 +172,8 @@ static bool lacks_only_approval(struct release *self)
     const struct plan *plan = self->plan;
     const struct plan_stage *stage = &plan->stages[plan->current];
     const uint64_t now_ms = self->time->now_ms;
+    if (plan_is_guarded(plan))
+        return plan_guard_awaits_approval(plan);
     if (stage_gate(stage, GATE_MANUAL) == NULL || stage->approved || monitor_awaited(plan) ||
         time_is_before(self->time, stage_soak_end_ms(stage, now_ms)))
         return false;
@@ -261,7 +264,9 @@ static const char *say_destination(const struct release *self)
         return NULL;
     const struct destinations where = destinations_find(view_reader(self->view), self->plan, DESTINATIONS_ALL,
                                                         DESTINATIONS_UNITS, self->arena);
-    return where.goes_forward ? NULL : destinations_versions(&where, self->arena);
+    return where.goes_forward || version_same(where.version, HOST_NO_VERSION)
+               ? NULL
+               : destinations_versions(&where, self->arena);
 }
 
 static void find_at_rest(struct release *self)

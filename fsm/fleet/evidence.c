@@ -163,6 +163,10 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
         exits[i] = take_counters(&row->evidence, host_told_of(report, row->told.name), apply->time_ms);
+        if (host_row_is_uninstalled(row)) {
+            row->evidence.has_worker = false;
+            row->evidence.ran_count = 0;
+        }
         const bool ran_before =
             is_up(row) && is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
         was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;

@@ -321,7 +321,23 @@ enum host_end host_end_of(const struct host_artifact *artifact, const struct hos
         return HOST_DONE;
     if (!host_text_same(artifact->offer_id, told->offer_id))
         return HOST_UNDECIDED;
-    return told->failed ? HOST_GAVE_UP : HOST_UNWELL;
+    return told->failed ? HOST_GAVE_UP : host_row_is_removal(artifact) ? HOST_DONE : HOST_UNWELL;
+}
+
+const char *host_retry_text(const struct host_artifact *row)
+{
+    const char *detail = row != NULL ? row->told.detail : NULL;
+    return detail != NULL && strncmp(detail, AGENT_RETRYING, strlen(AGENT_RETRYING)) == 0 ? detail : NULL;
+}
+
+bool host_row_is_removal(const struct host_artifact *row)
+{
+    return row->action == HOST_REVERT && host_text_same(row->version, HOST_NO_VERSION);
+}
+
+bool host_row_is_uninstalled(const struct host_artifact *row)
+{
+    return host_row_is_removal(row) && host_end_of(row, &row->told) == HOST_DONE;
 }
 
 const char *host_version_on(const struct host_artifact *artifact)
@@ -329,6 +345,8 @@ const char *host_version_on(const struct host_artifact *artifact)
     const struct host_told *told = &artifact->told;
     if (!host_text_same(told->version, NULL))
         return told->version;
+    if (host_row_is_uninstalled(artifact))
+        return NULL;
     const bool is_done = artifact->version != NULL && !told->failed && !told->by_hand &&
                          host_text_same(artifact->offer_id, told->offer_id);
     return is_done ? artifact->version : artifact->on; /* it hasn't been well yet, or isn't any more */

@@ -38,6 +38,9 @@ struct apply;
 #define HOST_RESTART_DETAIL_BYTES_MAX 400u
 #define HOST_AGENT_BYTES              65u /* of an agent's incarnation or version, with its NUL */
 
+/** In place of a version: the destination of a rollback that uninstalls. No archive's version has a blank. Since level 4 */
+#define HOST_NO_VERSION "no version"
+
 enum host_action { HOST_ACTIVATE, HOST_REVERT, HOST_ACTION_COUNT };
 extern const char *const host_action_names[HOST_ACTION_COUNT];
 
@@ -226,6 +229,8 @@ const struct host_artifact *host_read_artifact(struct reader reader, const char 
                                                struct arena *arena);
 /** @return why it doesn't begin with its offer, or with its restart; NULL: it doesn't wait */
 const char *host_waits(const struct host_artifact *row);
+/** @return why its download hasn't succeeded so far; NULL: none is being retried */
+const char *host_retry_text(const struct host_artifact *row);
 /** Has the host done what it was asked for, or given it up? */
 enum host_end {
     HOST_UNDECIDED,
@@ -236,6 +241,10 @@ enum host_end {
 /** The version that it runs, well or not. NULL: none */
 const char *host_version_on(const struct host_artifact *artifact);
 enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told);
+/** Is its offer to uninstall the artifact? */
+bool host_row_is_removal(const struct host_artifact *row);
+/** Has it done that? */
+bool host_row_is_uninstalled(const struct host_artifact *row);
 /** Is its worker down, failing its probe, or exiting repeatedly? */
 bool host_row_is_unhealthy(const struct host_artifact *row);
 /** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */
@@ -297,10 +306,12 @@ struct host_orders {
     struct json_t *offers; /* [{offer_id, name, version, url, sha256, signature, action}]: a new reference */
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
+    struct json_t *canary_of;    /* names of artifacts: likewise */
     uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
     bool withdrawn;              /* it waits with one that isn't among them */
     bool is_asked;               /* for a fresh report, and doesn't know that yet */
 };
+void host_orders_done(const struct host_orders *self);
 /** @return ERROR_CONFLICT below level 2 */
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
                                  struct error *error) MUST_USE;

@@ -58,7 +58,8 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
         else if (after == HOST_GAVE_UP && host_text_same(row->version, row->on))
             row->on = "unknown"; /* it goes back from there, and will say to what */
         row->on = host_version_on(row);
-        if (row->on == NULL && told != NULL && !told->failed && !told->by_hand)
+        if (row->on == NULL && told != NULL && !told->failed && !told->by_hand &&
+            !host_row_is_uninstalled(row))
             row->on = "unknown"; /* it has something, which isn't well */
         news.by_hand = now->by_hand && (row->by_hand_ms == 0 || !host_text_same(news.had, row->on));
         if (!now->by_hand)

@@ -89,6 +89,8 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
     *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
     if (*at_once)
         json_object_set_new(offer, "at_once", json_true());
+    if (host_row_is_removal(row))
+        json_object_set_new(offer, "remove", json_true());
     json_array_append_new(out->offers, offer);
     return true;
 }
@@ -124,6 +126,30 @@ static void add_order(struct reader reader, const struct host *host, const struc
     out->news = out->news || (id != NULL && (!is_offer || row->action == HOST_ACTIVATE));
 }
 
+static void add_watching(struct reader reader, const struct host *host, const struct host_artifact *row,
+                         const struct host_told *now, struct arena *arena, struct host_orders *out)
+{
+    const bool has_sample = now != NULL && (now->sample.bytes > 0 || now->files);
+    if (row->plan_id == NULL || (!has_sample && row->evidence.asked_ms == 0))
+        return;
+    const struct plan_watching watching = plan_find_watching(reader, row->plan_id, host->host_id, arena);
+    if (has_sample)
+        out->sample_ms = plan_earlier(out->sample_ms, watching.sample_ms);
+    if (!watching.is_canary || json_array_size(out->canary_of) == AGENT_ARTIFACTS_MAX)
+        return;
+    if (out->canary_of == NULL)
+        out->canary_of = json_array();
+    json_array_append_new(out->canary_of, json_string(row->told.name));
+}
+
+void host_orders_done(const struct host_orders *self)
+{
+    json_decref(self->offers);
+    json_decref(self->relay_orders);
+    json_decref(self->restarts);
+    json_decref(self->canary_of);
+}
+
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
                                  struct error *error)
 {
@@ -149,8 +175,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
         orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
         orders.is_asked |= report->seen < row->evidence.asked && (host.answers || report->seen != 0);
-        if (now != NULL && (now->sample.bytes > 0 || now->files) && row->plan_id != NULL)
-            orders.sample_ms = plan_earlier(orders.sample_ms, plan_sample_ms(reader, row->plan_id, &one));
+        add_watching(reader, &host, row, now, &one, &orders);
         arena_clear(&one);
     }
     arena_done(&one);
@@ -158,11 +183,8 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = orders;
-    else {
-        json_decref(orders.offers);
-        json_decref(orders.relay_orders);
-        json_decref(orders.restarts);
-    }
+    else
+        host_orders_done(&orders);
     return code;
 }
 
@@ -217,8 +239,8 @@ static const char *state_name(const struct host_artifact *row)
 static const char *detail_of(const struct host_artifact *row, struct arena *arena)
 {
     const struct host_told *told = &row->told;
-    const bool is_old =
-        told->failed && row->version != NULL && !host_text_same(row->offer_id, told->offer_id);
+    const bool is_old = told->failed && host_retry_text(row) == NULL && row->version != NULL &&
+                        !host_text_same(row->offer_id, told->offer_id);
     const char *restarts = host_restarts_text(told, arena), *detail = is_old ? NULL : told->detail;
     if (restarts == NULL || !text_given(detail))
         return restarts == NULL ? detail : restarts;
@@ -428,6 +450,7 @@ static const struct field offer_fields[] = {
     SHAPE_TEXT("sha256", OR_NULL),
     SHAPE_TEXT("signature", OR_NULL),
     SHAPE_WORD("action", host_action_names),
+    SHAPE_YES_NO("remove", .help = "uninstall the artifact, and keep its data", OR_LEFT_OUT),
     SHAPE_YES_NO("at_once",
                  .help = "what the host runs was taken back: neither its window nor a hold applies",
                  OR_LEFT_OUT),
@@ -458,6 +481,8 @@ static const struct field orders_fields[] = {
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
+    SHAPE_TEXTS("canary_of", .help = "artifacts that the host reverts by itself if it loses contact",
+                OR_LEFT_OUT),
     SHAPE_COUNT("node_level",
                 .help = "the highest that this node understands; from 3 on it takes `waits` and `restart`"),
     SHAPE_YES_NO("stale", .help = "this node may lack changes: look for a current one", OR_LEFT_OUT),

@@ -233,13 +233,6 @@ static bool lacks_killed(const struct host_sync *self)
     return strcmp(self->killed->tag, seen) != 0 && (seen[0] != '\0' || !self->killed->is_empty);
 }
 
-static void drop_orders(const struct host_orders *orders)
-{
-    json_decref(orders->offers);
-    json_decref(orders->relay_orders);
-    json_decref(orders->restarts);
-}
-
 /* Offers and restarts that the host doesn't just wait with. */
 static bool has_work(const struct host_orders *orders)
 {
@@ -263,7 +256,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
         code = evaluator_file(evaluator, view, &self->file, error);
     if (code != ERROR_OK) {
         flag_text_release(self->killed);
-        drop_orders(orders);
+        host_orders_done(orders);
     }
     return code;
 }
@@ -380,6 +373,8 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                           orders->restarts, "node_level", (int)FSM_LEVEL, "sync_after_ms",
                           sync_after_ms(is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
                                         has_offers, next->flags));
+    if (orders->canary_of != NULL)
+        json_object_set_new(out->json, "canary_of", orders->canary_of);
     if (self->node->freshness != NODE_CURRENT)
         json_object_set_new(out->json, "stale", json_true());
     if (self->node->freshness != NODE_CURRENT && self->has_local_switch)
@@ -427,7 +422,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     if (next.step == HOST_SYNC_ANSWER)
         answer(self, &next, hold, &orders, out);
     else
-        drop_orders(&orders);
+        host_orders_done(&orders);
     flag_text_release(self->file);
     flag_text_release(self->killed);
     return next.step;

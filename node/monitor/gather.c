@@ -53,6 +53,11 @@ static struct monitor_sample count(const struct kept_reading *kept, struct count
     return sample;
 }
 
+static bool miscounts(const struct walk *walk, const char *host)
+{
+    return walk->task->has_matchers && view_monitor_host_lacks_matchers(walk->view, host);
+}
+
 /* --- hosts on the new version --- */
 
 /* Has it said something since it runs the version? */
@@ -120,6 +125,9 @@ static bool add_host(void *context, const char *host)
     } else {
         return true;
     }
+    if (miscounts(walk, host))
+        sample = (struct monitor_sample){
+            .probe_ok = true, .counts = true, .unmeasured = "label matchers need edged 0.4.0"};
     const uint32_t severity = monitor_check_add(&task->settings, &walk->out.sums, &sample, problem);
     if (severity > 0)
         name_host(walk, host, severity, problem);
@@ -148,7 +156,7 @@ static bool add_old(void *context, struct kept_reading *kept)
 {
     struct walk *walk = context;
     const struct monitor_task *task = walk->task;
-    if (strcmp(kept->artifact, task->artifact) != 0 || !is_old(walk, kept))
+    if (strcmp(kept->artifact, task->artifact) != 0 || !is_old(walk, kept) || miscounts(walk, kept->host))
         return true;
     if (!is_counted(&kept->compared, task)) {
         enter(kept, &kept->compared, task);

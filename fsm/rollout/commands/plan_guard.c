@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/access/roles.h"
+#include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
@@ -20,6 +21,26 @@ static bool can_override(const char *finding)
     return false;
 }
 
+static size_t count_approvals(const struct plan_guard_spec *spec, size_t stage)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < spec->approve_after_count; i++)
+        count += strcmp(spec->approve_after[i], guard_stage_ids[stage]) == 0;
+    return count;
+}
+
+static const char *find_fault_in_stages(const struct plan_guard_spec *spec)
+{
+    size_t approvals = 0;
+    for (size_t i = 0; i < GUARD_STAGES; i++)
+        approvals += count_approvals(spec, i);
+    if (approvals != spec->approve_after_count)
+        return "approve_after takes canary, early, quarter and rest";
+    return guard_quota(spec, 100, 1) > guard_quota(spec, 100, 2)
+               ? "early_percent (5 by default) is above quarter_percent (25 by default)"
+               : NULL;
+}
+
 static const char *find_fault(struct reader reader, const struct plan_guard_spec *spec,
                               const struct plan *plan)
 {
@@ -29,15 +50,19 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
                                           scope->healthy_seconds !=
                                       0)
         return "give one stage with nothing but target.labels; the guard makes the stages";
-    if (plan->monitor.gate != PLAN_UNWATCHED || plan->artifact.previous_version != NULL)
-        return "leave out monitor and previous_version; the guard watches, and each host returns to what it "
-               "ran";
+    struct monitor_settings others = plan->monitor.settings;
+    others.error_rate_bps = 0;
+    if (monitor_settings_have_rule(&others))
+        return "its monitor takes only switch and error_rate_bps; the rest follows from prove_seconds";
+    if (plan->artifact.previous_version != NULL)
+        return "leave out previous_version; each host returns to what it ran";
     for (size_t i = 0; i < spec->despite_count; i++)
         if (!can_override(spec->despite[i]))
             return "despite takes withdrawn, newer and failures";
     if (spec->despite_count > 0 && !text_given(plan->reason))
         return "despite needs a reason";
-    return host_any(reader) ? NULL : "no host has enrolled; a release needs hosts that run edged";
+    return host_any(reader) ? find_fault_in_stages(spec)
+                            : "no host has enrolled; a release needs hosts that run edged";
 }
 
 static bool may_override(struct apply *apply, struct reader reader)
@@ -61,20 +86,23 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
         return false;
     const struct plan_target scope = plan->stages[0].spec.target;
 
-    struct plan_gate *gate = arena_new(plan->arena, sizeof *gate);
-    *gate = (struct plan_gate){.kind = GATE_SUCCESS_RATIO, .min_percent = GUARD_PROVEN_PERCENT};
+    const struct monitor_settings given = plan->monitor.settings;
+    struct plan_gate *gates = arena_new(plan->arena, 2 * sizeof *gates);
+    gates[0] = (struct plan_gate){.kind = GATE_SUCCESS_RATIO, .min_percent = GUARD_PROVEN_PERCENT};
+    gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
+    plan->guard.score.ceiling_bps = given.error_rate_bps;
     plan->guard.spec = *spec;
     plan->stage_count = GUARD_STAGES;
     plan->stages = arena_new(plan->arena, GUARD_STAGES * sizeof *plan->stages);
     for (size_t i = 0; i < GUARD_STAGES; i++)
-        plan->stages[i].spec = (struct plan_stage_spec){.stage_id = guard_stages[i].stage_id,
+        plan->stages[i].spec = (struct plan_stage_spec){.stage_id = guard_stage_ids[i],
                                                         .target = scope,
-                                                        .gates = gate,
-                                                        .gate_count = 1,
+                                                        .gates = gates,
+                                                        .gate_count = count_approvals(spec, i) > 0 ? 2 : 1,
                                                         .healthy_seconds = spec->prove_seconds};
     plan->monitor.gate = PLAN_WATCHED;
     plan->monitor.settings = release_score_settings(spec->prove_seconds);
-    plan->monitor.settings.kill_switch = MONITOR_NO_SWITCH;
+    plan->monitor.settings.kill_switch = given.kill_switch != NULL ? given.kill_switch : MONITOR_NO_SWITCH;
     return true;
 }
 
@@ -91,6 +119,16 @@ static void record_wait(struct apply *apply, struct plan *plan)
     plan->guard.wait_recorded |= wait != NULL;
 }
 
+static void activate_named_switch(struct apply *apply, const struct plan *plan)
+{
+    struct kill_switch found;
+    const char *name = plan_switch(apply_reader(apply), plan, &plan->monitor.settings, apply->arena);
+    if (name != NULL && kill_switch_read(apply_reader(apply), name, apply->arena, &found) && !found.active)
+        (void)kill_switch_activate(
+            apply, name,
+            arena_printf(apply->arena, "plan %s was rolled back: %s", plan->plan_id, plan->guard.harm));
+}
+
 void plan_guard_run(struct apply *apply, struct plan *plan)
 {
     struct plan_verdict verdict;
@@ -102,6 +140,9 @@ void plan_guard_run(struct apply *apply, struct plan *plan)
                                          .strategy = RECOVER_ROLLBACK,
                                          .reason = plan->guard.harm,
                                          .pace = REVERT_STAGED};
-    if (plan->guard.harm != NULL)
-        (void)plan_recover_with(apply, plan, &request, &verdict);
+    if (plan->guard.harm == NULL)
+        return;
+    if (plan->guard.has_started)
+        activate_named_switch(apply, plan);
+    (void)plan_recover_with(apply, plan, &request, &verdict);
 }

@@ -55,8 +55,8 @@ void monitor_limit_switch(struct apply *apply, struct reader reader, struct plan
         !rights_limit(apply->arena, &rights, PERMISSION_WRITE_PLANS, &limits) ||
         limits_cover_rollout(&limits, plan->artifact.name, NULL, 0))
         return;
-    const struct switch_activate act = {
-        .name = monitor_switch(reader, &plan->monitor.settings, plan->artifact.name, apply->arena)};
+    const struct switch_activate act = {.name =
+                                            plan_switch(reader, plan, &plan->monitor.settings, apply->arena)};
     if (act.name != NULL &&
         touch_beyond(reader, apply->arena, &limits, &switch_activate_command, &act) != NULL)
         plan->monitor.settings.kill_switch = MONITOR_NO_SWITCH;

@@ -14,6 +14,8 @@ bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint6
 bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms);
 /** Can the open stage be left behind, by all that is known now? */
 bool plan_stage_done(const struct plan *plan, uint64_t now_ms);
+/** Is an approval all that the open stage of a guarded plan still needs? */
+bool plan_guard_awaits_approval(const struct plan *plan);
 /** The hosts that a rollback waits for, in a sentence. @param to  their destination; NULL: unknown */
 void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes);
 /** What holds the plan up, in a sentence. For a rollback, use destinations_stuck_reason(). */

@@ -4,13 +4,28 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
-const struct guard_stage guard_stages[GUARD_STAGES] = {
-    {"canary", 0}, {"early", 5}, {"quarter", 25}, {"rest", 100}};
+#define EARLY_PERCENT   5u
+#define QUARTER_PERCENT 25u
 
-uint64_t guard_quota(uint64_t hosts, uint64_t stage)
+const char *const guard_stage_ids[GUARD_STAGES] = {"canary", "early", "quarter", "rest"};
+
+static uint64_t or_default(uint64_t given, uint64_t otherwise)
 {
-    const uint64_t share = stage < GUARD_STAGES ? (hosts * guard_stages[stage].percent + 99) / 100 : hosts;
-    return share > 0 ? share : 1;
+    return given != 0 ? given : otherwise;
+}
+
+uint64_t guard_quota(const struct plan_guard_spec *spec, uint64_t hosts, uint64_t stage)
+{
+    const uint64_t percent = stage == 0   ? 0
+                             : stage == 1 ? or_default(spec->early_percent, EARLY_PERCENT)
+                             : stage == 2 ? or_default(spec->quarter_percent, QUARTER_PERCENT)
+                                          : 100;
+    return or_default((hosts * percent + 99) / 100, 1);
+}
+
+uint64_t guard_pace(const struct plan_guard_spec *spec, uint64_t hosts)
+{
+    return or_default(spec->max_parallel, or_default(hosts / 10, 1));
 }
 
 uint64_t guard_count_scope(const struct plan *plan)
@@ -43,7 +58,7 @@ static struct totals add_stages(const struct plan *plan)
         sum.proven += counts->state[NODE_ACTIVATED] - counts->unproven;
         sum.overtaken += counts->state[NODE_SUPERSEDED];
     }
-    const uint64_t quota = guard_quota(guard_count_scope(plan), plan->current);
+    const uint64_t quota = guard_quota(&plan->guard.spec, guard_count_scope(plan), plan->current);
     sum.lacking = quota > sum.reached + sum.called ? quota - sum.reached - sum.called : 0;
     return sum;
 }
@@ -61,11 +76,16 @@ static bool has_too_many_failures(const struct plan *plan, const struct totals *
     return (open->state[NODE_FAILED] + open->harmed) * 100 > (100 - GUARD_PROVEN_PERCENT) * most;
 }
 
+static bool misses_canary(const struct plan *plan)
+{
+    return plan->guard.misses >= GUARD_MISSES_MAX;
+}
+
 uint64_t guard_room(const struct plan *plan)
 {
     const struct totals sum = add_stages(plan);
     const uint64_t most = plan->stages[plan->current].spec.max_parallel, busy = sum.switching + sum.called;
-    if (plan->guard.harm != NULL || plan->guard.score.doubt != DOUBT_NONE ||
+    if (plan->guard.harm != NULL || plan->guard.score.doubt != DOUBT_NONE || misses_canary(plan) ||
         has_too_many_failures(plan, &sum) || busy >= most)
         return 0;
     return most - busy < sum.lacking ? most - busy : sum.lacking;
@@ -87,8 +107,14 @@ static bool has_enough_hosts(const struct plan *plan, const struct totals *sum, 
 bool guard_stage_is_filled(const struct plan *plan)
 {
     const struct totals sum = add_stages(plan);
-    return plan->guard.harm == NULL && sum.called == 0 && (sum.lacking == 0 || sum.queued == 0) &&
-           has_enough_hosts(plan, &sum, sum.proven);
+    return plan->guard.harm == NULL && !misses_canary(plan) && sum.called == 0 &&
+           (sum.lacking == 0 || sum.queued == 0) && has_enough_hosts(plan, &sum, sum.proven);
+}
+
+bool guard_lacks_approval(const struct plan *plan)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    return stage_gate(stage, GATE_MANUAL) != NULL && !stage->approved;
 }
 
 const char *guard_find_wait(const struct plan *plan)
@@ -96,6 +122,8 @@ const char *guard_find_wait(const struct plan *plan)
     if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan->guard.harm != NULL)
         return NULL;
     const struct totals sum = add_stages(plan);
+    if (misses_canary(plan))
+        return "its canary has gone silent";
     if (plan->guard.score.doubt != DOUBT_NONE)
         return release_score_say_doubt(&plan->guard.score);
     if (plan->unsettled && !plan->guard.wait_recorded)

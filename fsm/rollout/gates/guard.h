@@ -10,15 +10,14 @@
 
 #define GUARD_STAGES         4u
 #define GUARD_PROVEN_PERCENT 95u
+#define GUARD_MISSES_MAX     12u /* looks in a row without the canary's answer */
 
-struct guard_stage {
-    const char *stage_id;
-    uint64_t percent; /* of the scope, with the earlier stages; 0: one host */
-};
-extern const struct guard_stage guard_stages[GUARD_STAGES];
+extern const char *const guard_stage_ids[GUARD_STAGES];
 
 /** How many of so many hosts have the version after this stage. */
-uint64_t guard_quota(uint64_t hosts, uint64_t stage);
+uint64_t guard_quota(const struct plan_guard_spec *spec, uint64_t hosts, uint64_t stage);
+/** How many of so many hosts may switch at a time, in either direction. */
+uint64_t guard_pace(const struct plan_guard_spec *spec, uint64_t hosts);
 uint64_t guard_count_scope(const struct plan *plan);
 /** Hosts that were offered the version, and haven't gone on to another. */
 uint64_t guard_count_reached(const struct plan *plan);
@@ -28,6 +27,8 @@ uint64_t guard_room(const struct plan *plan);
 bool guard_stage_is_filled(const struct plan *plan);
 /** Does the open stage add no host? Once it is filled, it is omitted. */
 bool guard_stage_is_empty(const struct plan *plan);
+/** Does the open stage need an approval that it doesn't have? An omitted stage keeps its approval. */
+bool guard_lacks_approval(const struct plan *plan);
 /** Why it waits for a person; NULL: it doesn't, or isn't guarded. */
 const char *guard_find_wait(const struct plan *plan);
 /** When its guard needs a tick; 0: never. */

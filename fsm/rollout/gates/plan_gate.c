@@ -225,9 +225,18 @@ bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
     if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || plan->leaving != 0)
         return false;
     if (plan_is_guarded(plan) && (guard_stage_is_empty(plan) || !guard_stage_is_filled(plan)))
-        return guard_stage_is_filled(plan);
+        return guard_stage_is_filled(plan) && !guard_lacks_approval(plan);
     return !plan_hosts_ready(plan) && !monitor_awaited(plan) && stage_passed(plan, stage, now_ms) &&
            last_awaited(plan) == 0 && !lacks_answers(plan, stage);
+}
+
+bool plan_guard_awaits_approval(const struct plan *plan)
+{
+    const struct plan_stage *stage = &plan->stages[plan->current];
+    return plan->phase == PLAN_ACTIVE && !plan->unsettled && guard_lacks_approval(plan) &&
+           guard_stage_is_filled(plan) &&
+           (guard_stage_is_empty(plan) ||
+            (!monitor_awaited(plan) && gate_passed(plan, stage, &stage->spec.gates[0], 0, NULL)));
 }
 
 /* --- what holds a plan up --- */

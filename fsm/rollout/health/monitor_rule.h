@@ -155,6 +155,8 @@ extern const struct schema monitor_settings_schema, monitor_sample_schema, monit
 void monitor_settings_fill(struct monitor_settings *self, const struct monitor_settings *other);
 /** Fills the rest from the preset and the defaults. */
 void monitor_settings_resolve(struct monitor_settings *self);
+/** Is a preset or any number given? */
+bool monitor_settings_have_rule(const struct monitor_settings *self);
 /** Are these, resolved, fit to watch with? @return ERROR_INVALID: a window that can't fill within the watch, ... */
 enum error_code monitor_settings_check(const struct monitor_settings *resolved, struct error *error) MUST_USE;
 /** Reads one setting under any of its names.

@@ -99,6 +99,14 @@ void monitor_settings_fill(struct monitor_settings *self, const struct monitor_s
         self->kill_switch = other->kill_switch;
 }
 
+bool monitor_settings_have_rule(const struct monitor_settings *self)
+{
+    for (size_t i = 0; i < sizeof settings_fields / sizeof settings_fields[0]; i++)
+        if (settings_fields[i].type == FIELD_U64 && number_of(self, &settings_fields[i]) != 0)
+            return true;
+    return self->preset != MONITOR_DEFAULT;
+}
+
 void monitor_settings_resolve(struct monitor_settings *self)
 {
     CHECK(self->preset < MONITOR_PRESETS, "preset %u", self->preset);

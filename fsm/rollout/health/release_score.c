@@ -44,13 +44,19 @@ static uint64_t find_limit_bps(const struct release_score *self, const struct mo
     return smaller(2 * (before > beside ? before : beside) + MARGIN_BPS, MONITOR_BPS);
 }
 
-static void add_check(struct release_score *self, const struct monitor_check *check, uint64_t limit_bps)
+static uint64_t move_points(uint64_t points, const struct monitor_check *check, uint64_t limit_bps)
 {
     const uint64_t errors = ERRORS(check->errors), allowed = limit_bps * check->requests;
     if (errors > allowed)
-        self->points = smaller(self->points + smaller(errors - allowed, STEP_MAX), HARMFUL);
-    else
-        self->points -= smaller(self->points, smaller(allowed - errors, STEP_MAX));
+        return smaller(points + smaller(errors - allowed, STEP_MAX), HARMFUL);
+    return points - smaller(points, smaller(allowed - errors, STEP_MAX));
+}
+
+static void add_check(struct release_score *self, const struct monitor_check *check, uint64_t limit_bps)
+{
+    self->points = move_points(self->points, check, limit_bps);
+    if (self->ceiling_bps != 0)
+        self->ceiling_points = move_points(self->ceiling_points, check, self->ceiling_bps);
     monitor_counts_add(&self->seen, (struct monitor_counts){check->errors, check->requests});
     self->counts |= check->counting > 0;
     if (check->old_hosts > 0)
@@ -87,10 +93,12 @@ const char *release_score_say(const struct release_score *self, struct arena *ar
 {
     if (!self->counts)
         return "it counts no requests, so only its health is judged";
-    if (self->seen.requests < REQUESTS_MIN && self->points < SUSPECT)
+    if (self->seen.requests < REQUESTS_MIN && self->points < SUSPECT && self->ceiling_points < HARMFUL)
         return "traffic is too low to judge its errors";
     const char *now =
         arena_printf(arena, "it fails %s of its requests", say_rate(rate_bps(self->seen), arena));
+    if (self->ceiling_points >= HARMFUL)
+        return arena_printf(arena, "%s, and the plan allows %s", now, say_rate(self->ceiling_bps, arena));
     return self->before.requests == 0 ? now
                                       : arena_printf(arena, "%s, and the old version failed %s", now,
                                                      say_rate(rate_bps(self->before), arena));
@@ -123,7 +131,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     const bool is_unmeasured = self->counts && 2 * check->unmeasured >= check->counting;
     const uint64_t end_ms = watch->from_ms + count_periods(self, is_unmeasured) * watch->settings.watch_ms +
                             (is_unmeasured ? SAMPLE_MS : 0);
-    const bool is_harmful = self->points >= HARMFUL && limit_bps != 0, is_over = now_ms >= end_ms;
+    const bool is_harmful = (self->points >= HARMFUL && limit_bps != 0) || self->ceiling_points >= HARMFUL;
+    const bool is_over = now_ms >= end_ms;
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over);
     watch->unmeasured = self->doubt == DOUBT_UNMEASURED;
     watch->rated = check->requests > 0;

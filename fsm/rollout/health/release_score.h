@@ -24,6 +24,8 @@ struct release_score {
     uint64_t expected;            /* requests, going by the hosts on the old version */
     uint64_t points;              /* the score; MONITOR_BPS is one error */
     uint64_t doubt;               /* enum release_doubt: why a person has to decide */
+    uint64_t ceiling_bps;         /* a fixed second limit, which can roll back but never delays; 0: none */
+    uint64_t ceiling_points;      /* its own score */
 };
 
 /** Those of a watch with this period; not resolved. */

@@ -14,7 +14,6 @@
 
 #define CALL_MS      15000u /* for an answer to a call */
 #define LOOK_MS      10000u /* between two looks at the canary */
-#define MISSES_MAX   12u    /* looks in a row without its answer */
 #define DAY_MS       86400000u
 #define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
 
@@ -163,7 +162,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
                                    guard->failures, node->node_id, failure);
 }
 
-/* Looks are counted rather than time, and a late look starts the count over: while the cluster is down, no host can answer. */
+/* Looks are counted rather than time, and a late look starts the count over: while the cluster is down, no host can answer.
+ * A canary that goes silent after its stage may just have been switched off, so that only makes the plan wait. */
 void guard_watch_canary(struct apply *apply, struct plan *plan)
 {
     struct plan_guard *guard = &plan->guard;
@@ -172,20 +172,20 @@ void guard_watch_canary(struct apply *apply, struct plan *plan)
     if (guard->look_ms == 0 || guard->look_ms > apply->time_ms)
         return;
     const bool is_late = apply->time_ms > guard->look_ms + LOOK_MS;
-    guard->look_ms = 0;
-    if (plan->current > 0 || guard->canary == NULL ||
-        !plan_node_state(apply, plan->plan_id, guard->canary, &state) ||
+    const uint64_t misses = guard->misses;
+    guard->look_ms = guard->misses = 0;
+    if (guard->canary == NULL || !plan_node_state(apply, plan->plan_id, guard->canary, &state) ||
         (state != NODE_OFFERED && state != NODE_ACTIVATED) ||
         !host_read(apply_reader(apply), guard->canary, apply->arena, &host))
         return;
     const struct host_artifact *row = host_add_artifact(&host, plan->artifact.name, apply->arena);
     const struct evidence *evidence = &row->evidence;
     guard->look_ms = apply->time_ms + LOOK_MS;
-    guard->misses =
-        evidence->asked == 0 || is_late || !version_same(row->plan_id, plan->plan_id) ? 0 : guard->misses + 1;
+    if (evidence->asked != 0 && version_same(row->plan_id, plan->plan_id))
+        guard->misses = misses >= GUARD_MISSES_MAX ? misses : is_late ? 0 : misses + 1;
     if (evidence->asked == 0)
         evidence_ask(apply, guard->canary, plan->artifact.name);
-    if (guard->misses < MISSES_MAX || comes_and_goes(apply, &host))
+    if (guard->misses < GUARD_MISSES_MAX || plan->current > 0 || comes_and_goes(apply, &host))
         return;
     guard->lost_canary = guard->has_started = true;
     guard->harm =

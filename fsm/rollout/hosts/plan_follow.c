@@ -362,7 +362,9 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
         if (seat->plan->level >= LEVEL_4 && node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
-        seat_move(self, seat, node->ran ? NODE_REVERTED : NODE_SUPERSEDED);
+        const bool has_failed =
+            node->has_failed && node->state == NODE_FAILED; /* the guard's evidence stays visible */
+        seat_move(self, seat, node->ran ? NODE_REVERTED : has_failed ? NODE_FAILED : NODE_SUPERSEDED);
     } else if (wanted->why == WANTED_BY_HAND && by == plan) {
         seat_move(self, seat, NODE_FAILED);
         seat->changed |= node->ran;

@@ -90,7 +90,7 @@ static void start_monitor(struct apply *apply, const void *data)
                 plan.plan_id, "stage_id", request->stage_id, "watch_seconds",
                 apply_number(apply, settings.watch_ms / 1000), "error_rate_bps",
                 apply_number(apply, settings.error_rate_bps), "kill_switch",
-                monitor_switch(apply_reader(apply), &settings, plan.artifact.name, apply->arena), NULL);
+                plan_switch(apply_reader(apply), &plan, &settings, apply->arena), NULL);
     plan_save(apply, &plan);
     answer_start(apply, &self, true);
 }
@@ -260,6 +260,10 @@ static void pass_guarded_stage(struct apply *apply, struct plan *plan, const str
     if ((guard_find_wait(plan) == NULL && !plan->stuck_recorded) || plan->guard.harm != NULL ||
         !monitor_current(apply_reader(apply), plan, self)) {
         refuse_phase(apply, self, "a release can only be acknowledged while it waits for a person");
+        return;
+    }
+    if (guard_lacks_approval(plan)) {
+        refuse_phase(apply, self, "this stage needs its approval first: autonomy rollout gate approve");
         return;
     }
     apply_record_attempt(apply, NULL, 0);

@@ -105,10 +105,9 @@ static bool act_on_decision(struct apply *apply, struct plan *plan, const struct
 {
     const struct monitor_watch *watch = &self->watch;
     const bool back = watch->phase == MONITOR_ROLLED_BACK;
-    const char *name =
-        monitor_check_is_blind(sums)
-            ? NULL /* flags of programs aren't changed for want of a measurement */
-            : monitor_switch(apply_reader(apply), &watch->settings, plan->artifact.name, apply->arena);
+    const char *name = monitor_check_is_blind(sums)
+                           ? NULL /* flags of programs aren't changed for want of a measurement */
+                           : plan_switch(apply_reader(apply), plan, &watch->settings, apply->arena);
     struct plan_verdict verdict;
     const char *why = apply->level < LEVEL_3
                           ? watch->reason
@@ -142,8 +141,7 @@ uint64_t monitor_unhealthy_ms(struct reader reader, const char *kill_switch)
 static void note_health(struct apply *apply, const struct plan *plan, const struct monitor_watch *watch)
 {
     uint8_t value[8];
-    const char *name =
-        monitor_switch(apply_reader(apply), &watch->settings, plan->artifact.name, apply->arena);
+    const char *name = plan_switch(apply_reader(apply), plan, &watch->settings, apply->arena);
     if (watch->decision == MONITOR_HEALTHY || name == NULL)
         return;
     const struct store_key key = unhealthy_key(name);

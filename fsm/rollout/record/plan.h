@@ -159,7 +159,11 @@ struct plan_guard_spec {
     uint64_t prove_seconds; /* 0: the plan is an ordinary one */
     const char **despite;   /* findings that don't refuse it */
     size_t despite_count;
-    bool scope_assumed; /* nobody has named the scope, so it must be that of all earlier plans */
+    bool scope_assumed;         /* nobody has named the scope, so it must be that of all earlier plans */
+    bool has_matchers;          /* its counters select labels, which agents before 0.4.0 can't do */
+    const char **approve_after; /* stages that also need an approval */
+    size_t approve_after_count;
+    uint64_t early_percent, quarter_percent, max_parallel; /* 0: the default */
 };
 
 struct plan_create { /* rollout.create */
@@ -287,6 +291,7 @@ struct plan_guard {
     uint64_t look_ms,
         misses; /* when to look at the canary again, and how often in a row it hadn't answered */
     bool lost_canary;
+    bool has_completed; /* also if it was rolled back later */
     bool has_started;   /* on some host, as opposed to a failed download */
     uint64_t failures;  /* hosts on which it has failed */
     const char *harm;   /* why it is rolled back automatically; NULL: it isn't */

@@ -103,6 +103,16 @@ static const struct field guard_spec_fields[] = {
         .omit_empty = true, .help = "findings to override: withdrawn, newer, failures"),
     ROW(plan_guard_spec, scope_assumed, FIELD_BOOL, .omit_empty = true,
         .help = "refuse the plan if an earlier one has another scope"),
+    ROW(plan_guard_spec, has_matchers, FIELD_BOOL, .omit_empty = true,
+        .help = "its counters select labels, so agents before 0.4.0 count as unmeasured"),
+    ROW(plan_guard_spec, approve_after, FIELD_TEXTS, COUNT(plan_guard_spec, approve_after_count), .max = 4,
+        .omit_empty = true, .help = "stages that also need an approval: canary, early, quarter, rest"),
+    ROW(plan_guard_spec, early_percent, FIELD_U64, .max = 100, .omit_empty = true,
+        .help = "of the scope; 5 by default"),
+    ROW(plan_guard_spec, quarter_percent, FIELD_U64, .max = 100, .omit_empty = true,
+        .help = "of the scope; 25 by default"),
+    ROW(plan_guard_spec, max_parallel, FIELD_U64, .max = PLAN_NODES_MAX, .omit_empty = true,
+        .help = "hosts that switch at a time; a tenth of the scope by default"),
 };
 static const struct schema guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
@@ -272,6 +282,9 @@ static const struct field guard_fields[] = {
     ROW(plan_guard, failures, FIELD_U64),
     ROW(plan_guard, harm, FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW(plan_guard, wait_recorded, FIELD_BOOL),
+    ROW(plan_guard, has_completed, FIELD_BOOL),
+    ROW_AS(plan_guard, score.ceiling_bps, "ceiling_bps", FIELD_U64, .max = MONITOR_BPS),
+    ROW_AS(plan_guard, score.ceiling_points, "ceiling_points", FIELD_U64),
 };
 static const struct schema guard_schema = SCHEMA("guard record", struct plan_guard, guard_fields);
 

@@ -61,14 +61,17 @@ static void monitor_stage_opened(struct plan *plan)
     plan->monitor.until_ms = 0;
 }
 
-/* A tenth of the scope may switch at a time, in either direction. A person who passes a stage accepts its errors so far. */
+/* A person who passes a stage accepts its errors so far, and a silent canary. */
 static void guard_stage_opened(struct plan *plan)
 {
-    const uint64_t tenth = guard_count_scope(plan) / 10;
-    plan->stages[plan->current].spec.max_parallel = tenth > 0 ? tenth : 1;
-    plan->guard.score.doubt = DOUBT_NONE;
-    if (plan->current > 0 && plan->stages[plan->current - 1].forced)
-        plan->guard.score.points = 0;
+    struct plan_guard *guard = &plan->guard;
+    plan->stages[plan->current].spec.max_parallel = guard_pace(&guard->spec, guard_count_scope(plan));
+    guard->score.doubt = DOUBT_NONE;
+    if (plan->current == 0 || !plan->stages[plan->current - 1].forced)
+        return;
+    guard->score.points = 0;
+    if (guard->misses >= GUARD_MISSES_MAX)
+        guard->misses = guard->look_ms = 0;
 }
 
 static void open_stage(struct apply *apply, struct plan *plan, size_t index)
@@ -146,6 +149,7 @@ static void leave_stage(struct apply *apply, struct plan *plan)
         return;
     }
     plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
+    plan->guard.has_completed = plan_is_guarded(plan);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);
     plan_record(apply, plan, NULL, plan_event_info(PLAN_EVENT_COMPLETE)->event_name, "complete", NULL,

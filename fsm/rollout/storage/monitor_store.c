@@ -82,3 +82,12 @@ const char *monitor_switch(struct reader reader, const struct monitor_settings *
         return NULL;
     return kill_switch_read(reader, name, arena, &named) ? named.name : FLAG_DISABLE_NEW;
 }
+
+const char *plan_switch(struct reader reader, const struct plan *plan,
+                        const struct monitor_settings *settings, struct arena *arena)
+{
+    const char *name = monitor_switch(reader, settings, plan->artifact.name, arena);
+    if (name == NULL || !plan_is_guarded(plan))
+        return name;
+    return settings->kill_switch != NULL && strcmp(name, settings->kill_switch) == 0 ? name : NULL;
+}

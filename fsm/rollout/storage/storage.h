@@ -83,6 +83,9 @@ void monitor_file(struct apply *apply, const struct plan *plan);
 /** The kill switch that a rollback would activate; NULL: none */
 const char *monitor_switch(struct reader reader, const struct monitor_settings *settings,
                            const char *artifact, struct arena *arena);
+/** The same for a plan. A guarded one activates only the switch that it names, also if that was deleted since. */
+const char *plan_switch(struct reader reader, const struct plan *plan,
+                        const struct monitor_settings *settings, struct arena *arena);
 /** Is it about the run of the stage that is open now? */
 bool monitor_current(struct reader reader, const struct plan *plan, const struct monitor *self);
 bool monitor_read(struct reader reader, const char *plan_id, struct arena *arena, struct monitor *out);

@@ -1,10 +1,12 @@
-/* A guarded plan in words, for whoever follows a release or tries one. */
+/* A guarded plan in words, for a release that is being followed and for its dry run. */
 #include <inttypes.h>
 #include <jansson.h>
 
 #include "base/clock.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -20,6 +22,7 @@ static const struct field guard_fields[] = {
     SHAPE_TEXT("waits", .help = "why it doesn't continue by itself now; null: it does", OR_NULL),
     SHAPE_TEXT("harm", .help = "why it was rolled back automatically", OR_NULL),
     SHAPE_YES_NO("has_started", .help = "on some host; false after a failed download"),
+    SHAPE_ANY("quotas", .help = "how many hosts each stage adds, if all are available"),
 };
 const struct schema plan_guard_shape = SHAPE("plan guard", guard_fields);
 
@@ -29,43 +32,69 @@ static const char *say_wait(const struct plan *plan)
         return "its start time hasn't come";
     if (plan->phase == PLAN_PAUSED || plan_halted(plan))
         return plan_halted(plan) ? "it is halted" : "it is paused";
+    if (guard_find_wait(plan) == NULL && plan_guard_awaits_approval(plan))
+        return "it needs an approval";
     if (guard_find_wait(plan) == NULL && plan->phase == PLAN_ACTIVE && plan->stuck_recorded)
         return "its stage is stuck";
     return guard_find_wait(plan);
 }
 
-static const char *say_progress(const struct plan *plan, struct arena *arena)
+static const char *say_progress(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
     const uint64_t *state = stage->counts.state;
     if (stage->phase != STAGE_OPEN || guard_stage_is_empty(plan))
         return NULL;
+    const char *canary = plan->current == 0 ? plan->guard.canary : NULL;
+    const char *retry = canary != NULL
+                            ? host_retry_text(host_read_artifact(reader, canary, plan->artifact.name, arena))
+                            : NULL;
+    if (retry != NULL)
+        return arena_printf(arena, "canary %s is %s", canary, retry);
     return arena_printf(
         arena,
         "%s%s%s: %" PRIu64 " switching, %" PRIu64 " on trial, %" PRIu64 " proven, %" PRIu64
         " failed; on %" PRIu64 " of %" PRIu64 " hosts",
-        stage->spec.stage_id, plan->current == 0 && plan->guard.canary ? " " : "",
-        plan->current == 0 && plan->guard.canary ? plan->guard.canary : "", state[NODE_OFFERED],
+        stage->spec.stage_id, canary ? " " : "", canary ? canary : "", state[NODE_OFFERED],
         stage->counts.unproven - stage->counts.harmed, state[NODE_ACTIVATED] - stage->counts.unproven,
         state[NODE_FAILED] + stage->counts.harmed, plan_exposed(plan), guard_count_scope(plan));
 }
 
-json_t *guard_json(const struct plan *plan, struct arena *arena)
+static uint64_t count_added(const struct plan *plan, size_t stage, uint64_t hosts)
+{
+    const struct plan_guard_spec *spec = &plan->guard.spec;
+    return hosts == 0
+               ? 0
+               : guard_quota(spec, hosts, stage) - (stage == 0 ? 0 : guard_quota(spec, hosts, stage - 1));
+}
+
+static json_t *quotas_json(const struct plan *plan)
+{
+    json_t *quotas = json_object();
+    for (size_t i = 0; i < plan->stage_count; i++)
+        json_object_set_new(quotas, plan->stages[i].spec.stage_id,
+                            json_integer((json_int_t)count_added(plan, i, guard_count_scope(plan))));
+    return quotas;
+}
+
+json_t *guard_json(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     const struct plan_guard *guard = &plan->guard;
-    return json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b}", "prove_seconds",
+    return json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
                      (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
                      "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
-                     say_progress(plan, arena), "requests", release_score_say(&guard->score, arena), "waits",
-                     say_wait(plan), "harm", guard->harm, "has_started", guard->has_started);
+                     say_progress(reader, plan, arena), "requests", release_score_say(&guard->score, arena),
+                     "waits", say_wait(plan), "harm", guard->harm, "has_started", guard->has_started,
+                     "quotas", quotas_json(plan));
 }
 
 const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena)
 {
     char prove[DURATION_TEXT_BYTES];
-    const uint64_t more = guard_quota(hosts, stage) - (stage == 0 ? 0 : guard_quota(hosts, stage - 1));
+    const uint64_t more = count_added(plan, stage, hosts);
+    const char *approval = stage_gate(&plan->stages[stage], GATE_MANUAL) != NULL ? "; then an approval" : "";
     duration_format(plan->guard.spec.prove_seconds, prove);
-    return more == 0 || hosts == 0 ? "omitted: it adds no host"
-                                   : arena_printf(arena, "%" PRIu64 " host%s, which must stay healthy for %s",
-                                                  PLAN_NODES(more), prove);
+    return more == 0 ? arena_printf(arena, "omitted: it adds no host%s", approval)
+                     : arena_printf(arena, "%" PRIu64 " host%s, which must stay healthy for %s%s",
+                                    PLAN_NODES(more), prove, approval);
 }

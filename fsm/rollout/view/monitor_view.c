@@ -51,6 +51,7 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
                                  .settings = plan->monitor.settings};
     out->stage = monitor_scope(plan, &out->hosts);
     out->is_guarded = plan_is_guarded(plan);
+    out->has_matchers = plan->guard.spec.has_matchers;
     if (out->is_guarded)
         out->stage = plan_exposed(plan) > MONITOR_GUARDED_HOSTS_MAX ? plan->current : PLAN_STAGE_NONE;
     if (monitor_read(view_reader(view), plan->plan_id, arena, &monitor) &&
@@ -178,6 +179,17 @@ bool view_monitor_has_host(struct view *self, const char *plan_id, const char *h
     return reader_has(view_reader(self), &key);
 }
 
+bool view_monitor_host_lacks_matchers(struct view *self, const char *host_id)
+{
+    struct host host;
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const bool lacks = host_read(view_reader(self), host_id, &arena, &host) && host.agent_version != NULL &&
+                       strverscmp(host.agent_version, "0.4.0") < 0;
+    arena_done(&arena);
+    return lacks;
+}
+
 bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact)
 {
     struct host host;
@@ -242,7 +254,7 @@ static json_t *monitor_json(struct view *view, const struct plan *plan, const st
                             struct arena *arena)
 {
     const struct monitor_watch *watch = &self->watch;
-    const char *name = monitor_switch(view_reader(view), &watch->settings, plan->artifact.name, arena);
+    const char *name = plan_switch(view_reader(view), plan, &watch->settings, arena);
     const uint64_t until_ms = watch->from_ms + watch->settings.watch_ms;
     json_t *json = json_pack(
         "{s:s, s:s, s:s, s:s, s:s, s:s?, s:s?, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:s?, s:b, s:s?, "

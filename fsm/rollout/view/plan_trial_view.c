@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/shape.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
 #include "fsm/rollout/gates/guard.h"
@@ -203,8 +204,7 @@ static const char *waits_for(struct trial *trial, size_t index)
     const struct plan_stage_spec *stage = &plan->stages[index].spec;
     if (plan->monitor.gate == PLAN_UNWATCHED)
         return gates_in_words(trial, index);
-    const char *name =
-        monitor_switch(view_reader(trial->view), &plan->monitor.settings, plan->artifact.name, trial->arena);
+    const char *name = plan_switch(view_reader(trial->view), plan, &plan->monitor.settings, trial->arena);
     return arena_printf(
         trial->arena, "%s its health monitor, which %s%s if it rolls back",
         stage->gate_count == 0 ? "promoted after"
@@ -293,9 +293,10 @@ static void warn_about_rollback(struct trial *trial)
         destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
                           DESTINATIONS_UNITS_PREVIEW, trial->arena);
     const char *versions = destinations_versions(&where, trial->arena);
-    if (plan_is_guarded(trial->plan) && where.staying > 0)
-        add_warning(trial, "some hosts have no earlier version, so a rollback would leave this one on them");
-    else if (!plan_is_guarded(trial->plan) && (versions == NULL || where.staying > 0))
+    for (const struct undo_move *move = where.moves; move != NULL; move = move->next)
+        if (version_same(move->to, HOST_NO_VERSION))
+            add_warning(trial, "some hosts have no earlier version, so a rollback would uninstall it there");
+    if (!plan_is_guarded(trial->plan) && (versions == NULL || where.staying > 0))
         add_warning(trial,
                     arena_printf(trial->arena,
                                  "a rollback couldn't bring %shosts back: artifact.previous_version %s",

@@ -177,7 +177,7 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
     if (plan->superseded_by != NULL)
         json_object_set_new(object, "superseded_by", json_string(plan->superseded_by));
     if (plan_is_guarded(plan))
-        json_object_set_new(object, "guard", guard_json(plan, arena));
+        json_object_set_new(object, "guard", guard_json(view_reader(view), plan, arena));
     json_object_set_new(object, "monitor", monitor_summary(view, plan, arena));
     return object;
 }

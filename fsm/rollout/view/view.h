@@ -18,9 +18,10 @@ struct monitor_task {
     uint64_t hosts; /* that run the version */
     uint64_t watch; /* 0: none runs, and one has to begin */
     uint64_t began_ms;
-    bool is_guarded; /* then only requests are counted: its plan judges health and silence */
-    bool passed;     /* it goes on until the stage is left */
-    bool over;       /* it has ended, and waits for a person */
+    bool is_guarded;   /* then only requests are counted: its plan judges health and silence */
+    bool has_matchers; /* see struct plan_guard_spec */
+    bool passed;       /* it goes on until the stage is left */
+    bool over;         /* it has ended, and waits for a person */
     uint64_t next_number, next_ms;
     struct monitor_settings settings; /* while a watch runs: resolved; before: of the plan, then of flags */
 };
@@ -41,6 +42,8 @@ enum error_code view_monitor_artifact(struct view *self, const char *plan_id, st
                                       struct plan_artifact *out, struct error *error) MUST_USE;
 /** Is the host changing to another version of the artifact, or restarting it by order? */
 bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact);
+/** Is its agent older than 0.4.0? Those read most label matchers as a count of 0. */
+bool view_monitor_host_lacks_matchers(struct view *self, const char *host_id);
 /** Is the host in the plan's scope? Only for a guarded plan, which has all of those on record. */
 bool view_monitor_has_host(struct view *self, const char *plan_id, const char *host);
 /** Since when a host has run the plan's version, by the state's time; 0: it doesn't. */

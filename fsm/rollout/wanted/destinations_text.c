@@ -1,10 +1,12 @@
 /* The destinations of a rollback, and its progress, in words. */
 #include <inttypes.h>
 
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 #define NAMED_MAX   4u /* destinations in one text: it must fit a field of an audit record */
 #define WAITS_BYTES 1024u
@@ -63,6 +65,8 @@ static const char *say_reverted(const struct plan *plan, const struct destinatio
     const char *detail = destinations_detail(&moving, plan, arena);
     if (detail != NULL)
         return arena_printf(arena, "%s left version %s (%s)", count, plan->artifact.version, detail);
+    if (version_same(where->version, HOST_NO_VERSION))
+        return arena_printf(arena, "it is uninstalled from %s", count);
     return where->version != NULL ? arena_printf(arena, "version %s is back on %s", where->version, count)
                                   : arena_printf(arena, "%s left version %s", count, plan->artifact.version);
 }

@@ -11,8 +11,12 @@ struct host;
 
 /** Does the plan still want its version to be activated? */
 bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena);
-/** How often a monitor of the plan wants to hear what hosts count; 0: none does. */
-uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena);
+struct plan_watching {
+    uint64_t sample_ms; /* how often its monitor wants to hear what the host counts; 0: it doesn't */
+    bool is_canary;     /* the host is its canary, and that stage is still open */
+};
+struct plan_watching plan_find_watching(struct reader reader, const char *plan_id, const char *host_id,
+                                        struct arena *arena);
 /** What is on record of an artifact's version; NULL: nothing. */
 const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,
                                              const char *artifact, const char *version, struct arena *arena);

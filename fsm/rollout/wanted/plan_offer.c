@@ -1,9 +1,11 @@
 /* Details of a host's offer that come from its plan. */
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena)
 {
@@ -11,21 +13,28 @@ bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena)
     return plan_read(reader, plan_id, arena, &plan) && plan_is_offering(&plan);
 }
 
-uint64_t plan_sample_ms(struct reader reader, const char *plan_id, struct arena *arena)
+static uint64_t find_sample_ms(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    struct plan plan;
     struct monitor monitor;
-    if (!plan_read(reader, plan_id, arena, &plan) || plan.phase != PLAN_ACTIVE ||
-        !monitor_watches(&plan, reader_meta(reader)->level))
+    if (plan->phase != PLAN_ACTIVE || !monitor_watches(plan, reader_meta(reader)->level))
         return 0;
-    struct monitor_settings settings = plan.monitor.settings;
-    const bool any = monitor_read(reader, plan_id, arena, &monitor);
-    if (any)
-        settings = monitor.watch.settings;
+    const bool any = monitor_read(reader, plan->plan_id, arena, &monitor);
+    struct monitor_settings settings = any ? monitor.watch.settings : plan->monitor.settings;
     monitor_settings_resolve(&settings);
-    const bool passed = any && plan.monitor.gate == PLAN_WATCH_PASSED;
+    const bool passed = any && plan->monitor.gate == PLAN_WATCH_PASSED;
     return (passed ? settings.interval_ms : settings.fast_interval_ms) /
            2; /* each check finds something new */
+}
+
+struct plan_watching plan_find_watching(struct reader reader, const char *plan_id, const char *host_id,
+                                        struct arena *arena)
+{
+    struct plan plan;
+    if (!plan_read(reader, plan_id, arena, &plan))
+        return (struct plan_watching){0};
+    return (struct plan_watching){.sample_ms = find_sample_ms(reader, &plan, arena),
+                                  .is_canary = plan.current == 0 && !plan_phase_terminal(plan.phase) &&
+                                               version_same(plan.guard.canary, host_id)};
 }
 
 const struct plan_artifact *plan_artifact_of(struct reader reader, const struct host *host,

@@ -26,6 +26,7 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .phase = plan->superseded_by != NULL ? PLAN_ROLLED_BACK : plan->phase,
         .is_superseded = plan->superseded_by != NULL,
         .is_on_trial = plan_is_guarded(plan) && plan->phase != PLAN_COMPLETED,
+        .uninstalls = plan_is_guarded(plan) && !plan->guard.has_completed,
         .checks_previous = plan->rules >= LEVEL_4,
         .halted = plan_halted(plan),
         .keeps = plan->revert.state == REVERT_KEPT,
@@ -65,6 +66,15 @@ static uint64_t moment_of(struct reader reader, uint64_t time_ms)
     return reader.view == NULL ? time_ms : store_wall_ms(reader_meta(reader), time_ms);
 }
 
+/* An agent that gives up on its first version has nothing to go back to, and keeps restarting that worker. */
+static bool keeps_failed_first_version(const struct seats *self, const struct wanted_plan *plan)
+{
+    const struct wanted_host *is = &self->is;
+    return plan->uninstalls && wanted_taken_back(plan) && version_same(is->on, "unknown") &&
+           self->row->evidence.has_worker && version_same(self->row->plan_id, plan->plan_id) &&
+           (is->ran_count == 0 || (is->ran_count == 1 && version_same(is->ran[0], plan->version)));
+}
+
 bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
                 size_t plan_count, const char *host_id, struct seats *out)
 {
@@ -88,6 +98,8 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         seat->plan = &plans[i];
         seat->there = plan_node_read(reader, seat->plan, host_id, arena, &seat->node);
         seat_look(out, seat);
+        if (out->row != NULL && keeps_failed_first_version(out, &out->plans[i]))
+            out->is.on = out->plans[i].version;
     }
     return true;
 }

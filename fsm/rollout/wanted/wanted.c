@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* The plans of one artifact, and the host that they are asked for. */
@@ -148,6 +149,8 @@ static struct wanted before_all(const struct question *all, const struct wanted_
     const char *last_run = find_last_run(all, leaves);
     if (last_run != NULL)
         return (struct wanted){last_run, leaves, waits_for, WANTED_TAKEN_BACK};
+    if (leaves != NULL && leaves->uninstalls)
+        return (struct wanted){HOST_NO_VERSION, leaves, waits_for, WANTED_TAKEN_BACK};
     return (struct wanted){.waits_for = waits_for,
                            .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
 }

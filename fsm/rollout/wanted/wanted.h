@@ -4,7 +4,8 @@
  *   (1) A host runs the version of the newest plan that has opened a stage for it and wasn't taken back.
  *   (2) After a rollback, hosts return to the plan's previous version, and stay there until an older plan opens
  *       another stage for them or is retried. Since level 4 it must be a version that the host has run, or that a plan has
- *       opened for it. Otherwise older plans decide, and without those the host returns to what it ran.
+ *       opened for it. Otherwise older plans decide, and without those the host returns to what it ran, which may be
+ *       HOST_NO_VERSION.
  *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
  *       or a rollback.
  *
@@ -26,8 +27,8 @@ struct wanted_plan {
     bool halted;        /* it offers nothing */
     bool keeps;         /* it was rolled back, and its hosts keep what they run */
     bool is_superseded; /* it counts as such a plan, too */
-    bool
-        is_on_trial; /* it is guarded and hasn't completed: it has all hosts, but only those with a turn may run it */
+    bool is_on_trial;   /* guarded and not completed: only hosts with a turn may run it */
+    bool uninstalls;    /* guarded and never completed: a host with nothing to return to loses the artifact */
     bool checks_previous; /* it was created at level 4 */
     uint64_t started_ms;  /* its first stage opened */
     uint64_t retried_ms;  /* 0: never */

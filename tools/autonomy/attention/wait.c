@@ -269,7 +269,9 @@ static void show_progress(struct cli *cli)
     const uint32_t columns = screen_columns(cli->err);
     const uint32_t room =
         columns > SPINNER_COLUMNS && columns < PROGRESS_TEXT_BYTES ? columns : PROGRESS_TEXT_BYTES;
-    const char *text = cli->wait->trouble[0] ? cli->wait->trouble : cli->wait->message;
+    const char *text = cli->wait->trouble[0]     ? cli->wait->trouble
+                       : cli->wait->log.rows > 0 ? "following"
+                                                 : cli->wait->message;
     char *line = arena_printf(&cli->arena, "%.*s", (int)(room - SPINNER_COLUMNS), printable(cli, text));
     utf8_mend(line);
     progress_say(&cli->progress, "%s", line);

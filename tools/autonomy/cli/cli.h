@@ -247,6 +247,8 @@ enum error_code man_write(struct arena *arena, const char *folder, struct error 
  * @param out   a new reference, on CLI_DONE only */
 enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, const struct json_t *body,
                        struct json_t **out) MUST_USE;
+/** A GET for which 404 is no failure. @param out  NULL then */
+enum cli_exit cli_get_if_there(struct cli *cli, const char *path, struct json_t **out) MUST_USE;
 /** Reads a list page by page. @param out  a new array  @param limit  0: all, which fails past CLI_ROWS_MAX */
 enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out) MUST_USE;
 #define CLI_PAGE_ROWS 1000u

@@ -377,3 +377,15 @@ struct json_t *cli_split(const char *list)
     }
     return items;
 }
+
+enum cli_exit cli_get_if_there(struct cli *cli, const char *path, json_t **out)
+{
+    struct cluster_answer answer;
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
+    cluster_client_send(cli->client, "GET", path, NULL, &answer);
+    const bool is_missing = answer.status == 404;
+    *out = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
+    cluster_answer_done(&answer);
+    return *out != NULL || is_missing ? CLI_DONE : cli_call(cli, "GET", path, NULL, out); /* which says why */
+}

@@ -61,16 +61,17 @@ static enum error_code put_same(json_t *artifact, const char *member, const char
     return ERROR_OK;
 }
 
-enum error_code archive_put_identity(struct cli *cli, const char *path, json_t *artifact, struct error *error)
+enum error_code archive_put_identity(struct cli *cli, const char *path, json_t *artifact,
+                                     struct artifact *about, struct error *error)
 {
-    struct artifact about = {.name = "", .version = ""};
+    *about = (struct artifact){.name = "", .version = ""};
     struct bytes text;
     bytes_init(&text, DOCUMENT_BYTES_MAX);
     enum error_code code = tarball_read(path, "artifact.yaml", &text, error);
     if (code == ERROR_OK)
-        code = artifact_parse(bytes_span(&text), &cli->arena, &about, error);
+        code = artifact_parse(bytes_span(&text), &cli->arena, about, error);
     bytes_done(&text);
     if (code == ERROR_OK)
-        code = put_same(artifact, "name", about.name, error);
-    return code != ERROR_OK ? code : put_same(artifact, "version", about.version, error);
+        code = put_same(artifact, "name", about->name, error);
+    return code != ERROR_OK ? code : put_same(artifact, "version", about->version, error);
 }

@@ -254,6 +254,14 @@ static const struct flag with_monitor_simulate[] = {
      .type = FLAG_DURATION,
      .value = "DURATION",
      .help = "once in each watch, half of all requests fail for this long"},
+    {.name = "hosts",
+     .type = FLAG_NUMBER,
+     .value = "NUMBER",
+     .fallback = "1",
+     .help = "of a release; each gets --requests"},
+    {.name = "noisy",
+     .type = FLAG_SWITCH,
+     .help = "of a release: error rates vary, with bursts and a daily outage"},
     {.name = "watches",
      .type = FLAG_NUMBER,
      .value = "NUMBER",
@@ -263,7 +271,7 @@ static const struct flag with_monitor_simulate[] = {
      .type = FLAG_CHOICE,
      .value = "PRESET",
      .choices = "default|production|staging|development|release",
-     .help = "the preset that the settings start from; release is one stage of `autonomy release`"},
+     .help = "the preset that the settings start from; release plays all stages of `autonomy release`"},
     {0}};
 
 static const struct command monitor_simulate_row = {

@@ -14,6 +14,7 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/archive.h"
 #include "tools/autonomy/rollout/monitor.h"
+#include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
 
 /* Fuzzed by: cli */
@@ -187,7 +188,8 @@ static enum cli_exit put_archive_and_flags(struct cli *cli, json_t *plan)
     if (path != NULL && archive_put_file(cli, path, artifact_of(plan), &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
     put_artifact(cli, plan);
-    if (path != NULL && archive_put_identity(cli, path, artifact_of(plan), &error) == ERROR_CONFLICT)
+    if (path != NULL &&
+        archive_put_identity(cli, path, artifact_of(plan), &(struct artifact){0}, &error) == ERROR_CONFLICT)
         return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
     return CLI_DONE;
 }
@@ -239,43 +241,6 @@ static void put_monitor(struct cli *cli, json_t *plan)
             fprintf(cli->err, "%s is set, but the plan has no health monitor; --monitor default adds one\n",
                     name);
     }
-}
-
-static enum cli_exit read_plan(struct cli *cli, struct document *file)
-{
-    const char *path = cli_value(cli, "file");
-    struct error error = {0};
-    if (!path) {
-        *file = (struct document){.name = "the plan", .json = json_object(), .lines = json_object()};
-        return CLI_DONE;
-    }
-    if (document_load(path, DOCUMENT_BYTES_MAX, &plan_create_schema, file, &error) != ERROR_OK)
-        return cli_fail(cli, CLI_USAGE, "%s", error.message);
-    if (json_is_object(file->json))
-        return CLI_DONE;
-    document_done(file);
-    return cli_fail(cli, CLI_USAGE, "%s isn't a plan: it needs an artifact and stages", path);
-}
-
-/* The server judges by the same table, but knows no lines. */
-static enum cli_exit judge_file(struct cli *cli, const struct document *file)
-{
-    struct plan_create plan;
-    struct arena arena;
-    struct bytes faults;
-    if (!cli_value(cli, "file"))
-        return CLI_DONE;
-    arena_init(&arena, 16u * DOCUMENT_BYTES_MAX);
-    bytes_init(&faults, 0);
-    enum cli_exit exit = CLI_DONE;
-    if (!document_take(file, file->json, &plan_create_schema, &arena, &plan, &faults)) {
-        exit = cli_fail(cli, CLI_FAILED, "the plan is invalid:\n%.*s", (int)faults.length - 1,
-                        (const char *)faults.data);
-        hint_say(cli, "correct these lines; --dry-run shows what the plan would do, and changes nothing");
-    }
-    bytes_done(&faults);
-    arena_done(&arena);
-    return exit;
 }
 
 /* Without a file and without --stage: everybody, and done when somebody says so. A stage without gates would
@@ -378,7 +343,7 @@ static enum cli_exit run_plan_create(struct cli *cli)
 {
     struct document file = {0};
     json_t *answer = NULL;
-    enum cli_exit exit = read_plan(cli, &file);
+    enum cli_exit exit = plan_file_read(cli, &file);
     if (exit != CLI_DONE)
         return exit;
     json_t *plan = file.json;
@@ -394,7 +359,7 @@ static enum cli_exit run_plan_create(struct cli *cli)
     if (exit == CLI_DONE)
         exit = check_plan(cli, plan);
     if (exit == CLI_DONE)
-        exit = judge_file(cli, &file);
+        exit = plan_file_check(cli, &file);
     if (exit == CLI_DONE && cli->wait && !cli_on(cli, "publish") &&
         !json_is_true(json_object_get(plan, "publish")))
         exit = cli_fail(cli, CLI_USAGE, "--wait needs --publish, because a draft reaches no host");

@@ -3,32 +3,25 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/document/document.h"
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
-#include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/archive.h"
+#include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
+#include "tools/autonomy/rollout/release.h"
 
 #define ATTEMPTS_MAX 1000u /* plans of one version */
 
 struct release {
     json_t *artifact, *scope;
+    struct artifact about;
+    struct document file; /* of -f, or empty: the plan is built on top of it */
     const char *plan_id;
     json_t *existing; /* that plan; NULL: it is to be created */
 };
-
-/* @param out  stays NULL if there is no such thing */
-static enum cli_exit get_if_there(struct cli *cli, const char *path, json_t **out)
-{
-    struct cluster_answer answer;
-    cluster_client_send(cli->client, "GET", path, NULL, &answer);
-    const bool is_missing = answer.status == 404;
-    *out = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
-    cluster_answer_done(&answer);
-    return *out != NULL || is_missing ? CLI_DONE : cli_call(cli, "GET", path, NULL, out); /* which says why */
-}
 
 /* The labels of its last stage; NULL: it has none. */
 static json_t *scope_of(const json_t *plan)
@@ -45,9 +38,27 @@ static enum cli_exit read_archive(struct cli *cli, struct release *self)
     self->artifact = json_pack("{s:s*}", "url", cli_value(cli, "url"));
     if (archive_put_file(cli, path, self->artifact, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
-    if (archive_put_identity(cli, path, self->artifact, &error) != ERROR_OK)
+    if (archive_put_identity(cli, path, self->artifact, &self->about, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s isn't an artifact: %s\nbuild one: autonomy artifact build FOLDER",
                         path, error.message);
+    return CLI_DONE;
+}
+
+static enum cli_exit read_overrides(struct cli *cli, struct release *self)
+{
+    const char *key;
+    json_t *value;
+    const enum cli_exit exit = plan_file_read(cli, &self->file);
+    if (exit != CLI_DONE)
+        return exit;
+    json_object_foreach(self->file.json, key, value)
+    {
+        if ((strcmp(key, "guard") != 0 && strcmp(key, "monitor") != 0) || !json_is_object(value))
+            return cli_fail(cli, CLI_USAGE,
+                            "%s: can't use \"%s\"; a release takes the sections guard and monitor, such as\n "
+                            " guard: {approve_after: [canary]}",
+                            self->file.name, printable(cli, key));
+    }
     return CLI_DONE;
 }
 
@@ -64,7 +75,7 @@ static enum cli_exit find_scope(struct cli *cli, struct release *self)
     }
     if (cli_on(cli, "all-hosts"))
         return CLI_DONE;
-    const enum cli_exit exit = get_if_there(
+    const enum cli_exit exit = cli_get_if_there(
         cli, arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", member_text(cli, self->artifact, "name")),
         &newest);
     self->scope = json_incref(scope_of(newest));
@@ -108,7 +119,7 @@ static enum cli_exit find_plan(struct cli *cli, struct release *self)
         const char *plan_id = name_plan(cli, self->artifact, attempt);
         json_t *plan = NULL;
         const enum cli_exit exit =
-            get_if_there(cli, arena_printf(&cli->arena, "/v1/rollouts/%s?nodes=false", plan_id), &plan);
+            cli_get_if_there(cli, arena_printf(&cli->arena, "/v1/rollouts/%s?nodes=false", plan_id), &plan);
         if (plan == NULL) {
             self->plan_id = self->existing != NULL ? self->plan_id : plan_id;
             return exit;
@@ -138,6 +149,10 @@ static void print_stages(struct cli *cli, const struct release *self, const json
                                                 member_text(cli, item, "covers"));
     json_array_foreach(json_object_get(trial, "warnings"), i, item)
         fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
+    if (cli_on(cli, "dry-run"))
+        fputs("A fault that shows on the canary in that time reaches one host.\n", cli->out);
+    json_array_foreach(json_object_get(trial, "undetected"), i, item)
+        fprintf(cli->out, "%s\n", json_string_value(item));
     fputs(cli_on(cli, "dry-run") ? "Nothing was changed.\n"
                                  : "Ctrl-C stops following it. The release continues.\n",
           cli->out);
@@ -155,17 +170,45 @@ static enum cli_exit check_scope(struct cli *cli, const json_t *trial)
                     printable(cli, warning));
 }
 
+static bool has_matchers(const struct artifact_metrics *metrics)
+{
+    for (enum counter counter = 0; counter < COUNTERS; counter++) {
+        const char *selector = artifact_counter(metrics, counter);
+        if (selector != NULL && strchr(selector, '{') != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* @return borrowed */
+static json_t *build_plan(struct cli *cli, const struct release *self)
+{
+    json_t *plan = self->file.json;
+    json_object_update_missing_new(
+        plan, json_pack("{s:s, s:O, s:[{s:o*}], s:b, s:s*, s:s*, s:{}}", "plan_id", self->plan_id, "artifact",
+                        self->artifact, "stages", "target",
+                        self->scope ? json_pack("{s:O}", "labels", self->scope) : NULL, "publish", 1,
+                        "reason", cli_value(cli, "reason"), "start_at", cli_value(cli, "start-at"), "guard"));
+    json_t *guard = json_object_get(plan, "guard");
+    if (cli_typed(cli, "prove") || json_object_get(guard, "prove_seconds") == NULL)
+        json_object_set_new(guard, "prove_seconds",
+                            json_integer((json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000)));
+    json_object_update_new(
+        guard, json_pack("{s:o, s:b, s:b}", "despite",
+                         cli_typed(cli, "despite") ? cli_split(cli_value(cli, "despite")) : json_array(),
+                         "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
+                         "has_matchers", has_matchers(&self->about.worker.metrics)));
+    return plan;
+}
+
 static enum cli_exit create_plan(struct cli *cli, const struct release *self)
 {
     json_t *trial = NULL, *created = NULL;
-    json_t *plan = json_pack(
-        "{s:s, s:O, s:[{s:o*}], s:b, s:s*, s:s*, s:{s:I, s:o*, s:b}}", "plan_id", self->plan_id, "artifact",
-        self->artifact, "stages", "target", self->scope ? json_pack("{s:O}", "labels", self->scope) : NULL,
-        "publish", 1, "reason", cli_value(cli, "reason"), "start_at", cli_value(cli, "start-at"), "guard",
-        "prove_seconds", (json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000), "despite",
-        cli_typed(cli, "despite") ? cli_split(cli_value(cli, "despite")) : NULL, "scope_assumed",
-        !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"));
-    enum cli_exit exit = cli_call(cli, "POST", "/v1/rollouts?dry_run=true", plan, &trial);
+    const json_t *plan = build_plan(cli, self);
+    enum cli_exit exit = plan_file_check(cli, &self->file);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", "/v1/rollouts?dry_run=true", plan, &trial);
+    json_object_set_new(trial, "undetected", release_list_undetected(&self->about));
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
@@ -176,7 +219,6 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
         json_print(cli, trial);
     json_decref(created);
     json_decref(trial);
-    json_decref(plan);
     return exit;
 }
 
@@ -206,11 +248,14 @@ static enum cli_exit run_release(struct cli *cli)
     struct release self = {0};
     enum cli_exit exit = read_archive(cli, &self);
     if (exit == CLI_DONE)
-        exit = cli_client(cli) == NULL ? CLI_USAGE : find_scope(cli, &self);
+        exit = read_overrides(cli, &self);
+    if (exit == CLI_DONE)
+        exit = find_scope(cli, &self);
     if (exit == CLI_DONE)
         exit = find_plan(cli, &self);
     if (exit == CLI_DONE)
         exit = self.existing != NULL ? say_plan_exists(cli, &self) : create_plan(cli, &self);
+    document_done(&self.file);
     json_decref(self.artifact);
     json_decref(self.scope);
     json_decref(self.existing);
@@ -240,6 +285,11 @@ static const struct flag with_release[] = {
      .fallback = "24h",
      .help =
          "keep following while it waits for a person, hosts or its start time; exit with 11 after DURATION"},
+    {.name = "file",
+     .type = FLAG_PATH,
+     .letter = 'f',
+     .value = "PLAN_FILE",
+     .help = "overrides the defaults: approvals, stage sizes, an error ceiling, a kill switch"},
     {.name = "start-at",
      .type = FLAG_TIME,
      .side = TIME_AHEAD,

@@ -1,13 +1,19 @@
 /* What `autonomy release` says while it follows a guarded plan. */
 #pragma once
 
+#include "base/archive/artifact.h"
 #include "tools/autonomy/cli/cli.h"
 
 struct release_log {
     uint64_t line_hash, printed_ms; /* of the last line */
+    uint32_t rows;                  /* of the block on the terminal */
 };
 
-/** Prints a line when something has changed, and at least every five minutes for the sake of CI logs. */
+/** What a release of this artifact can't notice: a new array of sentences. */
+struct json_t *release_list_undetected(const struct artifact *about);
+/** Redraws the stages in place, with `status` below them. Only for a terminal. */
+void release_draw(struct cli *cli, const struct json_t *plan, const char *status, struct release_log *log);
+/** Draws on a terminal. Elsewhere it prints a line when something has changed, and at least every five minutes for the sake of CI logs. */
 void release_log_progress(struct cli *cli, const struct json_t *plan, struct release_log *log);
 /** @param exit  what the plan's outcome means */
 const char *release_say_state(struct cli *cli, const struct json_t *plan, enum cli_exit exit);

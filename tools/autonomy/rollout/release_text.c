@@ -10,6 +10,23 @@
 #define LINE_MIN_MS 1000u
 #define LINE_MAX_MS 300000u
 
+json_t *release_list_undetected(const struct artifact *about)
+{
+    const struct artifact_worker *worker = &about->worker;
+    json_t *list = json_array();
+    if (worker->command_count == 0)
+        json_array_append_new(
+            list, json_sprintf("%s has no worker, so only harm to %s is detected.", about->name,
+                               about->reader_count > 0 ? "its readers" : "a host or its other workers"));
+    if (worker->command_count > 0 && worker->probe.kind == PROBE_NONE)
+        json_array_append_new(
+            list, json_sprintf("%s has no probe, so a process that hangs isn't detected.", about->name));
+    if (worker->command_count > 0 && worker->metrics.url == NULL)
+        json_array_append_new(
+            list, json_sprintf("%s counts no requests, so failing requests aren't detected.", about->name));
+    return list;
+}
+
 void release_log_progress(struct cli *cli, const json_t *plan, struct release_log *log)
 {
     const json_t *guard = json_object_get(plan, "guard");
@@ -19,12 +36,16 @@ void release_log_progress(struct cli *cli, const json_t *plan, struct release_lo
                                 : member_text(cli, guard, "progress");
     const uint64_t hash = span_hash(span_text(line)), now_ms = clock_monotonic_ms();
     char time[TIME_TEXT_BYTES];
+    if (cli->progress.terminal != NULL) {
+        release_draw(cli, plan, line, log);
+        return;
+    }
     if (*line == '\0' || json_is_string(json_object_get(plan, "outcome")) ||
         now_ms < log->printed_ms + (hash == log->line_hash ? LINE_MAX_MS : LINE_MIN_MS))
         return;
-    *log = (struct release_log){hash, now_ms};
+    *log = (struct release_log){.line_hash = hash, .printed_ms = now_ms};
     time_format(clock_utc_ms(), time);
-    progress_wipe(&cli->progress);
+
     fprintf(cli->err, "%.8sZ %s\n", time + strcspn(time, "T") + 1, printable(cli, line));
 }
 
@@ -59,6 +80,10 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
     if (*waits == '\0' || strcmp(member_text(cli, plan, "phase"), "active") != 0 ||
         json_is_true(json_object_get(plan, "halted")))
         return arena_printf(&cli->arena, "%s %s.", subject, member_text(cli, plan, "text"));
+    if (strcmp(member_text(cli, plan, "condition"), "approval") == 0)
+        return arena_printf(
+            &cli->arena, "%s waits for an approval: `autonomy rollout gate approve %s %s --reason REASON`.",
+            subject, member_text(cli, plan, "plan_id"), member_text(cli, plan, "current_stage_id"));
     const json_t *artifact = json_object_get(plan, "artifact");
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
     return arena_printf(&cli->arena,

@@ -170,15 +170,10 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
 /* @param out  NULL: the node is older than this question, or knows of no host with an agent */
 static enum cli_exit find_undo(struct cli *cli, const char *artifact, const char *version, json_t **out)
 {
-    struct cluster_answer answer;
     const char *path =
         cli_query(cli, arena_printf(&cli->arena, "/v1/artifacts/%s/undo", cli_escape(cli, artifact)),
                   "version", version);
-    cluster_client_send(cli->client, "GET", path, NULL, &answer);
-    const bool is_unknown = answer.status == 404;
-    *out = answer.exit == CLI_DONE ? json_incref(answer.json) : NULL;
-    cluster_answer_done(&answer);
-    return *out != NULL || is_unknown ? CLI_DONE : cli_call(cli, "GET", path, NULL, out); /* which says why */
+    return cli_get_if_there(cli, path, out);
 }
 
 /* The command line with this version. */

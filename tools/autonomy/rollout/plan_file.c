@@ -1,0 +1,44 @@
+#include "tools/autonomy/rollout/plan_file.h"
+
+#include <jansson.h>
+
+#include "fsm/rollout/record/plan.h"
+#include "tools/autonomy/cli/hints.h"
+
+/* Fuzzed by: cli */
+
+enum cli_exit plan_file_read(struct cli *cli, struct document *file)
+{
+    const char *path = cli_value(cli, "file");
+    struct error error = {0};
+    if (!path) {
+        *file = (struct document){.name = "the plan", .json = json_object(), .lines = json_object()};
+        return CLI_DONE;
+    }
+    if (document_load(path, DOCUMENT_BYTES_MAX, &plan_create_schema, file, &error) != ERROR_OK)
+        return cli_fail(cli, CLI_USAGE, "%s", error.message);
+    if (json_is_object(file->json))
+        return CLI_DONE;
+    document_done(file);
+    return cli_fail(cli, CLI_USAGE, "%s isn't a plan: it needs an artifact and stages", path);
+}
+
+enum cli_exit plan_file_check(struct cli *cli, const struct document *file)
+{
+    struct plan_create plan;
+    struct arena arena;
+    struct bytes faults;
+    if (!cli_value(cli, "file"))
+        return CLI_DONE;
+    arena_init(&arena, 16u * DOCUMENT_BYTES_MAX);
+    bytes_init(&faults, 0);
+    enum cli_exit exit = CLI_DONE;
+    if (!document_take(file, file->json, &plan_create_schema, &arena, &plan, &faults)) {
+        exit = cli_fail(cli, CLI_FAILED, "the plan is invalid:\n%.*s", (int)faults.length - 1,
+                        (const char *)faults.data);
+        hint_say(cli, "correct these lines; --dry-run shows what the plan would do, and changes nothing");
+    }
+    bytes_done(&faults);
+    arena_done(&arena);
+    return exit;
+}

@@ -48,7 +48,7 @@ static void help(void)
         "  --seed N          play one seed; the last line is its trace's hash, the same on every run\n"
         "  --seeds A..B      play many, each in a process of its own\n"
         "  --fresh N         play N seeds that nobody has played, and say which\n"
-        "  --minutes M       virtual minutes before everything is mended (3)\n"
+        "  --minutes M       virtual minutes before everything is repaired (3)\n"
         "  --nodes N         1 to 7 (each seed draws its own)\n"
         "  --faults LIST     names with commas; each seed draws among them (all)\n"
         "  --only LIST       of the seed's faults only these, by number; or none\n"

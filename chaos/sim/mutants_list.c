@@ -65,7 +65,7 @@ const struct mutant sim_mutants[] = {
          .caught_by = "cluster", .seeds = 1, .scenario = "overwritten-proposal"),
     RULE("readiness", READINESS, "a new leader acts before its own first command is applied (R8)",
          .caught_by = "cluster", .seeds = 1, .scenario = "two-memberships"),
-    RULE("vote-results", VOTE_RESULTS, "vote results reach whoever, answers to lower terms carry what was in memory (R9)",
+    RULE("vote-results", VOTE_RESULTS, "vote results reach any node, answers to lower terms carry what was in memory (R9)",
          .caught_by = "cluster", .seeds = 1, .scenario = "late-append"),
     RULE("all-vote", ALL_VOTE, "a voter that does not know yet that it is one does not vote (R11)",
          .caught_by = "cluster", .seeds = 1, .scenario = "dies-while-promoting"),

@@ -19,7 +19,7 @@
 
 struct sim_options {
     uint64_t seed;
-    uint64_t minutes;     /* of virtual time, before everything is mended; 0: 3 */
+    uint64_t minutes;     /* of virtual time, before everything is repaired; 0: 3 */
     uint32_t nodes;       /* 0: the seed draws it */
     uint32_t faults;      /* bits by fault_names(): the seed draws among them */
     uint32_t rules_off;   /* of consensus/rules.h */

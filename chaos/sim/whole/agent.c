@@ -141,6 +141,8 @@ void fleet_open(uint32_t count)
             .site = world_chance(40) ? "lab" : NULL,
             .programs[PROGRAM_WEB] = {.version = "1.0", .started_ms = world.now_ms},
             .choice = {.count = world.count, .next = home, .home = home, .visits = fleet.count}};
+        if (fleet.starts_empty)
+            host->programs[PROGRAM_WEB].version[0] = '\0';
         snprintf(host->name, sizeof host->name, "w%u", fleet.count);
         ask_again_in(host, world_draw(0, 1000));
     }

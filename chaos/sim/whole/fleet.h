@@ -39,7 +39,9 @@ struct sim_host {
     struct sim_program next;
     bool goes_back;
     uint32_t newest_tried; /* the highest version of PROGRAM_WEB that it has begun to switch to */
-    bool is_offline, gone; /* gone: offline for good */
+    bool is_outside_window, is_slow, gets_no_requests;
+    char waiting_id[HOST_OFFER_BYTES + 1]; /* the offer that waits for the window */
+    bool is_offline, gone;                 /* gone: offline for good */
 
     /* Its agent. */
     struct alarm pause;
@@ -55,7 +57,8 @@ struct sim_host {
 struct fleet {
     struct sim_host hosts[FLEET_HOSTS_MAX];
     uint32_t count;
-    uint64_t shipped; /* plans of PROGRAM_WEB, called h1, h2, ... */
+    uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
+    bool starts_empty; /* new hosts run nothing */
 };
 extern struct fleet fleet;
 

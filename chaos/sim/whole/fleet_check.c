@@ -398,9 +398,7 @@ static bool has_work(const struct sim_host *host, struct arena *arena)
               view_host_orders(reference_view(), &report, &orders, &error) == ERROR_OK,
           "%s", error.message);
     const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
-    json_decref(orders.offers);
-    json_decref(orders.relay_orders);
-    json_decref(orders.restarts);
+    host_orders_done(&orders);
     json_decref(said);
     return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->in_touch;
 }

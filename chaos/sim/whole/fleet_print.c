@@ -1,4 +1,4 @@
-/* What hosts run and plans want, for whoever reads about a violation. */
+/* What hosts run and plans want, printed after a violation. */
 #include <inttypes.h>
 #include <stdio.h>
 

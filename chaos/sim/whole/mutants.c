@@ -58,6 +58,32 @@ const struct mutant sim_mutants[] = {
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "overtaking", .nodes = 1),
     HOOK("never-superseded", "an overtaken plan keeps running",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "overtaking", .nodes = 1),
+    HOOK("outage-blamed", "an outage of the cluster counts as the canary's silence",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "later-trouble", .nodes = 1),
+    HOOK("canary-forgotten", "the canary isn't watched after its stage",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "late-silence", .nodes = 1),
+    HOOK("window-awaited", "a host outside its window keeps its turn",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
+    HOOK("slow-switch-blamed", "a switch counts as time without health",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
+    HOOK("quiet-blocks", "no requests count as counters that can't be read",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
+    HOOK("past-blamed", "a worker that was failing before fails the release",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
+    HOOK("neighbour-blamed", "another artifact's worker fails the release",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
+    HOOK("successor-blamed", "a host that goes on to a later release has failed",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "overtaking", .nodes = 1),
+    HOOK("ran-forgotten", "a rollback doesn't know what a host ran",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "later-trouble", .nodes = 1),
+    HOOK("never-uninstalled", "a bad first release stays",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "first-release", .nodes = 1),
+    HOOK("switch-assumed", "a guarded release activates DISABLE_NEW",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
+    HOOK("dry-run-lenient", "a dry run skips the checks against history",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
+    HOOK("rules-raised", "plans of level 3 get the rules of level 4",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "raised-level", .nodes = 1),
     HOOK("agents-stay", "agents stay at a stale node",
          .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
     RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
@@ -71,6 +97,8 @@ const struct mutant sim_mutants[] = {
 static void spoil_plan(struct wanted_plan *plan)
 {
     plan->keeps |= mutant_is("bad-version-stays");
+    plan->uninstalls &= !mutant_is("never-uninstalled");
+    plan->checks_previous |= mutant_is("rules-raised");
     if (mutant_is("way-back-forgotten"))
         plan->previous_version = NULL;
     if (mutant_is("refusal-forgotten"))
@@ -104,6 +132,8 @@ WRAP(wanted_version, struct wanted, const struct wanted_plan *plans, size_t plan
         spoilt[i] = plans[reversed ? plan_count - 1 - i : i];
         spoil_plan(&spoilt[i]);
     }
+    if (mutant_is("ran-forgotten"))
+        is.ran_count = 0;
     if (mutant_is("hand-forgotten"))
         is.by_hand_ms = 0;
     struct wanted wanted =
@@ -148,47 +178,4 @@ WRAP(service_confirm, enum error_code, struct service *self, struct service_call
 WRAP(node_choice_note_answer, bool, struct node_choice *self, const struct node_answer *answer)
 {
     return mutant_is("agents-stay") || REAL(node_choice_note_answer)(self, answer);
-}
-
-WRAP(plan_proof_weigh, bool, struct apply *apply, struct plan *plan, struct plan_node *node,
-     const struct evidence *evidence)
-{
-    struct evidence seen = *evidence;
-    seen.answered_ms = mutant_is("timer-proves") ? apply->time_ms : seen.answered_ms;
-    return REAL(plan_proof_weigh)(apply, plan, node, &seen);
-}
-
-WRAP(plan_must_ask_again, bool, const struct plan *plan, uint64_t now_ms)
-{
-    return !mutant_is("asked-once") && REAL(plan_must_ask_again)(plan, now_ms);
-}
-
-WRAP(guard_room, uint64_t, const struct plan *plan)
-{
-    return mutant_is("quota-forgotten") ? UINT64_MAX : REAL(guard_room)(plan);
-}
-
-WRAP(guard_stage_is_filled, bool, const struct plan *plan)
-{
-    return REAL(guard_stage_is_filled)(plan) &&
-           !(mutant_is("offline-awaited") && plan->stages[plan->current].counts.state[NODE_PENDING] > 0);
-}
-
-WRAP(release_score_take, bool, struct release_score *self, struct monitor_watch *watch, uint64_t number,
-     uint64_t now_ms, const struct monitor_check *check, struct arena *arena)
-{
-    struct monitor_check seen = *check;
-    seen.errors = mutant_is("errors-ignored") ? 0 : seen.errors;
-    return REAL(release_score_take)(self, watch, number, now_ms, &seen, arena);
-}
-
-WRAP(plan_wave_is_paced, bool, const struct plan *plan, uint64_t stage)
-{
-    return !mutant_is("pace-forgotten") && REAL(plan_wave_is_paced)(plan, stage);
-}
-
-WRAP(plan_supersede, void, struct apply *apply, struct plan *plan, const char *by)
-{
-    if (!mutant_is("never-superseded"))
-        REAL(plan_supersede)(apply, plan, by);
 }

@@ -5,8 +5,9 @@
 
 #include "chaos/sim/whole/fleet.h"
 
-#define SWITCH_MAX_MS 4000u
-#define REQUEST_MS    10u /* between two requests to a worker */
+#define SWITCH_MAX_MS  4000u
+#define SLOW_SWITCH_MS 200000u
+#define REQUEST_MS     10u /* between two requests to a worker */
 
 const char *const fleet_program_names[SIM_PROGRAMS] = {"web", "app"};
 
@@ -81,14 +82,20 @@ void programs_take_offer(struct sim_host *host, const json_t *offer, uint64_t in
     if (alarm_is_set(&host->switching) ||
         strcmp(host->programs[program].offer_id, member_text(offer, "offer_id")) == 0)
         return;
+    if (host->is_outside_window) {
+        snprintf(host->waiting_id, sizeof host->waiting_id, "%s", member_text(offer, "offer_id"));
+        return;
+    }
     host->program = program;
     host->goes_back = strcmp(member_text(offer, "action"), "revert") == 0;
     host->next = (struct sim_program){.activated = !host->goes_back};
-    snprintf(host->next.version, sizeof host->next.version, "%s", member_text(offer, "version"));
+    snprintf(host->next.version, sizeof host->next.version, "%s",
+             json_object_get(offer, "remove") ? "" : member_text(offer, "version"));
     snprintf(host->next.offer_id, sizeof host->next.offer_id, "%s", member_text(offer, "offer_id"));
     world_note(host->goes_back ? "host-reverts" : "host-updates", WORLD_OUTSIDE,
                (uint64_t)(host - fleet.hosts), fleet_number(host->next.version));
-    alarm_set(&host->switching, world_draw(20, SWITCH_MAX_MS), end_switch, host);
+    alarm_set(&host->switching, host->is_slow ? SLOW_SWITCH_MS : world_draw(20, SWITCH_MAX_MS), end_switch,
+              host);
     if (program == PROGRAM_WEB && fleet_number(host->next.version) > host->newest_tried)
         host->newest_tried = fleet_number(host->next.version);
     if (program == PROGRAM_WEB)
@@ -97,9 +104,10 @@ void programs_take_offer(struct sim_host *host, const json_t *offer, uint64_t in
 
 /* --- reporting --- */
 
-static json_t *describe_sample(const struct sim_program *program)
+static json_t *describe_sample(const struct sim_host *host, const struct sim_program *program)
 {
-    const json_int_t requests = (json_int_t)((world.now_ms - program->started_ms) / REQUEST_MS);
+    const json_int_t requests =
+        host->gets_no_requests ? 0 : (json_int_t)((world.now_ms - program->started_ms) / REQUEST_MS);
     const json_int_t errors = fleet_number(program->version) % 10 == FLEET_SICK ? requests * 2 / 5 : 0;
     return json_pack("{s:o, s:I, s:s, s:I, s:I, s:b, s:b}", "process",
                      json_sprintf("%" PRIu64, program->started_ms), "seq", (json_int_t)world.now_ms,
@@ -110,11 +118,13 @@ static json_t *describe_sample(const struct sim_program *program)
 static json_t *describe_program(const struct sim_host *host, uint32_t kind)
 {
     const struct sim_program *program = &host->programs[kind];
-    return json_pack("{s:s, s:s, s:s, s:b, s:s, s:b, s:o*}", "name", fleet_program_names[kind], "version",
-                     program->unhealthy ? "" : program->version, "offer_id", program->offer_id, "failed",
-                     program->failed, "detail", program->failed ? "it didn't run" : "", "by_hand",
+    const bool waits = host->is_outside_window && host->waiting_id[0] != '\0';
+    return json_pack("{s:s, s:s, s:s, s:b, s:s, s:b, s:o*, s:s*, s:s*}", "name", fleet_program_names[kind],
+                     "version", program->unhealthy ? "" : program->version, "offer_id", program->offer_id,
+                     "failed", program->failed, "detail", program->failed ? "it didn't run" : "", "by_hand",
                      program->by_hand, "sample",
-                     program->version[0] != '\0' ? describe_sample(program) : NULL);
+                     program->version[0] != '\0' ? describe_sample(host, program) : NULL, "waiting_id",
+                     waits ? host->waiting_id : NULL, "waits", waits ? "its window is closed" : NULL);
 }
 
 json_t *programs_describe(const struct sim_host *host)

@@ -1,80 +1,10 @@
 /* Guarded releases, and the proof of a canary. What the cluster says is compared with what the hosts really run. */
-#include <inttypes.h>
-#include <string.h>
 
 #include "chaos/sim/whole/fleet.h"
+#include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
-#include "fsm/rollout/record/plan_table.h"
 
 #define FLEET_HANGS 8u /* a version with this last digit takes its host off the network */
-#define PROVE_S     15u
-#define END_MS      (20 * MINUTE_MS)
-#define FOR_LONG_MS (600 * MINUTE_MS)
-
-static const char *name_version(uint32_t number)
-{
-    return text_of("1.%u", number);
-}
-
-static struct reply post_release(const char *path, uint32_t version)
-{
-    return world_insist(
-        (struct question){.method = "POST",
-                          .path = path,
-                          .json = text_of("{'plan_id': 'h%" PRIu64
-                                          "', 'artifact': {'name': 'web', 'version': '1.%u'}, 'publish': "
-                                          "true, 'stages': [{}], 'guard': {'prove_seconds': %u}}",
-                                          fleet.shipped, version, PROVE_S)});
-}
-
-static void start_release(uint32_t version)
-{
-    fleet.shipped++;
-    const struct reply reply = post_release("/v1/rollouts", version);
-    REQUIRE(reply.status == 201, "release", "1.%u is refused: %s", version,
-            member_text(reply.json, "detail"));
-}
-
-static bool has_ended(uint64_t number)
-{
-    struct arena arena;
-    struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
-    const bool has = fleet_plan(reference_view(), number, &arena, &plan) && plan_phase_terminal(plan.phase);
-    arena_done(&arena);
-    return has;
-}
-
-static const char *get_outcome(uint64_t number)
-{
-    return member_text(world_do("GET", text_of("/v1/rollouts/h%" PRIu64 "?nodes=false", number), NULL),
-                       "outcome");
-}
-
-static void expect_outcome(uint64_t number, const char *expected)
-{
-    AWAIT(has_ended(number) && *get_outcome(number) != '\0', END_MS, "release",
-          "plan h%" PRIu64 " doesn't end", number);
-    const char *outcome = get_outcome(number);
-    REQUIRE(strcmp(outcome, expected) == 0, "release", "plan h%" PRIu64 " ends as %s, not %s", number,
-            outcome, expected);
-}
-
-static uint32_t count_tried(uint32_t version)
-{
-    uint32_t count = 0;
-    EACH_HOST (host)
-        count += host->newest_tried == version;
-    return count;
-}
-
-static void expect_everywhere(uint32_t version)
-{
-    EACH_HOST (host)
-        agent_reconnect(host);
-    AWAIT(fleet_count_running(name_version(version)) == fleet.count, 5 * MINUTE_MS, "release",
-          "not all hosts get 1.%u", version);
-}
 
 /* --- a pipeline --- */
 
@@ -144,7 +74,7 @@ static void make_one_unhealthy(void)
     struct sim_host *last = fleet.hosts;
     EACH_HOST (host)
         if (host->newest_tried == 1 && !host->programs[PROGRAM_WEB].unhealthy &&
-            (last->programs[PROGRAM_WEB].unhealthy ||
+            (last->newest_tried != 1 || last->programs[PROGRAM_WEB].unhealthy ||
              host->programs[PROGRAM_WEB].started_ms > last->programs[PROGRAM_WEB].started_ms))
             last = host;
 
@@ -173,6 +103,49 @@ void play_later_trouble(void)
     make_one_unhealthy();
     expect_outcome(1, "rolled_back");
     expect_everywhere(0);
+}
+
+/* A canary that goes silent after its stage holds the release, until it returns or a person decides. */
+void play_late_silence(void)
+{
+    world_form(1);
+    fleet_open(world_draw(6, 8));
+    start_release(1);
+    AWAIT(count_tried(1) == 1, MINUTE_MS, "release", "1.1 finds no canary");
+    struct sim_host *canary = fleet.hosts;
+    while (canary->newest_tried != 1)
+        canary++;
+    AWAIT(count_tried(1) == 2, END_MS, "release", "1.1 stays on its canary");
+    agent_disconnect(canary, FOR_LONG_MS);
+    EACH_HOST (host)
+        host->is_slow = true;
+    world_run(6 * MINUTE_MS);
+    REQUIRE(!has_ended(1) && count_tried(1) <= 3, "release", "1.1 continues without its canary");
+    EACH_HOST (host)
+        host->is_slow = false;
+    if (world_chance(50))
+        agent_reconnect(canary);
+    else
+        (void)world_do("POST", "/v1/monitors/h1/acknowledge", "{'reason': 'it was switched off'}");
+    expect_outcome(1, "completed");
+    expect_everywhere(1);
+}
+
+/* A bad first release leaves nothing behind, and the next one works. */
+void play_first_release(void)
+{
+    world_form(1);
+    fleet.starts_empty = true;
+    fleet_open(world_draw(1, 4));
+    start_release(1);
+    AWAIT(fleet_count_running("1.1") == 1, MINUTE_MS, "release", "1.1 finds no canary");
+    world_run(SECOND_MS);
+    make_one_unhealthy();
+    expect_outcome(1, "rolled_back");
+    REQUIRE(fleet_count_running("") == fleet.count, "release", "1.1 isn't uninstalled");
+    start_release(2);
+    expect_outcome(2, "completed");
+    expect_everywhere(2);
 }
 
 /* --- two at once --- */
@@ -232,4 +205,29 @@ void play_dead_canary(void)
     world_run(2 * MINUTE_MS);
     REQUIRE(count_tried(1) == 1, "release", "a silent canary passes its stage");
     expect_everywhere(1);
+}
+
+/* Level 3 sends hosts to a previous version that they never ran. Such an offer stands after the level is raised. */
+void play_raised_level(void)
+{
+    world.first_level = LEVEL_3;
+    world_form(world.options.nodes != 0 ? world.options.nodes : 3);
+    fleet_open(world_draw(2, 4));
+    fleet.shipped++;
+    (void)world_do("POST", "/v1/rollouts",
+                   "{'plan_id': 'h1', 'artifact': {'name': 'web', 'version': '1.1', "
+                   "'previous_version': '1.9'}, 'publish': true, 'stages': [{'gates': []}]}");
+    (void)world_do("POST", "/v1/rollouts",
+                   "{'plan_id': 'other', 'artifact': {'name': 'web', 'version': '1.9'}, "
+                   "'publish': true, 'stages': [{'target': {'nodes': ['absent']}, "
+                   "'gates': [{'kind': 'manual'}]}, {'gates': []}]}");
+    expect_everywhere(1);
+    world_run(SECOND_MS);
+    agent_disconnect(&fleet.hosts[0], FOR_LONG_MS);
+    (void)world_do("POST", "/v1/rollouts/h1/recover", "{'strategy': 'rollback', 'reason': 'r'}");
+    world_run(world_draw(0, 2 * MINUTE_MS));
+    world_command("level.raise", "{'level': 4, 'reason': 'all nodes are new'}");
+    AWAIT(reader_meta(view_reader(reference_view()))->level == LEVEL_4, MINUTE_MS, "level",
+          "it isn't raised");
+    expect_everywhere(9);
 }

@@ -9,6 +9,12 @@ void play_releases(void);
 void play_later_trouble(void);
 void play_overtaking(void);
 void play_dead_canary(void);
+void play_late_silence(void);
+void play_first_release(void);
+void play_raised_level(void);
+
+/* scenario_hardships.c */
+void play_hardships(void);
 
 /* scenario_sick.c */
 void play_sick_node(void);

@@ -33,6 +33,12 @@ def describe(cluster, plan_id):
     return cluster.wait_leader().ask("GET", f"/v1/rollouts/{plan_id}").json()
 
 
+def set_limits(host, **limits):
+    host.stop()
+    host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "limits": limits}))
+    host.start()
+
+
 def test_repeated_jobs_get_the_true_result():
     with fleet(2, nodes=1) as (cluster, hosts):
         one, two = pack_rules(hosts[0], "1"), pack_rules(hosts[0], "2")
@@ -59,9 +65,7 @@ def test_repeated_jobs_get_the_true_result():
 def test_file_that_crashes_its_reader_stops_at_the_canary():
     with fleet(2, nodes=1) as (cluster, hosts):
         for host in hosts:  # the proxy is past its own trial, as it would be a minute later
-            host.stop()
-            host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "limits": {"crash_seconds": 1}}))
-            host.start()
+            set_limits(host, crash_seconds=1)
         proxy = {"name": "proxy", "version": "1", "worker": {"command": ["read-rules"], "stop_after": "1s"}}
         release(cluster, Archive(hosts[0].folder, proxy, lambda tar: add_file(tar, "read-rules", PROXY, 0o755)))
         release(cluster, pack_rules(hosts[0], "1"))
@@ -80,17 +84,19 @@ def test_four_percent_of_errors_are_rolled_back():
         assert versions(hosts, "web") == ["1"]
 
 
-def test_odds_of_one_stage():
-    def odds(requests, errors, old):
-        ends = cli({}, "monitor", "simulate", "--preset", "release", "--requests", str(requests), "--errors", errors, "--old-errors", old,
-                   "--watches", "5000", "--output", "json").stdout
-        return {row["end"]: row["percent"] for row in json.loads(ends)}
-    for requests in 5, 10000:
-        for usual in "0.3%", "2%", "8%":
-            good = odds(requests, usual, usual)
-            assert good["rolled back"] <= 0.1 and good["passed"] >= 99, (requests, usual, good)
-        assert odds(requests, "30%", "0.3%")["rolled back"] >= 99
-    assert odds(10000, "4%", "0%")["rolled back"] == 100
+def test_odds_meet_the_targets():
+    def odds(hosts, requests, errors, old, *words):
+        back, passed, waits = json.loads(cli({}, "monitor", "simulate", "--preset", "release", "--hosts", str(hosts), "--requests", str(requests),
+                                             "--errors", errors, "--old-errors", old, "--watches", "4000", "--output", "json", *words).stdout)
+        return back, passed, waits
+    for case in (1, 5), (3, 5), (20, 5), (20, 10000):
+        for usual in "0.3%", "8%":
+            assert odds(*case, usual, usual)[0]["percent"] <= 0.1, (case, usual)
+            back, _, waits = odds(*case, usual, usual, "--noisy")
+            assert back["percent"] <= 1 and waits["percent"] <= 1, (case, usual, back, waits)
+        assert odds(*case, "30%", "0.3%")[0]["at_canary_percent"] >= 99, case
+    assert odds(400, 5, "0.3%", "0.3%")[1]["minutes"] < 30
+    assert odds(1, 10000, "4%", "0%")[0]["percent"] == 100
 
 
 def test_hosts_outside_their_window_are_left_out():

@@ -159,6 +159,8 @@ def upgrade_under_way(version: str) -> None:
         upgrade(leader)
         stories.check()
         raise_level(cluster)
+        asked = {host: host.requests for host in stories.hosts() if not host.away}
+        wait_for("each host to get an answer at the new level", lambda: all(host.requests > count + 1 for host, count in asked.items()))
         stories.check()
         stories.end()
         cluster.wait_equal()

@@ -34,7 +34,7 @@ MAY_INCLUDE = {
                "agent/sync/node_choice.h"],
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",
-               "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h",
+               "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h", "fsm/rollout/gates/guard.h",
                "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h"],
 
     "node/": ["fsm/", *CONSENSUS, "node/"],

@@ -403,7 +403,8 @@ static bool has_work(const struct sim_host *host, struct arena *arena)
     return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->in_touch;
 }
 
-/* A monitor whose hosts have all gone on to other versions hears nothing, and rightly waits. */
+/* A monitor whose hosts have all gone on to other versions hears nothing, and rightly waits. At level 2, a host that comes
+ * back from a newer version still belongs to that one's plan. */
 static bool has_host_to_hear(const struct monitor_task *task, struct arena *arena)
 {
     const struct reader reader = view_reader(reference_view());
@@ -415,6 +416,7 @@ static bool has_host_to_hear(const struct monitor_task *task, struct arena *aren
     EACH_HOST (host)
         if (version_same(host->programs[PROGRAM_WEB].version, task->version) &&
             plan_node_read(reader, &plan, host->name, arena, &node) && node.state == NODE_ACTIVATED &&
+            (node.exposed || plan.level >= LEVEL_3) &&
             (task->stage == PLAN_STAGE_NONE || task->stage == node.stage))
             return true;
     return false;

@@ -34,6 +34,7 @@ struct agent {
     uint32_t unit_count;
     struct contact contact;
     struct renewal_report renewal;
+    struct node_access access;
 };
 
 static void wake(const struct agent *self)
@@ -122,6 +123,21 @@ void agent_renewal(struct agent *self, struct renewal_report *out)
     pthread_mutex_unlock(&self->lock);
 }
 
+void agent_note_access(struct agent *self, const struct node_access *access)
+{
+    pthread_mutex_lock(&self->lock);
+    self->access = *access;
+    pthread_mutex_unlock(&self->lock);
+}
+
+static void find_access(void *context, struct node_access *out)
+{
+    struct agent *self = context;
+    pthread_mutex_lock(&self->lock);
+    *out = self->access;
+    pthread_mutex_unlock(&self->lock);
+}
+
 /* --- units --- */
 
 /** Names come and go in a host's life. `changing` is held. */
@@ -168,7 +184,8 @@ static bool is_on_its_way(void *context, const char *name)
 /** @return the unit, made if need be; NULL with `error`. `changing` is held. */
 static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
 {
-    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self, &self->lost_ms};
+    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way,
+                                     self,           &self->lost_ms,    find_access};
     struct unit *unit;
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)

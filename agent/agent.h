@@ -66,6 +66,8 @@ struct contact {
 /** @param contact  but for `answered_ms` */
 void agent_note_contact(struct agent *self, const struct contact *contact);
 void agent_contact(struct agent *self, struct contact *out);
+/** For downloads from the nodes. */
+void agent_note_access(struct agent *self, const struct node_access *access);
 
 /** The renewal of the host's token. */
 struct renewal_report {

@@ -22,7 +22,9 @@
 #define DIGEST_BYTES         32u /* SHA-256 */
 
 /* What agents take, and nodes send no more. */
-#define AGENT_READERS_MAX   8u               /* workers that an artifact of files may name */
-#define AGENT_ARTIFACTS_MAX 64u              /* of a host; offers in one answer, too */
-#define AGENT_URL_BYTES_MAX 2047u            /* of an offer */
-#define AGENT_RETRYING      "still trying: " /* begins a report's detail that is about the offer under way */
+#define AGENT_READERS_MAX    8u               /* workers that an artifact of files may name */
+#define AGENT_ARTIFACTS_MAX  64u              /* of a host; offers in one answer, too */
+#define AGENT_URL_BYTES_MAX  2047u            /* of an offer */
+#define AGENT_RETRYING       "still trying: " /* begins a report's detail that is about the offer under way */
+#define UPLOADED_URL         "cluster://"     /* and its digest: the URL of an archive that the nodes store */
+#define UPLOADED_CHUNK_BYTES (512u * 1024u)   /* of it, at most, in one request */

@@ -33,6 +33,7 @@ enum command_touches {
     TOUCHES_NEW_PLAN,        /* the stages and the monitor of a struct plan_create */
     TOUCHES_ROLLBACK_TARGET, /* the plan in `resource` */
     TOUCHES_RESTART,         /* the restart of `artifact` */
+    TOUCHES_ARTIFACT,        /* for any of its hosts; the body is its name */
     TOUCHES_NEW_RESTART,     /* the hosts of a struct restart_request */
     TOUCHES_ATTACHMENTS,     /* everything attached to the incident in `incident_id` */
     TOUCHES_COUNT

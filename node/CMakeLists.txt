@@ -1,7 +1,7 @@
 # node: autonomyd, one folder for each subject. http/ with api/ is a library of its own: it sees the node through requests/service.h only. Four files behind
 # that header need no node, and are in it.
 file(GLOB_RECURSE http_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http/*.c ${CMAKE_CURRENT_SOURCE_DIR}/api/*.c
-  ${CMAKE_CURRENT_SOURCE_DIR}/flags/*.c)
+  ${CMAKE_CURRENT_SOURCE_DIR}/flags/*.c ${CMAKE_CURRENT_SOURCE_DIR}/files/*.c)
 file(GLOB console_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/*)
 add_custom_command(OUTPUT console_files.c DEPENDS ${console_files} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=console_files.c -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
@@ -9,7 +9,7 @@ add_library(autonomy_http STATIC ${http_sources} console_files.c requests/margin
 target_link_libraries(autonomy_http PUBLIC autonomy_evaluation autonomy_fsm autonomy_kv autonomy_detect PkgConfig::MHD)
 
 file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|flags/.*|api/.*|main|requests/margin|requests/outcome|requests/voters|fleet/sync)\\.c$")
+list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|main|requests/margin|requests/outcome|requests/voters|fleet/sync)\\.c$")
 add_library(autonomy_node STATIC ${node_sources})
 target_link_libraries(autonomy_node PUBLIC autonomy_flags autonomy_consensus autonomy_wire autonomy_fsm autonomy_kv autonomy_worker autonomy_http
   autonomy_http_call PkgConfig::UV)

@@ -60,6 +60,9 @@ struct raw_rollout {
 struct raw_ofrep {
     const char *origins, *url;
 };
+struct raw_files {
+    const char *bytes, *total_bytes, *bytes_per_s;
+};
 struct raw_fleet {
     const char *stale_after;
 };
@@ -77,6 +80,7 @@ struct raw {
     struct raw_audit audit;
     struct raw_rollout rollout;
     struct raw_ofrep ofrep;
+    struct raw_files files;
     struct raw_fleet fleet;
     struct raw_backup backup;
     const char **join;
@@ -154,6 +158,11 @@ static const struct setting settings[] = {
     SETTING("rollout.monitor", KIND_TEXT, rollout.monitor, rollout_monitor, 1, 1024, NULL, false),
     SETTING("ofrep.origins", KIND_TEXT, ofrep.origins, ofrep_origins, 1, 4096, NULL, false),
     SETTING("ofrep.url", KIND_URL, ofrep.url, ofrep_url, 0, 0, NULL, false),
+    SETTING("files.bytes", KIND_BYTES, files.bytes, files_bytes, 0, 1024 * GIB, "1GiB", false),
+    SETTING("files.total_bytes", KIND_BYTES, files.total_bytes, files_total_bytes, 0, 1024 * GIB, "20GiB",
+            false),
+    SETTING("files.bytes_per_s", KIND_BYTES, files.bytes_per_s, files_bytes_per_s, MIB / 16, 1024 * GIB,
+            "25MiB", false),
     SETTING("fleet.stale_after", KIND_DURATION, fleet.stale_after, fleet_stale_after_ms, 1000,
             24ull * HOUR_MS, "1m", false),
     SETTING("backup.dir", KIND_TEXT, backup.dir, backup_dir, 1, 1024, NULL, false),
@@ -205,6 +214,9 @@ static const struct field rollout_fields[] = {WRITTEN(raw_rollout, stuck_after),
 SECTION_SCHEMA(rollout);
 static const struct field ofrep_fields[] = {WRITTEN(raw_ofrep, origins), WRITTEN(raw_ofrep, url)};
 SECTION_SCHEMA(ofrep);
+static const struct field files_fields[] = {WRITTEN(raw_files, bytes), WRITTEN(raw_files, total_bytes),
+                                            WRITTEN(raw_files, bytes_per_s)};
+SECTION_SCHEMA(files);
 static const struct field fleet_fields[] = {WRITTEN(raw_fleet, stale_after)};
 SECTION_SCHEMA(fleet);
 static const struct field backup_fields[] = {WRITTEN(raw_backup, dir), WRITTEN(raw_backup, every),
@@ -238,6 +250,7 @@ static const struct field raw_fields[] = {
     SECTION(audit),
     SECTION(rollout),
     SECTION(ofrep),
+    SECTION(files),
     SECTION(fleet),
     SECTION(backup),
     LISTED(raw, join, CONFIG_JOIN_MAX),

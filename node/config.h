@@ -50,7 +50,8 @@ struct config {
     uint32_t split_brain_search_ms; /* between two searches that nobody asked for; 0: none */
     uint64_t memory_bytes;          /* 0: the control group's limit */
     uint64_t reserve_bytes;
-    uint64_t transfer_bytes_per_s; /* 0: no bound */
+    uint64_t transfer_bytes_per_s;                              /* 0: no bound */
+    uint64_t files_bytes, files_total_bytes, files_bytes_per_s; /* of uploaded archives */
     uint64_t audit_segment_bytes;
     uint64_t audit_keep_ms; /* whole days; 0: records stay until they are pruned by hand */
     bool audit_compress;

@@ -56,6 +56,8 @@ struct node {
     struct backup_jobs *backups;
     struct monitors *monitors;
     struct shares *shares;
+    struct files *files;
+    struct copier *copier;
     struct alerts *alerts;
     struct issuers *issuers;
     struct rehearsals rehearsals;

@@ -22,6 +22,8 @@
 #include "node/backup/rehearsal.h"
 #include "node/backup/restore.h"
 #include "node/client/client.h"
+#include "node/copier/copier.h"
+#include "node/files/files.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/hosts.h"
 #include "node/fleet/reach.h"
@@ -503,6 +505,16 @@ static enum error_code fetching_open(struct node *self, struct error *error)
     return transfer_open(&self->loop, &options, &self->service.transfer, error);
 }
 
+static struct files *open_files(const struct config *config)
+{
+    return files_open(&(struct files_options){.data_dir = config->data_dir,
+                                              .file_bytes_max = config->files_bytes,
+                                              .total_bytes_max = config->files_total_bytes,
+                                              .bytes_per_s = config->files_bytes_per_s,
+                                              .reserve_bytes = config->reserve_bytes,
+                                              .body_bytes_max = config->api_body_bytes});
+}
+
 /* What the rooms own, in the order in which it is opened: PART(the prefix of its functions, where it is kept, how it is opened).
  * Most needs only memory. The last jobs of transfer and backup_jobs end as those close, while all others are there. */
 #define PARTS(PART)                                                                                          \
@@ -517,6 +529,7 @@ static enum error_code fetching_open(struct node *self, struct error *error)
     PART(compressor, compressor,                                                                             \
          (void)!compressor_open(&self->loop, service->clock, service->config, &self->compressor, error))     \
     PART(leader, leader, self->leader = leader_open(service))                                                \
+    PART(files, files, self->files = open_files(service->config))                                            \
     PART(alerts, alerts, self->alerts = alerts_open(service))                                                \
     PART(issuers, issuers, self->issuers = issuers_open(service))                                            \
     PART(hosts, hosts, self->hosts = hosts_open(service, self->monitors, self->local_switches))              \
@@ -605,9 +618,13 @@ static enum error_code http_start(struct node *self, struct error *error)
         .header_timeout_s = (uint32_t)((config->api_header_timeout_ms + 999) / 1000),
         .write_timeout_ms = config->api_write_timeout_ms,
         .stale_after_ms = config->fleet_stale_after_ms,
+        .files = self->files,
         .local_switches = self->local_switches};
     status_publish(&self->service);
-    return http_server_open(&options, &self->http, error);
+    if (http_server_open(&options, &self->http, error) != ERROR_OK)
+        return error->code;
+    self->copier = copier_open(&self->service, self->files, options.tls);
+    return ERROR_OK;
 }
 
 static void http_end(struct node *self)
@@ -620,6 +637,7 @@ static void http_end(struct node *self)
     service_answer_all(service);
     for (unsigned waited = 0; http_server_busy(self->http) > 0 && waited < LAST_ANSWERS_MS; waited += 5)
         clock_sleep(5); /* answers are on their way out of HTTP's threads */
+    copier_close(self->copier);
     http_server_close(self->http);
     self->http = NULL;
 }

@@ -92,19 +92,11 @@ static uint64_t size_of_all(const struct fetch *fetch, CURL *curl, uint64_t begu
     return rest > 0 ? begun_at + (uint64_t)rest : fetch->bytes_max;
 }
 
-static CURL *prepare(struct download *self, uint64_t timeout_ms, char reason[CURL_ERROR_SIZE])
+static CURL *prepare(struct download *self, struct http_call call, char reason[CURL_ERROR_SIZE])
 {
-    CURL *curl = http_call_prepare(NULL, &(struct http_call){.url = self->fetch->url,
-                                                             .protocols = "http,https,file",
-                                                             .agent = "edged/" AUTONOMY_VERSION,
-                                                             .proxy = true,
-                                                             .connect_ms = CONNECT_MS,
-                                                             .timeout_ms = timeout_ms,
-                                                             .silence_s = STALLED_SECONDS,
-                                                             .fault = reason,
-                                                             .take = take,
-                                                             .look = look,
-                                                             .context = self});
+    call.protocols = "http,https,file";
+    call.fault = reason;
+    CURL *curl = http_call_prepare(NULL, &call);
     curl_easy_setopt(curl, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, 1L);
     curl_easy_setopt(curl, CURLOPT_MAXREDIRS, 5L);
@@ -132,29 +124,52 @@ static enum error_code judge(CURLcode result, long status, const char *reason, c
     return error_set(error, code, "download of %s: %s", url, reason[0] ? reason : curl_easy_strerror(result));
 }
 
-/** One try, from where the file ends. */
-static enum error_code try_once(const struct fetch *fetch, uint64_t end_ms, uint64_t *whole_bytes,
-                                struct error *error)
+static enum error_code fetch_url(struct download *self, const struct http_call *call, uint64_t *whole_bytes)
 {
     char reason[CURL_ERROR_SIZE] = "";
-    struct download self = {.fetch = fetch, .error = error};
-    struct stat status;
+    const uint64_t begun_at = self->bytes;
     long answered = 0;
+    CURL *curl = prepare(self, *call, reason);
+    const CURLcode result = curl_easy_perform(curl);
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &answered);
+    *whole_bytes = size_of_all(self->fetch, curl, begun_at);
+    curl_easy_cleanup(curl);
+    return result == CURLE_OK || self->code != ERROR_OK
+               ? self->code
+               : judge(result, answered, reason, self->fetch, self->error);
+}
+
+/** One try, from where the file ends. @param end_ms  moves on while nodes deliver: many hosts share their rate */
+static enum error_code try_once(const struct fetch *fetch, uint64_t *end_ms, uint64_t *whole_bytes,
+                                struct error *error)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    const bool is_uploaded = strncmp(fetch->url, UPLOADED_URL, strlen(UPLOADED_URL)) == 0;
+    struct download self = {.fetch = fetch, .error = error};
+    const struct http_call call = {.url = fetch->url,
+                                   .agent = "edged/" AUTONOMY_VERSION,
+                                   .proxy = true,
+                                   .connect_ms = CONNECT_MS,
+                                   .timeout_ms = *end_ms > now_ms ? *end_ms - now_ms : 1,
+                                   .silence_s = STALLED_SECONDS,
+                                   .take = take,
+                                   .look = look,
+                                   .context = &self};
+    struct stat status;
     *whole_bytes = fetch->bytes_max;
     self.file = open(fetch->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
     if (self.file < 0 || fstat(self.file, &status) != 0)
         return path_error(error, fetch->path);
     self.bytes = (uint64_t)status.st_size;
-    const uint64_t now_ms = clock_monotonic_ms();
-    CURL *curl = prepare(&self, end_ms > now_ms ? end_ms - now_ms : 1, reason);
-    const CURLcode result = curl_easy_perform(curl);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &answered);
-    *whole_bytes = size_of_all(fetch, curl, (uint64_t)status.st_size);
-    curl_easy_cleanup(curl);
+    const enum error_code code =
+        is_uploaded ? node_fetch(&fetch->nodes, fetch->url + strlen(UPLOADED_URL), self.bytes, &call, error)
+                    : fetch_url(&self, &call, whole_bytes);
     close(self.file);
-    if (self.code != ERROR_OK)
-        return self.code;
-    return result == CURLE_OK ? ERROR_OK : judge(result, answered, reason, fetch, error);
+    if (is_uploaded && self.bytes > (uint64_t)status.st_size) {
+        *end_ms = clock_monotonic_ms() + fetch->seconds * 1000;
+        *whole_bytes = self.bytes + LOOK_BYTES;
+    }
+    return self.code != ERROR_OK ? self.code : code;
 }
 
 /** Waits before the next try. @return ERROR_OK: now; what the last one ended with: there is none */
@@ -177,11 +192,11 @@ static enum error_code pause_before(const struct fetch *fetch, uint64_t end_ms, 
 enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BYTES], uint64_t *whole_bytes,
                            struct error *error)
 {
-    const uint64_t end_ms = clock_monotonic_ms() + fetch->seconds * 1000;
+    uint64_t end_ms = clock_monotonic_ms() + fetch->seconds * 1000;
     uint64_t pauses = 0;
     bool whole = !disk_exists(fetch->path); /* it comes in one piece */
     for (;;) {
-        enum error_code code = try_once(fetch, end_ms, whole_bytes, error);
+        enum error_code code = try_once(fetch, &end_ms, whole_bytes, error);
         if (code == ERROR_UNAVAILABLE && (code = pause_before(fetch, end_ms, pauses++, error)) == ERROR_OK) {
             whole = false;
             continue;

@@ -1,4 +1,4 @@
-/* Downloads of archives, over file:, http: and https:. What a broken download left is gone on with.
+/* Downloads of archives, over file:, http:, https: or from the nodes. What a broken download left is gone on with.
  *
  * Threads: any; one a path. */
 #pragma once
@@ -6,13 +6,15 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/install/node_fetch.h"
 #include "agent/worker/keeper.h"
 #include "base/bytes.h"
 #include "base/error.h"
 
 struct fetch {
-    const char *url, *path; /* from where; to which file, which may hold a beginning already */
-    const char *sha256;     /* what it has to be; "": whatever it is */
+    const char *url, *path;   /* from where; to which file, which may hold a beginning already */
+    const char *sha256;       /* what it has to be; "": whatever it is */
+    struct node_source nodes; /* for a URL that begins with UPLOADED_URL */
     uint64_t bytes_max, free_bytes, seconds;
     bool (*go_on)(void *context); /* asked about once a second; false ends it with ERROR_CLOSED */
     void (*retries)(void *context, const char *why); /* after the first failed try; may be NULL */

@@ -209,15 +209,17 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
                          "%s %s isn't on this host any more, and the offer has no URL", self->name,
                          release->version);
     unit_say(self, UNIT_FETCHING);
-    const struct fetch wanted = {.url = offer->url,
-                                 .path = archive,
-                                 .sha256 = release->sha256,
-                                 .bytes_max = limits->archive_bytes,
-                                 .free_bytes = limits->free_bytes,
-                                 .seconds = limits->fetch_seconds,
-                                 .retries = offer->offer_id[0] ? report_retry : NULL,
-                                 .go_on = unit_still_wants,
-                                 .context = self};
+    const struct fetch wanted = {
+        .url = offer->url,
+        .path = archive,
+        .nodes = {self->owner.settings, self->name, self->owner.find_access, self->owner.context},
+        .sha256 = release->sha256,
+        .bytes_max = limits->archive_bytes,
+        .free_bytes = limits->free_bytes,
+        .seconds = limits->fetch_seconds,
+        .retries = offer->offer_id[0] ? report_retry : NULL,
+        .go_on = unit_still_wants,
+        .context = self};
     const enum error_code code = fetch_file(&wanted, sha256, whole_bytes, error);
     if (code == ERROR_OK)
         memcpy(release->sha256, sha256, sizeof sha256);

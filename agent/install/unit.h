@@ -25,6 +25,7 @@
 #include <stdbool.h>
 
 #include "agent/install/hold.h"
+#include "agent/install/node_fetch.h"
 #include "agent/install/restart.h"
 #include "agent/settings.h"
 #include "agent/worker/keeper.h"
@@ -95,6 +96,7 @@ struct unit_owner {
                           const char *name); /* has that artifact a version that isn't well yet? */
     void *context;
     const _Atomic uint64_t *lost_ms; /* since when no node answers, by the steady clock; 0: one does */
+    void (*find_access)(void *context, struct node_access *out);
 };
 
 /** Begins where the journal ends. */

@@ -8,6 +8,7 @@
 
 #include "agent/flags/flags.h"
 #include "agent/sync/node_choice.h"
+#include "agent/sync/pinned.h"
 #include "agent/sync/sync_text.h"
 #include "agent/sync/token_renewal.h"
 #include "base/backoff.h"
@@ -38,15 +39,6 @@
 #define ANSWER_BYTES_MAX (1024u * 1024u + 2 * FLAG_FILE_BYTES_MAX) /* a text in JSON has more quotes */
 #define MEMORY           (8u * 1024u * 1024u + FLAG_FILE_BYTES_MAX)
 
-/** Where only a pin is known. An authority that takes over has another one, and a bridge from the one before; so the
- * authority that was shown last is kept, behind the pin by which the first was believed. */
-struct pinned {
-    CURL *curl;
-    const char *pin, *path;
-    /* The pin of the one that is kept; "": there is none. libcurl believes it and its successor. */
-    char kept[AUTHORITY_PIN_BYTES];
-};
-
 struct sync {
     struct agent *agent;
     const struct edge_settings *settings;
@@ -69,52 +61,6 @@ struct sync {
 
 /* --- whom to believe --- */
 
-static void keep_authority(const struct pinned *pinned, struct span certificate)
-{
-    struct error error = {0};
-    struct bytes text;
-    bytes_init(&text, 0);
-    bytes_printf(&text, "%s\n", pinned->pin);
-    bytes_append(&text, certificate.data, certificate.bytes);
-    if (file_make(pinned->path, bytes_span(&text), 0644, true, &error) != ERROR_OK)
-        log_error("sync", "the authority can't be kept", "why=\"%s\"", error.message);
-    bytes_done(&text);
-}
-
-static void recall_authority(struct pinned *pinned)
-{
-    struct error error = {0};
-    struct bytes text;
-    const size_t length = strlen(pinned->pin);
-    bytes_init(&text, 0);
-    if (file_read(pinned->path, &text, &error) != ERROR_OK || text.length <= length ||
-        memcmp(text.data, pinned->pin, length) != 0 || text.data[length] != '\n' ||
-        !authority_pin_read(bytes_span(&text), pinned->kept))
-        pinned->kept[0] = '\0';
-    bytes_done(&text);
-}
-
-/** The other end must show the authority that has signed it. */
-/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
-static int check_authority(void *context, char *remote, char *local, int remote_port, int local_port)
-{
-    const struct pinned *pinned = context;
-    struct bytes shown;
-    char pin[AUTHORITY_PIN_BYTES] = "";
-    struct error error = {0};
-    long connects = 0;
-    (void)remote, (void)local, (void)remote_port, (void)local_port;
-    bytes_init(&shown, 0);
-    (void)curl_easy_getinfo(pinned->curl, CURLINFO_NUM_CONNECTS, &connects);
-    const bool good = http_call_authority(pinned->curl, &shown, pin, &error) == ERROR_OK &&
-                      (pinned->kept[0] || strcmp(pin, pinned->pin) == 0);
-    /* An older connection may show an older one. */
-    if (good && connects > 0 && strcmp(pin, pinned->kept) != 0)
-        keep_authority(pinned, bytes_span(&shown));
-    bytes_done(&shown);
-    return good ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
-}
-
 static bool is_encrypted(const struct sync *self)
 {
     return strncmp(self->settings->urls[self->choice.next], "https://", 8) == 0;
@@ -133,11 +79,7 @@ static void set_trust(const struct sync *self, struct pinned *pinned, struct htt
         return;
     pinned->pin = self->token.configured.pin;
     pinned->path = self->authority_path;
-    recall_authority(pinned);
-    call->trust = TRUST_KEY;
-    call->ca_file = pinned->kept[0] ? pinned->path : NULL;
-    call->check = check_authority;
-    call->check_context = pinned;
+    pinned_set_trust(pinned, call);
 }
 
 /* --- one request --- */
@@ -396,6 +338,15 @@ static void take_flags(struct sync *self, bool killed_only)
         edge_flags_take(flags, answer->flags, killed_only || answer->flags_killed_only);
 }
 
+static void share_access(const struct sync *self)
+{
+    struct node_access access = {.home = self->choice.home};
+    const char *token = host_token_text(&self->token), *pin = self->token.configured.pin;
+    (void)text_print(access.token, sizeof access.token, "%s", token ? token : "");
+    (void)text_print(access.pin, sizeof access.pin, "%s", pin ? pin : "");
+    agent_note_access(self->agent, &access);
+}
+
 static void take_orders(struct sync *self)
 {
     const struct sync_answer *answer = &self->answer;
@@ -455,6 +406,7 @@ static void take_answer(struct sync *self, uint64_t changes)
     self->failures = 0;
     self->in_touch = true;
     tell_unread(self);
+    share_access(self);
     for (uint32_t i = 0; i < answer->relay_order_count && agent_relay(self->agent); i++)
         relay_fleet_do(agent_relay(self->agent), &answer->relay_orders[i]);
     if (agent_changes(self->agent) == changes) /* else the offers are about what was here before */
@@ -515,7 +467,7 @@ void sync_run(struct agent *agent)
                                         .visits = raw[0]}; /* hosts spread over the other nodes */
     hex_encode(raw, sizeof raw, self->incarnation);
     path_join(self->seen_path, self->settings->state_dir, "seen");
-    path_join(self->authority_path, self->settings->state_dir, "authority");
+    path_join(self->authority_path, self->settings->state_dir, PINNED_FILE);
     arena_init(&self->arena, MEMORY);
     recall_seen(self);
     self->multi = curl_multi_init();

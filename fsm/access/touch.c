@@ -219,6 +219,13 @@ static const char *one_restart(const struct touch *self)
                : NULL;
 }
 
+static const char *one_artifact(const struct touch *self)
+{
+    const char *name = self->body;
+    return limits_name_artifact(self->limits, name) ? NULL
+                                                    : arena_printf(self->arena, "this is for %s", name);
+}
+
 static const char *new_restart(const struct touch *self)
 {
     const struct restart_request *body = self->body;
@@ -279,6 +286,7 @@ static beyond_fn *const checks[] = {
     [TOUCHES_NEW_PLAN] = new_plan,
     [TOUCHES_ROLLBACK_TARGET] = rolled_back,
     [TOUCHES_RESTART] = one_restart,
+    [TOUCHES_ARTIFACT] = one_artifact,
     [TOUCHES_NEW_RESTART] = new_restart,
     [TOUCHES_ATTACHMENTS] = closed_incident,
 };

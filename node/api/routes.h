@@ -52,6 +52,7 @@
     X(split_brain_routes) \
     X(backup_routes) \
     X(rollout_routes) \
+    X(files_routes) \
     X(attention_routes) \
     X(settled_routes) \
     X(monitor_routes) \

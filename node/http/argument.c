@@ -47,6 +47,12 @@ static const struct argument arguments[] = {
      .otherwise = "0",
      .help = "tell digests of the state between this index and digest_to"},
     {.name = "digest_to", .type = ARGUMENT_NUMBER, .max = INT64_MAX, .otherwise = "0"},
+    {.name = "bytes", .type = ARGUMENT_NUMBER, .max = 1ull << 50, .help = "of the whole file"},
+    {.name = "offset",
+     .type = ARGUMENT_NUMBER,
+     .max = 1ull << 50,
+     .otherwise = "0",
+     .help = "where the chunk begins"},
     {.name = "again",
      .type = ARGUMENT_TEXT,
      .help = "the id of a checkpoint that is to be gone on with; when it isn't there any more, a new one is "

@@ -156,6 +156,11 @@ struct local_switches *server_local_switches(const struct http_server *self)
     return self->options.local_switches;
 }
 
+struct files *server_files(const struct http_server *self)
+{
+    return self->options.files;
+}
+
 const char *server_origins(const struct http_server *self)
 {
     return self->origins;

@@ -13,3 +13,4 @@ struct lane *server_lane(struct http_server *self, enum lane_kind kind);
 struct span server_openapi(const struct http_server *self);
 /** Connections that were cut for being slow. */
 uint64_t server_cut_total(const struct http_server *self);
+struct files *server_files(const struct http_server *self); /* NULL: none are kept */

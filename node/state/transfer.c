@@ -83,7 +83,7 @@ static enum error_code manifest_ask(struct transfer *self, const char *source, c
     char path[PATH_BYTES];
     snprintf(path, sizeof path, "/v1/internal/checkpoints%s%s", again[0] ? "?again=" : "", again);
     bytes_init(&text, MANIFEST_BYTES_MAX);
-    enum error_code code = exchange_ask(self->exchange, source, path, &status, &text, error);
+    enum error_code code = exchange_ask(self->exchange, "POST", source, path, &status, &text, error);
     if (code == ERROR_OK && json_parse(bytes_span(&text), &json, error) != ERROR_OK)
         code = error_set(error, ERROR_CORRUPT, "%s answered what is no JSON", source);
     if (code == ERROR_OK && status >= 300) {

@@ -172,15 +172,15 @@ static enum error_code perform(struct exchange *self, const char *url, const cha
     return ERROR_OK;
 }
 
-enum error_code exchange_ask(struct exchange *self, const char *source, const char *path, long *status,
-                             struct bytes *answer, struct error *error)
+enum error_code exchange_ask(struct exchange *self, const char *method, const char *source, const char *path,
+                             long *status, struct bytes *answer, struct error *error)
 {
     char url[URL_BYTES], detail[CURL_ERROR_SIZE] = "";
     snprintf(url, sizeof url, "%s%s", source, path);
     self->source = source;
     (void)secure_prepare(&self->secure, self->tls, NULL, self->easy,
                          (struct http_call){.url = url,
-                                            .method = "POST",
+                                            .method = method,
                                             .connect_ms = CONNECT_TIMEOUT_MS,
                                             .timeout_ms = ANSWER_TIMEOUT_MS,
                                             .fault = detail,

@@ -15,7 +15,7 @@ SERVICE = ["node/requests/service.h", "node/requests/outcome.h", "node/requests/
 
 # The folders of node/, from the top. Each may include those after it.
 NODE_ORDER = [f"node/{name}/" for name in
-              "offline backup split_brain membership fleet monitor alerts login api http flags requests audit state client security".split()]
+              "offline backup split_brain membership fleet monitor alerts login copier api http files flags requests audit state client security".split()]
 
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.
 # fsm/fleet has its places too, so that no call gets upwards through it.
@@ -40,7 +40,8 @@ MAY_INCLUDE = {
     "node/": ["fsm/", *CONSENSUS, "node/"],
     **{folder: ["fsm/", *CONSENSUS, "node/config.h", *NODE_ORDER[place:]] for place, folder in enumerate(NODE_ORDER)},
     # The server and the routes are one library, which sees the node only through its service.
-    **{folder: ["fsm/", *CONSENSUS, *SERVICE, "node/api/", "node/http/", "node/flags/"] for folder in ("node/api/", "node/http/")},
+    **{folder: ["fsm/", *CONSENSUS, *SERVICE, "node/api/", "node/http/", "node/files/", "node/flags/"] for folder in ("node/api/", "node/http/")},
+    "node/files/": [],
     "node/flags/": ["fsm/"],
     "node/client/": [],
 

@@ -34,8 +34,8 @@ CURL *transfer_prepare(CURL *reused, struct http_call call)
     return curl;
 }
 
-static struct curl_slist *headers_for(const struct cluster_client *client, const char *url, bool body,
-                                      bool change)
+static struct curl_slist *headers_for(const struct cluster_client *client, const char *url,
+                                      const char *body_type, bool change)
 {
     struct curl_slist *list = NULL;
     http_call_header(&list, "Accept: application/json");
@@ -43,8 +43,8 @@ static struct curl_slist *headers_for(const struct cluster_client *client, const
     user_identity_header(url, &list);
     if (client->principal && (client->says_who || !user_identity_is_proven(url)))
         http_call_header(&list, "X-Autonomy-Operator: %s", client->principal);
-    if (body)
-        http_call_header(&list, "Content-Type: application/json");
+    if (body_type)
+        http_call_header(&list, "Content-Type: %s", body_type);
     if (change)
         http_call_header(&list, "Idempotency-Key: %s", client->request_id);
     return list;
@@ -69,7 +69,7 @@ static const char *url_of(struct arena *arena, const char *url, const char *path
 void transfer_begin(struct transfer *self, struct cluster_client *client)
 {
     const bool change = transfer_is_change(self->method, self->path),
-               sends = strcmp(self->method, "GET") != 0;
+               sends = strcmp(self->method, "GET") != 0 && !self->chunk.data;
     const uint64_t timeout_ms = self->timeout_ms > 0 ? self->timeout_ms : 1;
     if (!client->multi)
         client->multi = curl_multi_init();
@@ -80,13 +80,17 @@ void transfer_begin(struct transfer *self, struct cluster_client *client)
     self->ended = false;
     self->error[0] = '\0';
     bytes_init(&self->response, CLUSTER_CLIENT_ANSWER_BYTES_MAX);
-    self->headers = headers_for(client, self->url, sends, change);
+    self->headers = headers_for(client, self->url,
+                                sends              ? "application/json"
+                                : self->chunk.data ? "application/octet-stream"
+                                                   : NULL,
+                                change);
     self->curl = transfer_prepare(
         NULL,
         (struct http_call){.url = url_of(client->arena, self->url, self->path, timeout_ms),
                            .method = self->method,
                            .headers = self->headers,
-                           .body = sends ? span_text(self->body ? self->body : "{}") : (struct span){0},
+                           .body = sends ? span_text(self->body ? self->body : "{}") : self->chunk,
                            .timeout_ms = self->patience_ms > timeout_ms ? self->patience_ms : timeout_ms,
                            .connect_ms = self->waits_for_handshake ? timeout_ms : 0,
                            .fault = self->error,

@@ -16,6 +16,7 @@ enum attempt {
 
 struct transfer {
     const char *url, *method, *path, *body; /* body: JSON text or NULL */
+    struct span chunk;                      /* of a file, in place of a body; sending it twice does no harm */
     uint64_t timeout_ms;
     uint64_t
         patience_ms; /* the node is told timeout_ms, but its answer is taken for this long; 0: no longer */

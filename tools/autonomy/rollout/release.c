@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/document/document.h"
+#include "base/limits.h"
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
@@ -12,6 +13,7 @@
 #include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/release.h"
+#include "tools/autonomy/rollout/upload.h"
 
 #define ATTEMPTS_MAX 1000u /* plans of one version */
 
@@ -41,6 +43,9 @@ static enum cli_exit read_archive(struct cli *cli, struct release *self)
     if (archive_put_identity(cli, path, self->artifact, &self->about, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s isn't an artifact: %s\nbuild one: autonomy artifact build FOLDER",
                         path, error.message);
+    if (cli_value(cli, "url") == NULL)
+        json_object_set_new(self->artifact, "url",
+                            json_sprintf(UPLOADED_URL "%s", member_text(cli, self->artifact, "sha256")));
     return CLI_DONE;
 }
 
@@ -211,6 +216,8 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     json_object_set_new(trial, "undetected", release_list_undetected(&self->about));
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
+    if (exit == CLI_DONE && cli_value(cli, "url") == NULL)
+        exit = upload_archive(cli, cli->positional[0], self->artifact);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
         exit = cli_call(cli, "POST", "/v1/rollouts", plan, &created);
     if (exit == CLI_DONE && !cli->json)
@@ -240,6 +247,11 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
     else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
         fprintf(cli->err, "To release it again, add --despite %s.\n",
                 strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
+    const bool may_be_needed = strcmp(member_text(cli, self->existing, "phase"), "rolled_back") != 0;
+    if (may_be_needed && cli_value(cli, "url") == NULL &&
+        json_equal(url, json_object_get(self->artifact, "url")))
+        (void)!upload_archive(cli, cli->positional[0],
+                              self->artifact); /* the nodes may have lost it; the plan's result stands */
     return CLI_DONE;
 }
 
@@ -267,7 +279,7 @@ static const struct flag with_release[] = {
     {.name = "url",
      .type = FLAG_WORD,
      .value = "URL",
-     .help = "where hosts download it; when absent, they must see FILE at the same path"},
+     .help = "where hosts download it; when absent, FILE is uploaded to the nodes"},
     {.name = "labels",
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",

@@ -1,0 +1,29 @@
+/* Downloads an archive that the nodes store, chunk by chunk, with this host's token.
+ *
+ * Threads: any. */
+#pragma once
+
+#include "agent/settings.h"
+#include "base/crypto/authority.h"
+
+struct http_call;
+
+/** How the host has reached a node last. */
+struct node_access {
+    size_t home;                                                  /* among `urls` */
+    char token[AUTHORITY_PERMIT_BYTES], pin[AUTHORITY_PIN_BYTES]; /* "": none */
+};
+
+struct node_source {
+    const struct edge_settings *settings;
+    const char *artifact;
+    void (*find_access)(void *context,
+                        struct node_access *out); /* asked for each try: a token may be renewed */
+    void *context;
+};
+
+/** Asks each node in turn for the rest, from `offset` on.
+ * @param how  its timeouts and `look`; `take` gets each whole chunk
+ * @return ERROR_UNAVAILABLE: no node has it now; ERROR_CLOSED: `take` or `look` has ended it */
+enum error_code node_fetch(const struct node_source *source, const char *sha256, uint64_t offset,
+                           const struct http_call *how, struct error *error) MUST_USE;

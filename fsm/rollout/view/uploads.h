@@ -1,0 +1,8 @@
+/* Which uploaded archives the nodes must keep. */
+#pragma once
+
+#include "fsm/view.h"
+
+typedef void upload_visit_fn(void *context, const char *artifact, const char *sha256);
+/** Those of plans that haven't ended or that hosts run, and of the last three completed releases of each scope. One may come twice. */
+void view_needed_uploads(struct view *view, upload_visit_fn *visit, void *context);

@@ -1,0 +1,188 @@
+/* Uploads and downloads of archives, one chunk a request. The disk is only touched in the lane for files. */
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/schema/shape.h"
+#include "fsm/access/roles.h"
+#include "fsm/fleet/host.h"
+#include "node/api/answers.h"
+#include "node/api/routes.h"
+#include "node/files/file_jobs.h"
+#include "node/http/access.h"
+#include "node/http/body.h"
+#include "node/http/problem.h"
+#include "node/http/server_internal.h"
+
+/* Fuzzed by: route */
+
+#define BYTES_TYPE "application/octet-stream"
+#define CHUNKS_MAX 64u /* in memory, on their way to clients */
+
+struct question {
+    struct file_id id;
+    uint64_t total_bytes, offset;
+};
+
+static _Atomic uint32_t chunks_in_memory;
+
+static const struct field upload_fields[] = {
+    SHAPE_COUNT("received", .help = "bytes; the next chunk begins there"),
+    SHAPE_COUNT("chunk_bytes", .help = "how long a chunk should be"),
+    SHAPE_YES_NO("stored", .help = "whole, at this node"),
+    SHAPE_YES_NO("safe", .help = "a majority of the voters has it; ask again until then"),
+    SHAPE_COUNT("copied_bytes", .help = "at all nodes together"),
+    SHAPE_TEXT("detail", .help = "what holds up a copy; empty: nothing"),
+};
+static const struct schema upload_shape = SHAPE("upload", upload_fields);
+
+static enum error_code read_question(struct request *request, struct error *error)
+{
+    struct question *question = arena_new(&request->arena, sizeof *question);
+    request->parsed = question;
+    if (!file_id_make(request_parameter(request, "artifact"), request_parameter(request, "sha256"),
+                      &question->id))
+        return error_set(error, ERROR_INVALID,
+                         "the path needs an artifact's name and 64 lowercase hex digits");
+    if (server_files(request->server) == NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "this node stores no archives");
+    if (route_takes(request->route, "bytes") &&
+        query_u64(request, "bytes", &question->total_bytes, error) != ERROR_OK)
+        return error->code;
+    return route_takes(request->route, "offset") ? query_u64(request, "offset", &question->offset, error)
+                                                 : ERROR_OK;
+}
+
+static void answer_state(struct request *request, struct file_state state, struct file_job job)
+{
+    utf8_mend(job.failure);
+    answer_json(request, 200,
+                json_pack("{s:I, s:I, s:b, s:b, s:I, s:s}", "received", (json_int_t)state.bytes,
+                          "chunk_bytes", (json_int_t)files_chunk_bytes(server_files(request->server)),
+                          "stored", state.is_stored, "safe", job.needed > 0 && job.copies >= job.needed,
+                          "copied_bytes", (json_int_t)job.copied_bytes, "detail", job.failure));
+}
+
+/* --- uploading --- */
+
+static void store_chunk(struct request *request)
+{
+    const struct question *question = request->parsed;
+    struct files *files = server_files(request->server);
+    struct error error = {0};
+    struct file_state state;
+    files_keep_pace(files, request->body.length);
+    if (files_append(files, &question->id, question->total_bytes, question->offset,
+                     bytes_span(&request->body), &state, &error) != ERROR_OK)
+        problem_error(request, &error);
+    else
+        answer_state(request, state,
+                     state.is_stored ? file_jobs_ask(files_jobs(files), &question->id, true)
+                                     : (struct file_job){0});
+}
+
+static void upload_chunk(struct request *request)
+{
+    static const struct command_type upload = {.permission = PERMISSION_WRITE_PLANS,
+                                               .touches = TOUCHES_ARTIFACT};
+    const struct question *question = request->parsed;
+    if (question->total_bytes == 0)
+        problem_answer(request, 422, "invalid_field", "bytes: give the size of the whole file");
+    else if (access_covers(request, &upload, question->id.artifact))
+        request_lane(request, LANE_FILES, store_chunk);
+}
+
+static void look_for_copy(struct request *request)
+{
+    const struct question *question = request->parsed;
+    struct files *files = server_files(request->server);
+    struct error error = {0};
+    struct file_state state;
+    if (question->total_bytes == 0)
+        answer_state(request, files_find(files, &question->id), (struct file_job){0});
+    else if (files_append(files, &question->id, question->total_bytes, 0, (struct span){0}, &state, &error) !=
+             ERROR_OK)
+        problem_error(request, &error);
+    else
+        answer_state(request, state,
+                     state.is_stored ? (struct file_job){0}
+                                     : file_jobs_ask(files_jobs(files), &question->id, false));
+}
+
+static void find_copy(struct request *request)
+{
+    request_lane(request, LANE_FILES, look_for_copy);
+}
+
+/* --- downloading --- */
+
+static void free_chunk(void *chunk)
+{
+    free(chunk);
+    chunks_in_memory--;
+}
+
+static void send_chunk(struct request *request)
+{
+    const struct question *question = request->parsed;
+    struct files *files = server_files(request->server);
+    struct error error = {0};
+    struct bytes no_head;
+    size_t length = 0;
+    if (chunks_in_memory >= CHUNKS_MAX || server_quiesced(request->server)) {
+        problem_answer(request, 503, "busy", "this node serves too many downloads, or is stopping");
+        return;
+    }
+    void *chunk = memory_new(files_chunk_bytes(files));
+    chunks_in_memory++;
+    if (files_read(files, &question->id, question->offset, chunk, &length, &error) != ERROR_OK) {
+        free_chunk(chunk);
+        (void)file_jobs_ask(files_jobs(files), &question->id, false);
+        problem_error(request, &error);
+        return;
+    }
+    files_keep_pace(files, length);
+    bytes_init(&no_head, 0);
+    answer_shared(request, BYTES_TYPE, &no_head, span_of(chunk, length), free_chunk, chunk);
+}
+
+/* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it. */
+static enum error_code check_host(struct request *request, const char *artifact, struct error *error)
+{
+    struct view *view;
+    if (!principal_is_host(request->prover) || service_view(request->service, &view, error) != ERROR_OK)
+        return error->code;
+    const struct host_artifact *row = host_read_artifact(
+        view_reader(view), request->prover + strlen(PRINCIPAL_HOST), artifact, &request->decoded);
+    service_view_close(request->service, view);
+    return row != NULL && row->plan_id != NULL
+               ? ERROR_OK
+               : error_set(error, ERROR_DENIED, "no plan has offered %s to %s", artifact, request->prover);
+}
+
+static void download_chunk(struct request *request)
+{
+    const struct question *question = request->parsed;
+    struct error error = {0};
+    if (check_host(request, question->id.artifact, &error) != ERROR_OK)
+        problem_error(request, &error);
+    else
+        request_lane(request, LANE_FILES, send_chunk);
+}
+
+const struct route files_routes[] = {
+    ACT("PUT", "/v1/artifacts/{artifact}/files/{sha256}", upload_chunk, .prepare = read_question,
+        .permission = PERMISSION_WRITE_PLANS, .query = "bytes offset", .takes = BYTES_TYPE,
+        .id = "upload_file",
+        .about = "Stores one chunk of an archive; with an empty body, says how far it is.",
+        ANSWERS(&upload_shape)),
+    ACT("GET", "/v1/artifacts/{artifact}/files/{sha256}", download_chunk, .prepare = read_question,
+        .permission = PERMISSION_REPORT, .query = "offset", .content = BYTES_TYPE, .id = "download_file",
+        .about = "One chunk of an uploaded archive; empty at its end."),
+    ACT("POST", "/v1/internal/files/{artifact}/{sha256}", find_copy, .prepare = read_question,
+        .query = "bytes", .id = "find_file",
+        .about = "Between nodes: how much of an archive is here; with `bytes`, the rest is fetched.",
+        ANSWERS(&upload_shape)),
+    {0},
+};

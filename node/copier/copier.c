@@ -1,0 +1,239 @@
+#include "node/copier/copier.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/logger.h"
+#include "base/schema/schema.h"
+#include "fsm/rollout/view/uploads.h"
+#include "node/files/file_jobs.h"
+#include "node/requests/service.h"
+#include "node/state/transfer_http.h"
+
+/* Not fuzzed. Input: two members of another node's answer, read through jansson */
+
+#define SWEEP_MS       600000u
+#define SWEEP_AGAIN_MS 2000u /* while this node isn't current */
+#define ROUTE_BYTES    320u
+
+struct copier {
+    struct service *service;
+    struct files *files;
+    struct exchange *exchange;
+    pthread_t thread;
+    _Atomic bool closing;
+    struct service_status status; /* as of this step */
+};
+
+/* --- other nodes --- */
+
+struct peer {
+    const char *name, *url; /* url NULL: it is this node, or isn't connected */
+};
+
+static struct peer find_peer(const struct copier *self, const struct consensus_member *member)
+{
+    const struct service_status *status = &self->status;
+    const bool can_ask = member->connected && member->node_id != status->consensus.node_id && !status->copy;
+    for (uint32_t i = 0; i < status->member_count; i++)
+        if (status->members[i].node_id == member->node_id)
+            return (struct peer){status->members[i].name, can_ask ? status->members[i].url : NULL};
+    return (struct peer){.name = "a new node"};
+}
+
+/* @param total_bytes  other than 0: the peer fetches the file if it lacks it */
+static struct file_state ask_peer(struct copier *self, struct peer peer, struct file_job *job,
+                                  uint64_t total_bytes)
+{
+    char path[ROUTE_BYTES];
+    struct error error = {.message = "it isn't connected"};
+    struct bytes text;
+    long status = 0;
+    json_t *json = NULL;
+    (void)text_print(path, sizeof path, "/v1/internal/files/%s/%s?bytes=%" PRIu64, job->id.artifact,
+                     job->id.sha256, total_bytes);
+    bytes_init(&text, UPLOADED_CHUNK_BYTES);
+    if (peer.url != NULL &&
+        exchange_ask(self->exchange, "POST", peer.url, path, &status, &text, &error) == ERROR_OK)
+        (void)!json_parse(bytes_span(&text), &json, &error);
+    const struct file_state state = {json_is_true(json_object_get(json, "stored")),
+                                     (uint64_t)json_integer_value(json_object_get(json, "received"))};
+    const char *failure = json == NULL ? error.message : json_string_value(json_object_get(json, "detail"));
+    if (text_given(failure))
+        (void)text_print(job->failure, sizeof job->failure, "%s: %s", peer.name, failure);
+    json_decref(json);
+    bytes_done(&text);
+    return state;
+}
+
+static void spread_file(struct copier *self, struct file_job *job)
+{
+    const struct consensus_status *now = &self->status.consensus;
+    const struct file_state own = files_find(self->files, &job->id);
+    uint32_t voters = 0;
+    job->copied_bytes = job->copies = 0;
+    for (const struct consensus_member *member = now->members; member < now->members + now->member_count;
+         member++) {
+        const struct file_state state =
+            member->node_id == now->node_id ? own : ask_peer(self, find_peer(self, member), job, own.bytes);
+        voters += member->role == MEMBER_VOTER;
+        job->copies += member->role == MEMBER_VOTER && state.is_stored;
+        job->copied_bytes += state.bytes;
+    }
+    job->needed = voters / 2 + 1;
+}
+
+static bool find_source(struct copier *self, struct file_job *job)
+{
+    const struct consensus_status *now = &self->status.consensus;
+    for (uint32_t i = 0; i < now->member_count && job->source[0] == '\0'; i++) {
+        const struct peer peer = find_peer(self, &now->members[i]);
+        const struct file_state state =
+            peer.url != NULL ? ask_peer(self, peer, job, 0) : (struct file_state){0};
+        job->total_bytes = state.bytes;
+        if (state.is_stored)
+            (void)text_print(job->source, sizeof job->source, "%s", peer.url);
+    }
+    return job->source[0] != '\0';
+}
+
+/* The empty chunk comes first, so that nothing is fetched that doesn't fit. */
+static enum error_code copy_chunk(struct copier *self, const struct file_job *job, struct bytes *chunk,
+                                  struct error *error)
+{
+    char path[ROUTE_BYTES];
+    struct file_state state;
+    long status = 0;
+    if (files_append(self->files, &job->id, job->total_bytes, 0, (struct span){0}, &state, error) !=
+            ERROR_OK ||
+        state.is_stored)
+        return error->code;
+    (void)text_print(path, sizeof path, "/v1/artifacts/%s/files/%s?offset=%" PRIu64, job->id.artifact,
+                     job->id.sha256, state.bytes);
+    if (exchange_ask(self->exchange, "GET", job->source, path, &status, chunk, error) != ERROR_OK)
+        return error->code;
+    if (status != 200 || chunk->length == 0)
+        return error_set(error, ERROR_UNAVAILABLE, "%s answered %ld", job->source, status);
+    return files_append(self->files, &job->id, job->total_bytes, state.bytes, bytes_span(chunk), &state,
+                        error);
+}
+
+/* @return whether a chunk has arrived */
+static bool fetch_file(struct copier *self, struct file_job *job)
+{
+    struct error error = {0};
+    struct bytes chunk;
+    if (files_find(self->files, &job->id).is_stored)
+        job->until_ms = 0;
+    if (job->until_ms == 0 || !find_source(self, job))
+        return false;
+    bytes_init(&chunk, UPLOADED_CHUNK_BYTES);
+    const enum error_code code = copy_chunk(self, job, &chunk, &error);
+    bytes_done(&chunk);
+    if (code == ERROR_OK)
+        return true;
+    memcpy(job->failure, error.message, sizeof job->failure);
+    job->source[0] = '\0';
+    return false;
+}
+
+/* --- the sweep --- */
+
+static void note_needed(void *needed, const char *artifact, const char *sha256)
+{
+    struct file_id id = {0};
+    if (file_id_make(artifact, sha256, &id))
+        bytes_append(needed, &id, sizeof id);
+}
+
+static bool is_needed(void *context, const struct file_id *id)
+{
+    const struct bytes *needed = context;
+    for (size_t at = 0; at < needed->length; at += sizeof *id)
+        if (file_id_same((const struct file_id *)(needed->data + at), id))
+            return true;
+    return false;
+}
+
+static void fetch_missing(struct copier *self, const struct bytes *needed)
+{
+    for (size_t at = 0; at < needed->length; at += sizeof(struct file_id)) {
+        const struct file_id *id = (const struct file_id *)(needed->data + at);
+        if (files_exist(self->files, id))
+            continue;
+        log_warn("files", "this node lacks an archive that a plan needs, and asks the others",
+                 "artifact=%s sha256=%s", id->artifact, id->sha256);
+        (void)file_jobs_ask(files_jobs(self->files), id, false);
+    }
+}
+
+/* A state that is behind would take a needed file for an unused one. @return false: try again soon */
+static bool sweep_files(struct copier *self)
+{
+    struct error error = {0};
+    struct view *view;
+    struct bytes needed;
+    if (self->status.freshness != NODE_CURRENT || !self->status.settled ||
+        service_view(self->service, &view, &error) != ERROR_OK)
+        return false;
+    bytes_init(&needed, 0);
+    view_needed_uploads(view, note_needed, &needed);
+    const bool is_complete = view_result(view, &error) == ERROR_OK;
+    service_view_close(self->service, view);
+    if (is_complete) {
+        files_sweep(self->files, is_needed, &needed);
+        fetch_missing(self, &needed);
+    }
+    bytes_done(&needed);
+    return true;
+}
+
+/* --- the thread --- */
+
+static void *run_copier(void *context)
+{
+    struct copier *self = context;
+    struct file_jobs *jobs = files_jobs(self->files);
+    struct file_job job;
+    for (uint64_t sweep_ms = clock_monotonic_ms() + SWEEP_AGAIN_MS;;) {
+        const bool has_job = file_jobs_take(jobs, sweep_ms, &job);
+        if (self->closing)
+            return NULL;
+        service_status(self->service, &self->status);
+        if (!has_job) {
+            sweep_ms = clock_monotonic_ms() + (sweep_files(self) ? SWEEP_MS : SWEEP_AGAIN_MS);
+            continue;
+        }
+        job.failure[0] = '\0';
+        if (job.spreads)
+            spread_file(self, &job);
+        const bool has_received = !job.spreads && fetch_file(self, &job);
+        file_jobs_put(jobs, &job, has_received);
+    }
+}
+
+struct copier *copier_open(struct service *service, struct files *files, struct tls *tls)
+{
+    struct copier *self = memory_zero(1, sizeof *self);
+    self->service = service;
+    self->files = files;
+    self->exchange = exchange_open(tls, &self->closing, 0);
+    const int failed = pthread_create(&self->thread, NULL, run_copier, self);
+    CHECK(failed == 0, "no thread for the copier: %s", strerror(failed));
+    (void)pthread_setname_np(self->thread, "copier");
+    return self;
+}
+
+void copier_close(struct copier *self)
+{
+    self->closing = true;
+    file_jobs_stop(files_jobs(self->files));
+    pthread_join(self->thread, NULL);
+    exchange_close(self->exchange);
+    free(self);
+}

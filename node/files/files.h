@@ -1,0 +1,61 @@
+/* Uploaded archives on this node's disk, outside the log. docs/decisions/0052 has the design.
+ *
+ * data_dir/files/SHA256.ARTIFACT is a whole file, and SHA256-ARTIFACT the beginning of one.
+ *
+ * Invariants:
+ *   (1) A file gets its whole name only after it is synced and its digest is checked.
+ *   (2) No file counts as stored unless its digest was checked recently. A corrupt one is deleted.
+ *   (3) Files leave several times the node's reserve free.
+ *
+ * Threads: any that may wait for the disk: the lane for files, and the copier. */
+#pragma once
+
+#include "base/bytes.h"
+#include "base/error.h"
+#include "base/limits.h"
+
+struct files;
+
+struct files_options {
+    const char *data_dir;
+    uint64_t file_bytes_max, total_bytes_max, bytes_per_s, reserve_bytes;
+    uint64_t body_bytes_max; /* of a request */
+};
+
+struct file_id {
+    char artifact[NAME_BYTES_MAX + 1], sha256[2 * DIGEST_BYTES + 1];
+};
+
+struct file_state {
+    bool is_stored;
+    uint64_t bytes; /* that are here */
+};
+
+/** @return false: one of them is malformed */
+bool file_id_make(const char *artifact, const char *sha256, struct file_id *out) MUST_USE;
+bool file_id_same(const struct file_id *a, const struct file_id *b);
+
+/** Touches no disk. */
+struct files *files_open(const struct files_options *options);
+void files_close(struct files *self);
+struct file_jobs *files_jobs(const struct files *self);
+
+/** Without checking its digest. */
+bool files_exist(const struct files *self, const struct file_id *id);
+struct file_state files_find(struct files *self, const struct file_id *id);
+/** Adds a chunk if the file ends at `offset`, and else only says where it ends. An empty chunk asks whether the file would fit.
+ * @return ERROR_TOO_BIG, ERROR_NO_SPACE, ERROR_IO; ERROR_INVALID: the whole has another digest, and is dropped */
+enum error_code files_append(struct files *self, const struct file_id *id, uint64_t total_bytes,
+                             uint64_t offset, struct span chunk, struct file_state *out,
+                             struct error *error) MUST_USE;
+/** Fills `out`, which has room for files_chunk_bytes(). @param length  0 at the end  @return ERROR_NOT_FOUND, ERROR_IO */
+enum error_code files_read(struct files *self, const struct file_id *id, uint64_t offset, void *out,
+                           size_t *length, struct error *error) MUST_USE;
+/** Deletes what hasn't been uploaded within the last hour, unless it is needed. */
+void files_sweep(struct files *self, bool (*is_needed)(void *context, const struct file_id *id),
+                 void *context);
+
+/** Small enough that one chunk fills a link of the configured rate for only a moment. */
+uint64_t files_chunk_bytes(const struct files *self);
+/** Sleeps until so many more bytes are within that rate. Only for the lane. */
+void files_keep_pace(struct files *self, uint64_t bytes);

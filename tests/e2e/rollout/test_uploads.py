@@ -1,0 +1,145 @@
+"""The cluster carries the archive: uploads, copies between nodes, downloads, and what goes wrong on the way."""
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+
+from edge import Archive, Host, add_file, manifest
+from harness import BIN, cli_env, main, wait_for
+from agent.test_edge_fleet import enrol, fleet
+from rollout.test_release import pack_rules, release, run, versions
+
+MIB = 1 << 20
+
+
+def pack_large(cluster, version, mib):
+    return Archive(cluster.folder, manifest("rules", version), lambda tar: add_file(tar, "content", os.urandom(MIB) * mib), "w")
+
+
+def stored(node, archive, kind="."):
+    return node.data / "files" / f"{archive.sha256}{kind}rules"
+
+
+def start_release(cluster, archive):
+    return subprocess.Popen([BIN / "autonomy", "release", archive.path, "--prove", "1s", "--wait", "3m"], env=cli_env(cluster))
+
+
+def wait_everywhere(cluster, archive):
+    wait_for("a copy at each node", lambda: all(stored(node, archive).exists() for node in cluster.nodes))
+
+
+def late_host(cluster, name, node):
+    return Host([node.url], name=name, **enrol(cluster, name))
+
+
+def test_nodes_are_killed_during_the_upload_and_the_download():
+    with fleet(2, secure=True, extra="files: {bytes_per_s: 1MiB}\n") as (cluster, hosts):
+        archive = pack_large(cluster, "1", 3)
+        with start_release(cluster, archive) as job:
+            first = wait_for("the upload", lambda: next((node for node in cluster.nodes if stored(node, archive, "-").exists()), None))
+            first.kill()
+            wait_for("the plan", lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/rules-1").status == 200)
+            assert all(stored(node, archive).exists() for node in cluster.nodes if node is not first), "a majority has it before the plan"
+            first.start()
+            wait_for("a download", lambda: any(list(host.artifact("rules").glob("*.part")) for host in hosts))
+            second = next(node for node in cluster.nodes if node is not first)
+            second.kill()
+        assert job.returncode == 0
+        second.start()
+        wait_for("both hosts", lambda: versions(hosts) == ["1", "1"])
+        wait_everywhere(cluster, archive)
+
+
+def test_corrupt_and_lost_files_come_back():
+    with fleet(1) as (cluster, hosts):
+        archive, node = pack_large(cluster, "1", 1), cluster.nodes[1]
+        release(cluster, archive)
+        wait_everywhere(cluster, archive)
+        with open(stored(node, archive), "r+b") as file:
+            file.write(b"rot")
+        with late_host(cluster, "late-1", node) as host:
+            wait_for("the version", lambda: versions([host]) == ["1"])
+        assert "a stored archive is corrupt" in node.log() and stored(node, archive).read_bytes() == archive.path.read_bytes()
+        for each in cluster.nodes:
+            shutil.rmtree(each.data / "files")  # as after a restore
+        with late_host(cluster, "late-2", node) as host:
+            wait_for("the reason", lambda: b"uploads it again" in node.ask("GET", "/v1/hosts/late-2").body)
+            release(cluster, archive)
+            wait_for("the version", lambda: versions([host]) == ["1"])
+
+
+def test_limits_refuse_before_anything_is_sent():
+    with fleet(1, nodes=1, extra="files: {bytes: 3MiB, total_bytes: 4MiB}\n") as (cluster, hosts):
+        node = cluster.nodes[0]
+        for words in (), ("--dry-run",):
+            assert "files.bytes allows 3" in release(cluster, pack_large(cluster, "1", 4), *words, code=1)
+        release(cluster, pack_large(cluster, "2", 2), "--dry-run")
+        assert not (node.data / "files").exists()
+        release(cluster, pack_large(cluster, "2", 2))
+        assert "files.total_bytes" in release(cluster, pack_large(cluster, "3", 2), code=1)
+        assert len(list((node.data / "files").iterdir())) == 1 == len(node.ask("GET", "/v1/rollouts").json()["items"])
+
+
+def test_upload_that_was_cut_off_continues():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        archive, node = pack_large(cluster, "1", 1), cluster.nodes[0]
+        content = archive.path.read_bytes()
+        route = f"/v1/artifacts/rules/files/{archive.sha256}?bytes={len(content)}"
+        assert node.ask("PUT", route, b"wrong").json()["received"] == 5
+        assert node.ask("PUT", f"{route}&offset=9", b"a gap").json()["received"] == 5
+        assert "instead of" in release(cluster, archive, code=1), "it continued after the five bytes"
+        assert node.ask("PUT", route, content[:1000]).json()["received"] == 1000
+        release(cluster, archive)
+        assert versions(hosts) == ["1"]
+        for path in "/v1/artifacts/rules/files/..?bytes=1", f"/v1/artifacts/rules/files/{'0' * 64}", f"/v1/artifacts/rules/files/{'0' * 64}?bytes=1":
+            assert node.ask("PUT", path, b"xy").status in (400, 404, 422), path
+
+
+def test_only_files_that_may_be_needed_are_kept():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        archives, node = [pack_rules(hosts[0], str(version)) for version in range(7)], cluster.nodes[0]
+        for archive in archives[:6]:
+            release(cluster, archive)
+        run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        release(cluster, archives[6], "--start-at", "2h", code=11)
+        node.stop()
+        for archive in archives[1:]:
+            os.utime(stored(node, archive), (1, 1))
+        node.start()
+        wait_for("the sweep", lambda: node.log().count("deleted an archive") == 2)
+        assert [version for version, archive in enumerate(archives) if stored(node, archive).exists()] == [0, 2, 3, 4, 6]
+
+
+def test_rights():
+    with fleet(1, nodes=1, secure=True) as (cluster, hosts):
+        archive, node = pack_rules(hosts[0], "1"), cluster.nodes[0]
+        release(cluster, archive)
+        run(cluster, "rbac", "assign", "team@example.com", "operator", "--only", "rollout:other@region=eu")
+        team, host = cluster.security.issue(node, "team@example.com"), (cluster.folder / "web-0.token").read_text().split()[0]
+        for token, method, artifact, status in ((team, "PUT", "other", 200), (team, "PUT", "rules", 403), (team, "GET", "rules", 403),
+                                                (host, "GET", "rules", 200), (host, "GET", "other", 403), (host, "PUT", "rules", 403)):
+            connection = node.connect()
+            connection.request(method, f"/v1/artifacts/{artifact}/files/{archive.sha256}{'?bytes=9' if method == 'PUT' else ''}",
+                               headers={"Authorization": f"Bearer {token}"})
+            assert connection.getresponse().status == status, (method, artifact, token == team)
+            connection.close()
+
+
+def test_memory_does_not_grow_with_the_file():
+    def peak_mib(process):
+        return int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[1]) // 1024
+    with fleet(1, nodes=2, extra="files: {bytes_per_s: 1GiB}\n") as (cluster, hosts):
+        processes = [each.process for each in (*cluster.nodes, *hosts)]
+        release(cluster, pack_large(cluster, "1", 8))
+        before = list(map(peak_mib, processes))
+        with start_release(cluster, pack_large(cluster, "2", 128)) as job:
+            wait_for("the plan", lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/rules-2").status == 200)
+            assert peak_mib(job) < 64
+        grown = [peak_mib(process) - mib for process, mib in zip(processes, before)]
+        print(f"# peak memory grew by {grown} MiB")
+        assert job.returncode == 0 and max(grown) < 32
+
+
+if __name__ == "__main__":
+    main(globals())

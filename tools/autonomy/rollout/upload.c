@@ -1,0 +1,184 @@
+#include "tools/autonomy/rollout/upload.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/clock.h"
+#include "base/disk/file.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/client/transfer.h"
+
+#define REQUEST_MS  40000u /* a node checks the whole file after the last chunk */
+#define STALLED_MS  20000u /* without progress: the next node */
+#define POLL_MS     100u
+#define ROUNDS      3u /* through all nodes */
+#define RESENDS_MAX 16u
+#define LINE_MS     10000u
+
+struct upload {
+    struct cli *cli;
+    const char *route;
+    int file;
+    uint64_t bytes, printed_ms;
+    void *buffer;
+    const char *failure; /* of the most telling attempt */
+    enum cli_exit exit;
+};
+
+/* What one node has said so far. */
+struct node_upload {
+    const char *url;
+    uint64_t received, chunk_bytes, copied_bytes, moved_ms;
+    uint32_t resends;
+    bool is_stored, is_safe;
+    const char *detail;
+};
+
+static void show_progress(struct upload *self, const struct node_upload *node)
+{
+    char size[SIZE_TEXT_BYTES];
+    struct progress *progress = &self->cli->progress;
+    if (node->is_stored)
+        progress_say(progress, "uploaded; the other nodes are copying it");
+    else
+        progress_say(progress, "uploading %s: %" PRIu64 "%%", size_format(self->bytes, size),
+                     node->received * 100 / self->bytes);
+    progress_turn(progress, "", 0);
+    if (progress->terminal != NULL || clock_monotonic_ms() < self->printed_ms + LINE_MS)
+        return;
+    self->printed_ms = clock_monotonic_ms();
+    fprintf(self->cli->err, "%s\n", progress->what);
+}
+
+/* Behind a load balancer, a chunk may reach a node that has less. It is then sent again, rather than starting over. */
+static void take_answer(struct cli *cli, struct node_upload *node, const json_t *answer)
+{
+    const uint64_t received = (uint64_t)json_integer_value(json_object_get(answer, "received")),
+                   copied = (uint64_t)json_integer_value(json_object_get(answer, "copied_bytes")),
+                   chunk_bytes = (uint64_t)json_integer_value(json_object_get(answer, "chunk_bytes"));
+    if (received < node->received && ++node->resends < RESENDS_MAX)
+        return;
+    *node = (struct node_upload){
+        .url = node->url,
+        .received = received,
+        .chunk_bytes = chunk_bytes < UPLOADED_CHUNK_BYTES ? chunk_bytes : UPLOADED_CHUNK_BYTES,
+        .copied_bytes = copied > node->copied_bytes ? copied : node->copied_bytes,
+        .moved_ms =
+            received > node->received || copied > node->copied_bytes ? clock_monotonic_ms() : node->moved_ms,
+        .is_stored = json_is_true(json_object_get(answer, "stored")),
+        .is_safe = json_is_true(json_object_get(answer, "safe")),
+        .detail = arena_printf(&cli->arena, "%s", member_text(cli, answer, "detail"))};
+}
+
+enum step { STEP_DONE, STEP_UNANSWERED, STEP_REFUSED };
+
+static enum step send_chunk(struct upload *self, struct node_upload *node)
+{
+    struct cli *cli = self->cli;
+    const ssize_t length = file_read_at(self->file, self->buffer, node->chunk_bytes, (off_t)node->received);
+    if (length < 0) {
+        self->failure = strerror(errno);
+        return STEP_REFUSED;
+    }
+    struct transfer transfer = {
+        .url = node->url,
+        .method = "PUT",
+        .path = arena_printf(&cli->arena, "%s&offset=%" PRIu64, self->route, node->received),
+        .chunk = {self->buffer, (size_t)length},
+        .timeout_ms = REQUEST_MS,
+        .waits_for_handshake = true};
+    transfer_run(cli->client, &transfer, 1);
+    const enum step step = transfer.answer.exit == CLI_DONE ? STEP_DONE
+                           : transfer.kind == ATTEMPT_ANSWERED || transfer.answer.status == 507
+                               ? STEP_REFUSED
+                               : STEP_UNANSWERED;
+    if (step == STEP_DONE) {
+        take_answer(cli, node, transfer.answer.json);
+    } else if (step == STEP_REFUSED || self->exit == CLI_UNREACHABLE) {
+        self->failure = arena_printf(&cli->arena, "%s: %s", node->url, transfer.answer.message);
+        self->exit = step == STEP_UNANSWERED              ? CLI_UNREACHABLE
+                     : transfer.answer.exit == CLI_DENIED ? CLI_DENIED
+                                                          : CLI_FAILED;
+    }
+    cluster_answer_done(&transfer.answer);
+    return step;
+}
+
+/* The first chunk is empty, so a file that is too large is refused before any of it is sent. */
+static enum step upload_to(struct upload *self, const char *url)
+{
+    struct node_upload node = {.url = url, .moved_ms = clock_monotonic_ms(), .detail = ""};
+    while (clock_monotonic_ms() < node.moved_ms + STALLED_MS) {
+        const enum step step = send_chunk(self, &node);
+        if (step != STEP_DONE || node.is_safe || cli_on(self->cli, "dry-run"))
+            return step;
+        show_progress(self, &node);
+        clock_sleep(node.is_stored ? POLL_MS : 0);
+    }
+    self->failure = arena_printf(&self->cli->arena, "a majority of the nodes didn't store it%s%s",
+                                 *node.detail ? ": " : "", node.detail);
+    self->exit = CLI_FAILED;
+    return STEP_REFUSED;
+}
+
+/* A member that is only remembered may belong to another cluster by now. An ordinary request checks that. */
+static bool is_ours(struct cluster_client *client, const struct cluster_url *node)
+{
+    struct cluster_answer answer;
+    if (!node->remembered)
+        return true;
+    cluster_client_send(client, "GET", "/v1/ha/status", NULL, &answer);
+    cluster_answer_done(&answer);
+    return client->answered_url == node->url;
+}
+
+/* Begins at the node that has just answered. */
+static bool upload_somewhere(struct upload *self)
+{
+    struct cluster_client *client = self->cli->client;
+    bool has_refused[CLUSTER_CLIENT_URLS_MAX] = {0};
+    uint32_t first = 0;
+    while (first + 1 < client->url_count && client->urls[first].url != client->answered_url)
+        first++;
+    for (uint32_t turn = 0; turn < ROUNDS * client->url_count; turn++) {
+        const uint32_t place = (first + turn) % client->url_count;
+        if (has_refused[place] || !is_ours(client, &client->urls[place]))
+            continue;
+        clock_sleep(turn / client->url_count * 1000ull);
+        const enum step step = upload_to(self, client->urls[place].url);
+        if (step == STEP_DONE)
+            return true;
+        has_refused[place] = step == STEP_REFUSED;
+    }
+    return false;
+}
+
+enum cli_exit upload_archive(struct cli *cli, const char *path, const json_t *artifact)
+{
+    struct upload self = {.cli = cli,
+                          .printed_ms = clock_monotonic_ms(),
+                          .failure = "no node is known",
+                          .exit = CLI_UNREACHABLE};
+    struct stat status;
+    if (stat(path, &status) != 0 || (self.file = open(path, O_RDONLY | O_CLOEXEC)) < 0)
+        return cli_fail(cli, CLI_USAGE, "%s: %s", path, strerror(errno));
+    self.bytes = (uint64_t)status.st_size;
+    self.buffer = arena_new(&cli->arena, UPLOADED_CHUNK_BYTES);
+    self.route =
+        arena_printf(&cli->arena, "/v1/artifacts/%s/files/%s?bytes=%" PRIu64,
+                     member_text(cli, artifact, "name"), member_text(cli, artifact, "sha256"), self.bytes);
+    const bool is_done = upload_somewhere(&self);
+    close(self.file);
+    progress_say(&cli->progress, "%s", "");
+    return is_done
+               ? CLI_DONE
+               : cli_fail(cli, self.exit,
+                          "%s wasn't uploaded, and nothing was released: %s\nRepeating the command continues "
+                          "the upload. With --url, hosts download it from a web server instead.",
+                          path, self.failure);
+}

@@ -28,3 +28,5 @@
 #define AGENT_RETRYING       "still trying: " /* begins a report's detail that is about the offer under way */
 #define UPLOADED_URL         "cluster://"     /* and its digest: the URL of an archive that the nodes store */
 #define UPLOADED_CHUNK_BYTES (512u * 1024u)   /* of it, at most, in one request */
+/** In place of a version: the artifact is uninstalled. No archive's version has a blank. Since level 4 */
+#define HOST_NO_VERSION      "no version"

@@ -362,6 +362,8 @@ static const struct field switch_fields[] = {
     SHAPE_TEXT("reason", .help = "of the activation", OR_NULL),
     SHAPE_STRUCT("last_reset", last_reset_shape, OR_NULL),
     SHAPE_YES_NO("built_in"),
+    SHAPE_TEXTS("artifacts", .help = "whose releases it freezes", OR_LEFT_OUT),
+    SHAPE_TIME("until", .help = "when this freeze ends by itself", OR_LEFT_OUT),
     SHAPE_YES_NO("all", .help = "it covers every flag", OR_LEFT_OUT),
     SHAPE_TEXT("prefix", .help = "it covers every flag whose key begins so", OR_LEFT_OUT),
     SHAPE_TEXTS("flags", .help = "it covers these", OR_LEFT_OUT),

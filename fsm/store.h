@@ -42,6 +42,7 @@
  *   'j' kind(1) ...                      incidents, their notes, and which are open: incident/incident.h
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
+ *   'm' "freezes"                        struct freezes
  *   'l' term(8)                          leadership epoch
  *   'b' node_id(8)                       member
  *   'B' backup_id                        backup on record

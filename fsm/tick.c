@@ -3,6 +3,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration.h"
 #include "fsm/commands.h"
+#include "fsm/flags/freeze.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/request.h"
 #include "fsm/rollout/commands/commands.h"
@@ -25,6 +26,7 @@ static void tick_apply(struct apply *apply, const void *data)
     /* Each part stops in time. If they write too much together, the next tick would do so again, and time stand still. */
     store_entry_unbound(apply->store);
     request_expire(apply->store, apply->time_ms, REQUEST_EXPIRE_TICK_MAX);
+    freeze_tick(apply);
     plan_tick(apply, body->stuck_after_ms);
     restart_tick(apply);
     credential_tick(apply);
@@ -52,5 +54,5 @@ uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
         restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
     return earlier_ms(earlier_ms(plan_next_deadline_ms(self, stuck_after_ms), request_next_deadline_ms(self)),
-                      credential_next_deadline_ms(self));
+                      earlier_ms(credential_next_deadline_ms(self), freeze_next_deadline_ms(self)));
 }

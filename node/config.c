@@ -63,6 +63,9 @@ struct raw_ofrep {
 struct raw_files {
     const char *bytes, *total_bytes, *bytes_per_s;
 };
+struct raw_prometheus {
+    const char *url, *token_file, *ca_file;
+};
 struct raw_fleet {
     const char *stale_after;
 };
@@ -81,6 +84,7 @@ struct raw {
     struct raw_rollout rollout;
     struct raw_ofrep ofrep;
     struct raw_files files;
+    struct raw_prometheus prometheus;
     struct raw_fleet fleet;
     struct raw_backup backup;
     const char **join;
@@ -158,6 +162,10 @@ static const struct setting settings[] = {
     SETTING("rollout.monitor", KIND_TEXT, rollout.monitor, rollout_monitor, 1, 1024, NULL, false),
     SETTING("ofrep.origins", KIND_TEXT, ofrep.origins, ofrep_origins, 1, 4096, NULL, false),
     SETTING("ofrep.url", KIND_URL, ofrep.url, ofrep_url, 0, 0, NULL, false),
+    SETTING("prometheus.url", KIND_TEXT, prometheus.url, prometheus_url, 1, 1024, NULL, false),
+    SETTING("prometheus.token_file", KIND_TEXT, prometheus.token_file, prometheus_token_file, 1, 1024, NULL,
+            false),
+    SETTING("prometheus.ca_file", KIND_TEXT, prometheus.ca_file, prometheus_ca_file, 1, 1024, NULL, false),
     SETTING("files.bytes", KIND_BYTES, files.bytes, files_bytes, 0, 1024 * GIB, "1GiB", false),
     SETTING("files.total_bytes", KIND_BYTES, files.total_bytes, files_total_bytes, 0, 1024 * GIB, "20GiB",
             false),
@@ -217,6 +225,9 @@ SECTION_SCHEMA(ofrep);
 static const struct field files_fields[] = {WRITTEN(raw_files, bytes), WRITTEN(raw_files, total_bytes),
                                             WRITTEN(raw_files, bytes_per_s)};
 SECTION_SCHEMA(files);
+static const struct field prometheus_fields[] = {
+    WRITTEN(raw_prometheus, url), WRITTEN(raw_prometheus, token_file), WRITTEN(raw_prometheus, ca_file)};
+SECTION_SCHEMA(prometheus);
 static const struct field fleet_fields[] = {WRITTEN(raw_fleet, stale_after)};
 SECTION_SCHEMA(fleet);
 static const struct field backup_fields[] = {WRITTEN(raw_backup, dir), WRITTEN(raw_backup, every),
@@ -251,6 +262,7 @@ static const struct field raw_fields[] = {
     SECTION(rollout),
     SECTION(ofrep),
     SECTION(files),
+    SECTION(prometheus),
     SECTION(fleet),
     SECTION(backup),
     LISTED(raw, join, CONFIG_JOIN_MAX),

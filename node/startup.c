@@ -39,6 +39,7 @@
 #include "node/membership/moved.h"
 #include "node/membership/quorum.h"
 #include "node/monitor/monitors.h"
+#include "node/monitor/prometheus.h"
 #include "node/node_internal.h"
 #include "node/offline/skip_report.h"
 #include "node/ports.h"
@@ -481,6 +482,8 @@ static void operations_start(struct node *self)
         [SERVICE_READINGS] = {monitor_readings_run, .here = true, .room = self->monitors},
         [SERVICE_ALERT_TEST] = {alert_test_run, "POST", "/v1/alerts/targets", "name", "/test",
                                 .room = self->alerts},
+        [SERVICE_PROMETHEUS] = {prometheus_try_run, "POST", "/v1/prometheus/trial",
+                                .room = monitors_prometheus(self->monitors)},
         [SERVICE_ALERT_HOOK] = {alert_hook_run, "POST", "/v1/hooks/alertmanager"},
         [SERVICE_ISSUER_KEYS] = {issuer_keys_run, .here = true, .room = self->issuers},
         [SERVICE_USERINFO] = {issuer_userinfo_run, .here = true, .room = self->issuers},

@@ -109,7 +109,7 @@ static void add_artifact(void *context, const struct unit_report *report)
     put(json, "waiting", waiting_json(report));
     put(json, "waits", text_or_null(report->hold.reason));
     put(json, "activated_at", time_json(report->activated_ms));
-    put(json, "worker", worker_json(&report->worker));
+    put(json, "worker", report->is_external ? json_null() : worker_json(&report->worker));
     put(json, "after_stop_failure", text_or_null(after_stop.failure));
     put(json, "offer_id", text_or_null(report->offer_id));
     put(json, "failed", json_boolean(report->failed));

@@ -5,6 +5,7 @@
 
 #include "agent/install/current.h"
 #include "agent/install/fetch.h"
+#include "agent/install/hooks.h"
 #include "agent/install/links.h"
 #include "agent/install/unit_internal.h"
 #include "agent/worker/group_limits.h"
@@ -307,8 +308,47 @@ static void take_over(struct unit *self)
     journal->on_trial = !journal->next_is_back;
     self->up_ms = clock_monotonic_ms();
     journal_keep(journal, &journal->now, self->owner.settings->limits.versions);
+    for (size_t i = 1; i < JOURNAL_KEPT_MAX; i++)
+        journal->kept[i].was_rolled_back |= journal->is_one_way;
+    journal->is_removed &= !version[0];
     log_info("unit", version[0] ? "activated" : "removed", "artifact=%s version=%s", self->name,
              journal->now.version);
+}
+
+/** @param output  gets the run folder that says more about a failure; NULL: there is none */
+static bool bring_up_next(struct unit *self, char why[KEEPER_REASON_BYTES], const char **output)
+{
+    const struct release *next = &self->journal.next;
+    struct keeper_status status;
+    struct error error = {0};
+    const bool was_applied = next->version[0] && keepers_look(&self->keepers, next->sha256, &status);
+    if (hooks_run_before(self, &error) != ERROR_OK || change_over(self, next, &error) != ERROR_OK ||
+        (!was_applied && hooks_run_apply(self, &error) != ERROR_OK)) {
+        (void)text_print(why, KEEPER_REASON_BYTES, "%s", error.message);
+        *output = error.code == ERROR_CONFLICT ? self->keepers.check : NULL;
+        return false;
+    }
+    *output = self->keepers.worker;
+    return self->artifact.worker.command_count == 0 || wait_until_up(self, next, why);
+}
+
+/** `detail` says why. Once a one-way switch has happened, the failed version stays. */
+static void abandon_next(struct unit *self, bool was_applied)
+{
+    struct journal *journal = &self->journal;
+    char in_use[SHA256_TEXT_BYTES], reason[DETAIL_BYTES];
+    const struct release left = journal->now;
+    journal->step = STEP_RETURNING;
+    if (!journal->is_one_way || !current_read(self->folder, in_use) ||
+        strcmp(in_use, journal->next.sha256) != 0)
+        return;
+    memcpy(reason, journal->detail, sizeof reason);
+    take_over(self);
+    activate_dealt(self, journal->next_offer, reason);
+    journal->on_trial = false;
+    journal->next = left; /* its `apply` is then owed as after a rollback that was undone */
+    journal->goes_back = true;
+    journal->owes_apply = !was_applied;
 }
 
 /** The journal says SWITCHING. */
@@ -316,12 +356,8 @@ static void go_forward(struct unit *self)
 {
     struct journal *journal = &self->journal;
     char why[KEEPER_REASON_BYTES], reason[ERROR_MESSAGE_BYTES + 160];
-    struct error error = {0};
-    bool up = change_over(self, &journal->next, &error) == ERROR_OK;
-    const bool starts = up && self->artifact.worker.command_count > 0;
-    snprintf(why, sizeof why, "%.150s", error.message);
-    if (starts)
-        up = wait_until_up(self, &journal->next, why);
+    const char *output;
+    const bool up = bring_up_next(self, why, &output);
     if (!up && unit_is_stopping(self))
         return;
     if (up) {
@@ -331,8 +367,8 @@ static void go_forward(struct unit *self)
             snprintf(reason, sizeof reason, "%.100s didn't come up: %s", journal->next.version, why);
         else
             snprintf(reason, sizeof reason, "it can't be removed: %s", why);
-        activate_describe(journal->detail, reason, starts ? self->keepers.worker : NULL);
-        journal->step = STEP_RETURNING;
+        activate_describe(journal->detail, reason, output);
+        abandon_next(self, output == self->keepers.worker);
     }
     (void)unit_record(self);
 }
@@ -369,7 +405,9 @@ static void go_back(struct unit *self)
     unit_publish(self, UNIT_RETURNING);
     if (!change_back(self, &journal->now))
         return; /* again in a moment */
-    if (activate_knows(self) && self->artifact.worker.command_count > 0 &&
+    journal->owes_apply = true;
+    self->apply_at_ms = 0;
+    if (hooks_settle_debt(self) && activate_knows(self) && self->artifact.worker.command_count > 0 &&
         !wait_until_up(self, &journal->now, why)) {
         if (unit_is_stopping(self))
             return;
@@ -413,9 +451,9 @@ void activate_finish(struct unit *self)
     if (journal->step == STEP_SWITCHING) {
         unit_publish(self, UNIT_SWITCHING);
         if (++journal->tries > JOURNAL_TRIES_MAX) {
-            journal->step = STEP_RETURNING;
             snprintf(journal->detail, sizeof journal->detail, "the agent was ended %u times while %s came up",
                      JOURNAL_TRIES_MAX, journal->next.version);
+            abandon_next(self, false);
         }
         if (!unit_record(self)) {
             if (--journal->tries == 0)
@@ -447,7 +485,8 @@ bool activate_restart(struct unit *self, char reason[DETAIL_BYTES])
     const struct release *now = &self->journal.now;
     char why[KEEPER_REASON_BYTES], sentence[ERROR_MESSAGE_BYTES];
     struct error error = {0};
-    if (activate_load(self, now, &error) == ERROR_OK && self->artifact.worker.command_count == 0)
+    if (activate_load(self, now, &error) == ERROR_OK &&
+        (self->artifact.worker.command_count == 0 || self->artifact.is_external))
         (void)error_set(&error, ERROR_CONFLICT, "%s %s has no worker", self->name, now->version);
     if (error.code == ERROR_OK)
         report_restarting(self);
@@ -567,17 +606,21 @@ void activate_look(struct unit *self)
     bool well = known && self->journal.now.version[0] != '\0';
     if (!known) /* whatever runs goes on */
         (void)keepers_look(&self->keepers, self->journal.now.sha256, &status);
+    else if (!hooks_settle_debt(self))
+        snprintf(why, sizeof why, "its `apply` hook fails; see check/log in its folder");
     else if (self->artifact.worker.command_count > 0)
         well = ask_worker(self, &status, why);
     else if (keeper_pid(self->keepers.worker) > 0)
         (void)!keepers_stop(&self->keepers, &error); /* one that came late */
     else
         sockets_close(&self->keepers.sockets); /* no worker is to come */
+    well &= !self->journal.owes_apply;
     take_sample(self, &status);
     pthread_mutex_lock(&self->lock);
     const bool changed = report->well != well || report->worker.exits < status.exits || !self->looked;
     self->looked = true;
     report->well = well;
+    report->is_external = self->artifact.is_external;
     report->unreadable = !known;
     report->worker = status;
     report->sample = self->sample;
@@ -641,7 +684,8 @@ void activate_watch(struct unit *self)
              "%.100s ended %" PRIu32 " times and hasn't once run for %" PRIu64 " s: %.100s",
              journal->now.version, status->exits, self->owner.settings->limits.crash_seconds, status->last);
     activate_describe(detail, reason, self->keepers.worker);
-    if (journal->kept[1].version[0] && activate_load(self, &journal->kept[1], &error) == ERROR_OK) {
+    if (!journal->is_one_way && journal->kept[1].version[0] &&
+        activate_load(self, &journal->kept[1], &error) == ERROR_OK) {
         plan_return(journal);
         memcpy(journal->detail, detail, sizeof detail);
     } else { /* there is nothing to go back to: it is started again, by and by */

@@ -14,7 +14,8 @@ void unit_note_canary(struct unit *self, bool is_canary)
 void canary_begin(struct unit *self)
 {
     pthread_mutex_lock(&self->lock);
-    self->journal.is_canary = self->is_canary && self->offer.offer_id[0] && !self->offer.revert;
+    self->journal.is_canary = self->is_canary && self->offer.offer_id[0] && !self->offer.revert &&
+                              !self->offer.remove && !self->journal.is_one_way;
     pthread_mutex_unlock(&self->lock);
 }
 

@@ -166,8 +166,9 @@ static bool is_busy(struct unit *self, const char *id, bool (*go_on)(void *unit)
     }
     if (now_ms < hold->ask_at_ms)
         return true;
-    const enum error_code code =
-        keepers_hold(&self->keepers, self->journal.now.sha256, limits->check_seconds, go_on, self, &error);
+    const struct keeper_command command = {
+        .kind = "hold", .sha256 = self->journal.now.sha256, .seconds = limits->check_seconds};
+    const enum error_code code = keepers_run(&self->keepers, &command, go_on, self, &error);
     if (code != ERROR_OK && (code != ERROR_CLOSED || go_on(self)))
         note_refusal(self, id);
     return code != ERROR_OK;

@@ -14,8 +14,12 @@
 
 /* `by_hand` stands above the tries: earlier releases refuse a record with one field more, and take 32 bits of this. */
 #define BY_HAND            (UINT64_C(1) << 32)
-#define ROLLED_BACK(place) (BY_HAND << (1 + (place))) /* for each of `kept` */
-#define IS_CANARY          ROLLED_BACK(JOURNAL_KEPT_MAX)
+#define ROLLED_BACK(place) (BY_HAND << (1 + (place)))              /* for each of `kept` */
+#define MARK(place)        ROLLED_BACK(JOURNAL_KEPT_MAX + (place)) /* for each of these: */
+
+static const size_t marks[] = {offsetof(struct journal, is_canary),  offsetof(struct journal, goes_back),
+                               offsetof(struct journal, is_one_way), offsetof(struct journal, owes_before),
+                               offsetof(struct journal, owes_apply), offsetof(struct journal, is_removed)};
 
 struct release_record {
     const char *version, *sha256, *signature;
@@ -86,7 +90,7 @@ void journal_pack(const struct journal *self, struct bytes *out)
         .step = self->step,
         .now = record_of(&self->now),
         .next = record_of(&self->next),
-        .tries = self->tries | (self->by_hand ? BY_HAND : 0) | (self->is_canary ? IS_CANARY : 0),
+        .tries = self->tries | (self->by_hand ? BY_HAND : 0),
         .next_offer = or_null(self->next_offer),
         .offer_id = or_null(self->offer_id),
         .detail = or_null(self->detail),
@@ -103,6 +107,8 @@ void journal_pack(const struct journal *self, struct bytes *out)
         record.tries |= self->kept[record.kept_count].was_rolled_back ? ROLLED_BACK(record.kept_count) : 0;
         record.kept_count++;
     }
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
+        record.tries |= *(const bool *)((const char *)self + marks[i]) ? MARK(i) : 0;
     schema_pack(&journal_schema, &record, out);
 }
 
@@ -122,13 +128,14 @@ static void take(const struct journal_record *record, struct journal *out)
     *out = (struct journal){.step = record->step,
                             .tries = (uint32_t)record->tries,
                             .by_hand = (record->tries & BY_HAND) != 0,
-                            .is_canary = (record->tries & IS_CANARY) != 0,
                             .failed = record->failed,
                             .next_is_back = record->next_is_back,
                             .on_trial = record->on_trial,
                             .unlocked_ms = record->unlocked_ms,
                             .changed_ms = record->changed_ms,
                             .activated_ms = record->activated_ms};
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
+        *(bool *)((char *)out + marks[i]) = (record->tries & MARK(i)) != 0;
     release_of(&record->now, &out->now);
     release_of(&record->next, &out->next);
     COPY(out->next_offer, record->next_offer);

@@ -31,24 +31,29 @@ struct release {
     char version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* "": none */
     char sha256[SHA256_TEXT_BYTES];               /* names its folder in versions/ */
     char signature[SIGNATURE_TEXT_BYTES];         /* "": it has none */
-    bool was_rolled_back;                         /* by the cluster; only among those that are kept */
+    bool was_rolled_back; /* by the cluster, or it is before a no_rollback; only among `kept` */
 };
 
 struct journal {
-    uint32_t step;                         /* enum journal_step */
-    struct release now, next;              /* `next` counts only while it isn't RESTING */
-    uint32_t tries;                        /* how often the switch to `next` was begun */
-    char next_offer[OFFER_ID_BYTES];       /* what asked for `next`; "": somebody on this host */
-    char offer_id[OFFER_ID_BYTES];         /* the newest offer that was dealt with; "": none */
-    bool failed;                           /* it didn't end in its version running */
-    char detail[DETAIL_BYTES];             /* why */
-    uint64_t activated_ms;                 /* when `now` became that, since 1970 */
-    bool next_is_back;                     /* `next` ran before: somebody reverts */
-    bool on_trial;                         /* `now` is new, and goes if it ends again and again */
-    uint64_t changed_ms;                   /* since when its files are changed by others; 0: never were */
-    uint64_t unlocked_ms;                  /* until when its files may be changed by hand */
-    bool is_canary;                        /* the newest switch is undone if contact is lost */
-    bool by_hand;                          /* `now` came from somebody on this host */
+    uint32_t step;                   /* enum journal_step */
+    struct release now, next;        /* `next` counts only while it isn't RESTING */
+    uint32_t tries;                  /* how often the switch to `next` was begun */
+    char next_offer[OFFER_ID_BYTES]; /* what asked for `next`; "": somebody on this host */
+    char offer_id[OFFER_ID_BYTES];   /* the newest offer that was dealt with; "": none */
+    bool failed;                     /* it didn't end in its version running */
+    char detail[DETAIL_BYTES];       /* why */
+    uint64_t activated_ms;           /* when `now` became that, since 1970 */
+    bool next_is_back;               /* `next` ran before: somebody reverts */
+    bool on_trial;                   /* `now` is new, and goes if it ends again and again */
+    uint64_t changed_ms;             /* since when its files are changed by others; 0: never were */
+    uint64_t unlocked_ms;            /* until when its files may be changed by hand */
+    bool is_canary;                  /* the newest switch is undone if contact is lost */
+    bool goes_back;                  /* it is a rollback */
+    bool is_one_way;                 /* it crosses a version with no_rollback */
+    bool owes_before;                /* its `before` hook hasn't succeeded, so nothing has changed yet */
+    bool owes_apply;                 /* after it was undone, the `apply` hook hasn't succeeded */
+    bool is_removed;                 /* by a release of the control plane, if `now` is empty */
+    bool by_hand;                    /* `now` came from somebody on this host */
     struct release kept[JOURNAL_KEPT_MAX]; /* on disk, the newest activation first; ends with an empty one */
 };
 

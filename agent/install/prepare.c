@@ -330,8 +330,9 @@ static enum error_code check(struct unit *self, const struct release *release, s
     if (code != ERROR_OK || artifact.check_count == 0)
         return code;
     unit_say(self, UNIT_CHECKING);
-    return keepers_check(&self->keepers, release->sha256, self->owner.settings->limits.check_seconds,
-                         unit_still_wants, self, error);
+    const struct keeper_command command = {
+        .kind = "check", .sha256 = release->sha256, .seconds = self->owner.settings->limits.check_seconds};
+    return keepers_run(&self->keepers, &command, unit_still_wants, self, error);
 }
 
 /** Whoever reads a refusal knows the URL that they gave, and no path of the agent's: that goes to the log. */
@@ -376,7 +377,8 @@ struct sweep {
 
 static bool is_kept(const struct journal *journal, const char *sha256)
 {
-    bool kept = strcmp(journal->now.sha256, sha256) == 0;
+    bool kept = strcmp(journal->now.sha256, sha256) == 0 ||
+                (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
         kept = strcmp(journal->kept[i].sha256, sha256) == 0;
     return kept;

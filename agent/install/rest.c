@@ -25,8 +25,8 @@ static bool is_calm(const struct unit *self, uint64_t now_ms)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
     const struct restart_record *restart = &self->restart.record;
-    if (self->journal.step != STEP_RESTING || self->journal.is_canary || !activate_knows(self) ||
-        (restart->order.id[0] && restart->step == RESTART_BEGUN))
+    if (self->journal.step != STEP_RESTING || self->journal.is_canary || self->journal.owes_apply ||
+        !activate_knows(self) || (restart->order.id[0] && restart->step == RESTART_BEGUN))
         return false;
     if (!has_worker(self))
         return now_ms >= self->opened_ms + LATE_MS && keeper_pid(self->keepers.worker) == 0;

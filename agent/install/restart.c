@@ -167,7 +167,7 @@ bool restart_follow(struct unit *self)
     memcpy(self->restart.asked_id, order.id, sizeof order.id);
     if (!self->looked || !is_ordered(self))
         return true;
-    if (activate_knows(self) && self->artifact.worker.command_count == 0) {
+    if (activate_knows(self) && (self->artifact.worker.command_count == 0 || self->artifact.is_external)) {
         take_order(self, &order);
         end(self, RESTART_SKIPPED, "it has no worker");
     } else if (self->journal.on_trial) {

@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "agent/install/hooks.h"
 #include "agent/install/unit_internal.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -43,6 +44,8 @@ void unit_publish(struct unit *self, enum unit_doing doing)
     report->unlocked_ms = journal->unlocked_ms;
     report->changed_ms = journal->changed_ms;
     report->by_hand = journal->by_hand;
+    report->is_one_way = journal->is_one_way && journal->step == STEP_RESTING;
+    report->is_removed = journal->is_removed && !journal->now.version[0] && journal->step == STEP_RESTING;
     pthread_mutex_unlock(&self->lock);
     if (news)
         self->owner.changed(self->owner.context);
@@ -317,6 +320,8 @@ static void follow_offer(struct unit *self)
     hold_end(self);
     if (code == ERROR_OK)
         code = check_way_back(self, &error);
+    if (offer->remove)
+        journal->is_removed = offer->offer_id[0] && !offer->revert;
     if (code != ERROR_OK) {
         activate_describe(detail, error.message, code == ERROR_CONFLICT ? self->keepers.check : NULL);
         activate_dealt(self, offer->offer_id, detail);
@@ -332,6 +337,7 @@ static void follow_offer(struct unit *self)
     } else {
         const bool ran = journal_find(journal, release.version, release.sha256) != NULL;
         journal->kept[0].was_rolled_back |= offer->offer_id[0] && (offer->revert || offer->at_once);
+        hooks_plan(self, &release);
         canary_begin(self);
         activate_begin(self, &release, offer->offer_id, offer->revert && ran);
         finish(self);

@@ -40,9 +40,11 @@ struct offer {
     char url[OFFER_URL_BYTES];     /* "": likewise */
     char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
     bool revert;
-    bool at_once; /* no revert, but what runs was taken back */
-    bool remove;  /* no version at all */
-    bool restart; /* the worker of the version in use, and nothing else is wanted; only from this host */
+    bool at_once;     /* no revert, but what runs was taken back */
+    bool is_older;    /* and this version is of an older plan */
+    bool no_rollback; /* this version, or one that the host skips, can't be undone */
+    bool remove;      /* no version at all */
+    bool restart;     /* the worker of the version in use, and nothing else is wanted; only from this host */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
     char reason[201];
 };
@@ -78,6 +80,8 @@ struct unit_report {
     bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
     struct keeper_status worker;
     struct worker_sample sample;
+    bool is_external;                                    /* its worker is only a stand-in */
+    bool is_one_way, is_removed;                         /* as in the journal */
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     struct hold_report hold;

@@ -47,7 +47,7 @@ struct unit {
     struct arena arena;             /* of `artifact` */
     struct artifact artifact;       /* of the version whose worker is looked at */
     char loaded[SHA256_TEXT_BYTES]; /* that version; "": none, and `artifact` is empty */
-    uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms;
+    uint64_t opened_ms, probe_at_ms, look_at_ms, apply_at_ms, drift_at_ms;
     uint64_t up_ms;           /* when `now` had come up, by the steady clock; 0: before the agent's start */
     uint64_t changed_last_ms; /* when files were last found changed, since 1970; 0: not since the start */
     struct probe_result probe;

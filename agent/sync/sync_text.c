@@ -99,8 +99,8 @@ static void add_artifact(void *context, const struct unit_report *report)
         return; /* nothing is left of it, as after a canary has reverted its first version */
     json_t *artifact = json_object();
     put(artifact, "name", json_string(report->name));
-    if (report->well)
-        put(artifact, "version", json_string(report->now.version));
+    if (report->well || report->is_removed)
+        put(artifact, "version", json_string(report->is_removed ? HOST_NO_VERSION : report->now.version));
     if (report->offer_id[0])
         put(artifact, "offer_id", json_string(report->offer_id));
     put(artifact, "failed", json_boolean(report->failed));
@@ -109,16 +109,16 @@ static void add_artifact(void *context, const struct unit_report *report)
         put_time(artifact, "changed_at", report->changed_ms);
     if (report->by_hand)
         put(artifact, "by_hand", json_true());
-    if (report->by_hand && !report->well && report->now.version[0])
+    if ((report->by_hand || report->is_one_way) && !report->well && report->now.version[0])
         put(artifact, "on", json_string(report->now.version));
-    if (report->worker.started_ms != 0 &&
+    if (report->worker.started_ms != 0 && report->now.version[0] &&
         report->doing == UNIT_RESTING) { /* else it is about neither version */
         put(artifact, "sample", sample_json(report));
         add_restarts(artifact, &report->worker);
     }
     if (listing->node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);
-    if (listing->node_level >= LEVEL_4 && report->files && report->well)
+    if (listing->node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
         add_readers(artifact, report);
     const int failed = json_array_append_new(listing->artifacts, artifact);
     CHECK(failed == 0, "out of memory");
@@ -210,7 +210,7 @@ struct offer_record {
     const char *offer_id, *name, *version, *url, *signature;
     struct span sha256;
     uint32_t action;
-    bool at_once, remove;
+    bool at_once, remove, is_older, no_rollback;
 };
 struct restart_order_record {
     const char *restart_id, *name;
@@ -250,6 +250,8 @@ static const struct field offer_fields[] = {
     ROW(offer_record, action, FIELD_ENUM, .required = true, .names = actions, .names_count = 2),
     ROW(offer_record, at_once, FIELD_BOOL),
     ROW(offer_record, remove, FIELD_BOOL),
+    ROW(offer_record, is_older, FIELD_BOOL),
+    ROW(offer_record, no_rollback, FIELD_BOOL),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
@@ -351,8 +353,11 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
 
 static void offer_of(const struct offer_record *record, struct offer *out)
 {
-    *out =
-        (struct offer){.revert = record->action == 1, .at_once = record->at_once, .remove = record->remove};
+    *out = (struct offer){.revert = record->action == 1,
+                          .at_once = record->at_once,
+                          .remove = record->remove,
+                          .is_older = record->is_older,
+                          .no_rollback = record->no_rollback};
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
     COPY(out->url, record->url);

@@ -234,6 +234,8 @@ void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics,
         self->before = *counts;
         self->over = now_ms >= began_ms + metrics->warm_up_ms;
     }
+    if (counts->requests < self->before.requests) /* a service of the host has restarted */
+        self->before = (struct worker_counts){0};
     *counts = (struct worker_counts){.errors = since(counts->errors, self->before.errors),
                                      .requests = since(counts->requests, self->before.requests),
                                      .slow = since(counts->slow, self->before.slow)};

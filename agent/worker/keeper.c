@@ -61,8 +61,9 @@ struct keeper {
     uint64_t pauses;                         /* since it last ran for long */
     uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
     bool once, stopping, over;
-    bool is_hold; /* it runs in the place of the check */
-    bool alone;   /* nothing descends from this process */
+    const char *kind;   /* as on its command line */
+    char *const *about; /* of a hook: from, to and direction; else NULL */
+    bool alone;         /* nothing descends from this process */
     int result;
 };
 
@@ -208,6 +209,11 @@ static enum error_code make_environment(struct keeper *self, struct error *error
     set_variable(self, "EDGED_ARTIFACT", self->artifact.name);
     set_variable(self, "EDGED_VERSION", self->artifact.version);
     set_variable(self, "EDGED_DATA", arena_printf(&self->arena, "%s/data", self->folder));
+    if (self->about) {
+        set_variable(self, "EDGED_FROM", self->about[0]);
+        set_variable(self, "EDGED_TO", self->about[1]);
+        set_variable(self, "EDGED_DIRECTION", self->about[2]);
+    }
     if (self->sockets.count > 0) {
         set_variable(self, "LISTEN_PID", arena_printf(&self->arena, "%d", (int)getpid()));
         set_variable(self, "LISTEN_FDS", arena_printf(&self->arena, "%" PRIu32, self->sockets.count));
@@ -585,15 +591,31 @@ static bool open_descriptors(struct keeper *self)
     return fcntl(self->output, F_SETFL, O_NONBLOCK) == 0;
 }
 
+/** All commands that run once take the place of the check. @return false: it is none of them */
+static bool choose_command(struct artifact *artifact, const char *kind)
+{
+    const struct {
+        const char *kind, **words;
+        size_t count;
+    } commands[] = {{"check", artifact->check, artifact->check_count},
+                    {"hold", artifact->hold, artifact->hold_count},
+                    {"before", artifact->before, artifact->before_count},
+                    {"apply", artifact->apply, artifact->apply_count}};
+    for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
+        if (strcmp(commands[i].kind, kind) == 0) {
+            artifact->check = commands[i].words;
+            artifact->check_count = commands[i].count;
+            return true;
+        }
+    return false;
+}
+
 static int keep(struct keeper *self, const char *limit, struct error *error)
 {
     uint64_t seconds = 0;
     if (load_version(self, self->status.sha256, error) != ERROR_OK)
         return EXIT_REFUSED;
-    if (self->is_hold) {
-        self->artifact.check = self->artifact.hold;
-        self->artifact.check_count = self->artifact.hold_count;
-    }
+    (void)choose_command(&self->artifact, self->kind);
     if ((self->once ? self->artifact.check_count : self->artifact.worker.command_count) == 0 ||
         (limit && !parse_u64(limit, 86400, &seconds))) {
         (void)error_set(error, ERROR_INVALID, "there is nothing to keep in %s", self->version);
@@ -626,26 +648,22 @@ int keeper_main(int argc, char **argv)
 {
     struct keeper self = {0};
     struct error error = {0};
-    static char check[] = "check", worker[] = "worker";
-    self.is_hold = argc > 2 && strcmp(argv[2], "hold") == 0;
-    if (self.is_hold)
-        argv[2] = check;
-    self.stopping = argc > 2 && strcmp(argv[2], "after_stop") == 0;
-    if (self.stopping)
-        argv[2] = worker;
+    self.kind = argc > 2 ? argv[2] : "";
+    self.once = choose_command(&self.artifact, self.kind);
+    self.stopping = strcmp(self.kind, "after_stop") == 0;
+    self.about = argc == 8 ? argv + 5 : NULL;
     if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
-        (strcmp(argv[2], "worker") != 0 && strcmp(argv[2], "check") != 0)) {
-        fputs("edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]: the agent starts it\n",
-              stderr);
+        (!self.once && !self.stopping && strcmp(self.kind, "worker") != 0)) {
+        fputs("edged keep FOLDER KIND SHA256 [SECONDS [FROM TO DIRECTION]]: the agent starts it\n", stderr);
         return EXIT_USAGE;
     }
     sockets_inherit(&self.sockets);
     (void)prctl(PR_SET_NAME, PROCESSES_KEEPER);
     arena_init(&self.arena, KEEPER_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
-    path_join(self.run, self.folder, argv[2]);
+    path_join(self.run, self.folder, self.once ? "check" : "worker");
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
-    self.once = strcmp(argv[2], "check") == 0;
+
     const int result = keep(&self, argc > 4 ? argv[4] : NULL, &error);
     if (error.code != ERROR_OK)
         log_warn("keeper", "it can't start", "why=\"%s\"", error.message);

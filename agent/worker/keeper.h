@@ -1,7 +1,8 @@
-/* The process that looks after one worker: `edged keep FOLDER worker|check|hold|after_stop SHA256 [SECONDS]`.
+/* The process that looks after one worker: `edged keep FOLDER KIND SHA256 [SECONDS [FROM TO DIRECTION]]`.
  *
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
- * and what it said. It lives on while the agent is restarted or upgraded. A check or a hold is a worker that runs once.
+ * and what it said. It lives on while the agent is restarted or upgraded. KIND is `worker`, or a command that runs once:
+ * check, hold, before or apply.
  * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker

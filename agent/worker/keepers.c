@@ -15,6 +15,7 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+#define WORDS_MAX  9u /* of a keeper's command line */
 #define PAUSE_MS   20u
 #define AGAIN_MS   1000u
 #define MARGIN_MS  5000u    /* beyond what the worker was promised, for a busy machine */
@@ -52,13 +53,17 @@ static enum error_code spawn(char *const *arguments, const struct sockets *socke
 }
 
 static enum error_code start(const struct keepers *self, const char *kind, const char *sha256,
-                             const char *seconds, const struct sockets *sockets, pid_t *out,
+                             const struct keeper_command *once, const struct sockets *sockets, pid_t *out,
                              struct error *error)
 {
-    char words[6][PATH_TEXT_BYTES];
-    const char *const texts[] = {"edged", "keep", self->folder, kind, sha256, seconds};
-    char *arguments[7] = {0};
-    for (size_t i = 0; i < 6 && texts[i]; i++) {
+    char words[WORDS_MAX][PATH_TEXT_BYTES], seconds[24];
+    const struct keeper_command more = once ? *once : (struct keeper_command){0};
+    const char *const texts[WORDS_MAX] = {"edged",   "keep",  self->folder,
+                                          kind,      sha256,  once ? seconds : NULL,
+                                          more.from, more.to, more.direction};
+    char *arguments[WORDS_MAX + 1] = {0};
+    snprintf(seconds, sizeof seconds, "%" PRIu64, more.seconds);
+    for (size_t i = 0; i < WORDS_MAX && texts[i]; i++) {
         snprintf(words[i], sizeof words[i], "%s", texts[i]);
         arguments[i] = words[i];
     }
@@ -188,20 +193,20 @@ bool keepers_end_check(const struct keepers *self)
            (end_keeper(self->check, &child, SIGKILL, MARGIN_MS) && processes_end(self->check, 0) == 0);
 }
 
-static enum error_code run_once(struct keepers *self, const char *kind, const char *sha256, uint64_t seconds,
-                                bool (*go_on)(void *context), void *context, struct error *error)
+enum error_code keepers_run(struct keepers *self, const struct keeper_command *command,
+                            bool (*go_on)(void *context), void *context, struct error *error)
 {
-    char limit[24];
     struct keeper_status status = {0};
+    char name[24];
     pid_t child = 0;
     int how = 0;
     bool stopped = false;
     if (!keepers_end_check(self))
         return error_set(error, ERROR_TIMEOUT, "an earlier check can't be ended");
+    snprintf(name, sizeof name, command->direction ? "`%s` hook" : "%s", command->kind);
     keeper_status_clear(self->check);
-    snprintf(limit, sizeof limit, "%" PRIu64, seconds);
-    const uint64_t end_ms = clock_monotonic_ms() + seconds * 1000 + 2 * MARGIN_MS;
-    if (start(self, kind, sha256, limit, &(struct sockets){0}, &child, error) != ERROR_OK)
+    const uint64_t end_ms = clock_monotonic_ms() + command->seconds * 1000 + 2 * MARGIN_MS;
+    if (start(self, command->kind, command->sha256, command, &(struct sockets){0}, &child, error) != ERROR_OK)
         return error->code;
     while (waitpid(child, &how, WNOHANG) == 0) {
         if (!stopped && (!go_on(context) || clock_monotonic_ms() > end_ms)) {
@@ -215,22 +220,10 @@ static enum error_code run_once(struct keepers *self, const char *kind, const ch
     if (WIFSIGNALED(how))
         (void)keepers_end_check(self);
     if (stopped)
-        return error_set(error, ERROR_CLOSED, "the check was ended");
+        return error_set(error, ERROR_CLOSED, "the %s was ended", name);
     (void)keeper_status_read(self->check, &status);
-    return error_set(error, ERROR_CONFLICT, "its check didn't pass: %s",
+    return error_set(error, ERROR_CONFLICT, "its %s didn't pass: %s", name,
                      status.last[0]     ? status.last
                      : WIFSIGNALED(how) ? "its keeper was killed"
                                         : "it didn't start");
-}
-
-enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t seconds,
-                              bool (*go_on)(void *context), void *context, struct error *error)
-{
-    return run_once(self, "check", sha256, seconds, go_on, context, error);
-}
-
-enum error_code keepers_hold(struct keepers *self, const char *sha256, uint64_t seconds,
-                             bool (*go_on)(void *context), void *context, struct error *error)
-{
-    return run_once(self, "hold", sha256, seconds, go_on, context, error);
 }

@@ -33,12 +33,14 @@ bool keepers_busy_elsewhere(const struct keepers *self, const char *sha256);
  * The worker's after_stop has run by then, also for a keeper that was killed.
  * @return ERROR_TIMEOUT: a process can't be killed */
 enum error_code keepers_stop(struct keepers *self, struct error *error) MUST_USE;
-/** Runs the version's check. @param go_on  false ends it with ERROR_CLOSED
+struct keeper_command {
+    const char *kind, *sha256; /* which command of which version; see keeper.h */
+    uint64_t seconds;
+    const char *from, *to, *direction; /* only of a hook */
+};
+/** Runs a command once, in the folder of the check. @param go_on  false ends it with ERROR_CLOSED
  * @return ERROR_CONFLICT: it didn't pass; what it said is in the run folder */
-enum error_code keepers_check(struct keepers *self, const char *sha256, uint64_t seconds,
-                              bool (*go_on)(void *context), void *context, struct error *error) MUST_USE;
-/** The same of its `hold`, in the same folder. */
-enum error_code keepers_hold(struct keepers *self, const char *sha256, uint64_t seconds,
-                             bool (*go_on)(void *context), void *context, struct error *error) MUST_USE;
+enum error_code keepers_run(struct keepers *self, const struct keeper_command *command,
+                            bool (*go_on)(void *context), void *context, struct error *error) MUST_USE;
 /** Ends a check that nobody waits for, with all that it has started. @return false: something stays */
 bool keepers_end_check(const struct keepers *self);

@@ -118,6 +118,15 @@ static const struct field artifact_fields[] = {
     ROW(artifact, readers, FIELD_TEXTS, .count_offset = offsetof(struct artifact, reader_count),
         .max = AGENT_READERS_MAX,
         .help = "without a worker: the artifacts whose workers read these files; all when absent"),
+    ROW(artifact, before, FIELD_TEXTS, .count_offset = offsetof(struct artifact, before_count),
+        .max = WORDS_MAX,
+        .help = "program and arguments; drains or backs up before the switch to this version"),
+    ROW(artifact, apply, FIELD_TEXTS, .count_offset = offsetof(struct artifact, apply_count),
+        .max = WORDS_MAX, .help = "program and arguments; reloads the service after each switch"),
+    ROW(artifact, no_rollback, FIELD_BOOL, .help = "no rollback goes to a version before this one"),
+    ROW(artifact, probe, FIELD_STRUCT, .schema = &probe_schema,
+        .help = "without a worker: of a service that the host runs itself"),
+    ROW(artifact, metrics, FIELD_STRUCT, .schema = &metrics_schema, .help = "likewise"),
 };
 static const struct schema artifact_schema = SCHEMA("artifact", struct artifact, artifact_fields);
 
@@ -343,6 +352,32 @@ static enum error_code check_probe(const char *path, struct artifact_probe *prob
     return period(path, "worker.probe.every", probe->every, EVERY_MS_STANDARD, &probe->every_ms, error);
 }
 
+static enum error_code add_stand_in(const char *path, struct arena *arena, struct artifact *out,
+                                    struct error *error)
+{
+    static const char *const words[] = {"sleep", "2147483647"};
+    const struct artifact_probe *probe = &out->probe;
+    out->is_external = probe->http || probe->tcp || probe->command_count > 0 || probe->notify ||
+                       probe->every || probe->timeout || probe->watchdog || out->metrics.url;
+    if (!out->is_external)
+        return ERROR_OK;
+    if (out->worker.command_count > 0)
+        return error_set(error, ERROR_INVALID, "%s: with a worker, probe and metrics belong under `worker`",
+                         path);
+    if (probe->notify)
+        return error_set(error, ERROR_INVALID, "%s: probe.notify needs a worker; use http, tcp or command",
+                         path);
+    out->worker =
+        (struct artifact_worker){.command = memcpy(arena_new(arena, sizeof words), words, sizeof words),
+                                 .command_count = sizeof words / sizeof words[0],
+                                 .probe = *probe,
+                                 .metrics = out->metrics};
+    if (out->metrics.warm_up ==
+        NULL) /* its counters outlive a reload, and what they had before isn't this version's */
+        out->worker.metrics.warm_up = "1ms";
+    return ERROR_OK;
+}
+
 static enum error_code check_all(const char *path, struct arena *arena, struct artifact *out,
                                  struct error *error)
 {
@@ -350,7 +385,8 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
     if (!artifact_version_valid(out->version))
         return error_set(error, ERROR_INVALID, "%s: version: \"%.80s\" must be ASCII without blanks", path,
                          out->version);
-    if (check_links(path, arena, out, error) != ERROR_OK ||
+    if (add_stand_in(path, arena, out, error) != ERROR_OK ||
+        check_links(path, arena, out, error) != ERROR_OK ||
         check_environment(path, worker, error) != ERROR_OK ||
         check_metrics(path, &worker->metrics, error) != ERROR_OK ||
         check_probe(path, &worker->probe, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
@@ -460,17 +496,19 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
         code = fill_text(texts[i], arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->environment_count; i++)
         code = fill_text(&worker->environment[i].value, arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < worker->command_count; i++)
-        code = fill_text(&worker->command[i], arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < worker->probe.command_count; i++)
-        code = fill_text(&worker->probe.command[i], arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < worker->after_stop_count; i++)
-        code = fill_text(&worker->after_stop[i], arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < worker->listen_count; i++)
-        code = fill_text(&worker->listen[i], arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < self->check_count; i++)
-        code = fill_text(&self->check[i], arena, error);
-    for (size_t i = 0; code == ERROR_OK && i < self->hold_count; i++)
-        code = fill_text(&self->hold[i], arena, error);
+    const struct {
+        const char **words;
+        size_t count;
+    } lists[] = {{worker->command, worker->command_count},
+                 {worker->probe.command, worker->probe.command_count},
+                 {worker->after_stop, worker->after_stop_count},
+                 {worker->listen, worker->listen_count},
+                 {self->check, self->check_count},
+                 {self->hold, self->hold_count},
+                 {self->before, self->before_count},
+                 {self->apply, self->apply_count}};
+    for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++)
+        for (size_t i = 0; code == ERROR_OK && i < lists[list].count; i++)
+            code = fill_text(&lists[list].words[i], arena, error);
     return code == ERROR_OK ? check_values(worker, error) : code;
 }

@@ -7,6 +7,7 @@
 #include "fsm/access/limit.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/host.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/commands/commands.h"
@@ -77,6 +78,9 @@ static const char *scope_beyond(const struct touch *self, const struct kill_swit
     for (size_t i = 0; i < scope->flag_count && covered == NULL; i++)
         if (!limits_cover_flag(self->limits, scope->flags[i]))
             covered = scope->flags[i];
+    for (size_t i = 0; i < scope->artifact_count && covered == NULL; i++)
+        if (!limits_cover_rollout(self->limits, scope->artifacts[i], NULL, 0))
+            covered = arena_printf(self->arena, "releases of %s", scope->artifacts[i]);
     return covered ? arena_printf(self->arena, "the kill switch %s covers %s", scope->name, covered) : NULL;
 }
 
@@ -98,7 +102,9 @@ static const char *defined_switch(const struct touch *self)
                                       .flags = body->flags,
                                       .flag_count = body->flag_count,
                                       .prefix = body->prefix,
-                                      .all = body->all};
+                                      .all = body->all,
+                                      .artifacts = body->artifacts,
+                                      .artifact_count = body->artifact_count};
     const char *before = switch_beyond(self, body->name);
     if (!limits_cover_prefix(self->limits, "") && !limits_name_artifact(self->limits, body->name) &&
         plan_newest(self->reader, body->name, self->arena) != NULL)
@@ -226,6 +232,17 @@ static const char *one_artifact(const struct touch *self)
                                                     : arena_printf(self->arena, "this is for %s", name);
 }
 
+static const char *host_and_artifact(const struct touch *self)
+{
+    struct host host;
+    const char *artifact = text_of(self, "artifact"), *host_id = text_of(self, "host_id");
+    if (!host_read(self->reader, host_id, self->arena, &host))
+        host = (struct host){0};
+    return limits_cover_rollout(self->limits, artifact, host.labels, host.label_count)
+               ? NULL
+               : arena_printf(self->arena, "this is for %s on %s", artifact, host_id);
+}
+
 static const char *new_restart(const struct touch *self)
 {
     const struct restart_request *body = self->body;
@@ -287,6 +304,7 @@ static beyond_fn *const checks[] = {
     [TOUCHES_ROLLBACK_TARGET] = rolled_back,
     [TOUCHES_RESTART] = one_restart,
     [TOUCHES_ARTIFACT] = one_artifact,
+    [TOUCHES_HOST_ARTIFACT] = host_and_artifact,
     [TOUCHES_NEW_RESTART] = new_restart,
     [TOUCHES_ATTACHMENTS] = closed_incident,
 };

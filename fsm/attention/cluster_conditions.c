@@ -35,6 +35,13 @@ bool switch_find(struct view *view, const char *name, struct attention_time *tim
         out->since_ms = self.asked.at_ms;
         out->why = words_reason(self.asked.by, self.asked.reason, arena);
         out->time = words_time(self.asked.at_ms + RESET_WAITS_MS, time->now_ms, arena);
+    } else if (self.artifact_count > 0 && !kill_switch_has_flags(&self)) {
+        out->condition = SWITCH_FREEZES;
+        out->since_ms = self.activated_ms;
+        out->why = words_reason(self.activated_by, self.activate_reason, arena);
+        out->names = words_names(self.artifacts, self.artifact_count, arena);
+        out->time = self.until_ms != 0 ? arena_printf(arena, "at %s", words_time(self.until_ms, 0, arena))
+                                       : "with its reset";
     } else {
         out->since_ms = self.activated_ms;
         out->why = words_reason(self.activated_by, self.activate_reason, arena);

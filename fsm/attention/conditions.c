@@ -55,6 +55,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{has|have} a worker that keeps crashing: {names}", "{why}"},
     [HOSTS_UNWELL]          = {"unwell", RANK_HARM, false,
         "{has|have} a worker that is not healthy: {names}", "{why}"},
+    [HOSTS_TWINS]           = {"twins", RANK_HARM, false,
+        "{shares its|share their} name with another machine: {names}", "One machine is refused. Give it its own name and token."},
 
     /* a decision is needed */
     [NODE_IS_BEHIND]        = {"node_behind", RANK_WAITS, false,
@@ -105,6 +107,12 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "is on at node {by}, and not on record yet", "{why}"},
     [SWITCH_ON]             = {"switch_on", RANK_HELD, false,
         "is on", SAFE " {why}"},
+    [SWITCH_FREEZES]        = {"freeze", RANK_HELD, false,
+        "freezes releases of {names}", "It ends {time}. {why}"},
+    [RELEASE_FROZEN]        = {"frozen", RANK_HELD, false,
+        "is frozen on {hosts} by kill switch {by}", "It continues when the freeze ends."},
+    [HOSTS_PINNED]          = {"pinned", RANK_HELD, false,
+        "{is|are} pinned: {names}", "{why}"},
 
     /* nobody is needed: said of one plan or switch, and never a row */
     [SWITCH_OFF]            = {"switch_off", RANK_NONE, false, "is off", "{why}"},

@@ -27,6 +27,7 @@ enum condition {
     HOSTS_SILENT,
     HOSTS_CRASHING,
     HOSTS_UNWELL,
+    HOSTS_TWINS,
 
     NODE_IS_BEHIND,
     NODE_DISK_FULL,
@@ -52,6 +53,9 @@ enum condition {
 
     SWITCH_ON_HERE,
     SWITCH_ON,
+    SWITCH_FREEZES,
+    RELEASE_FROZEN,
+    HOSTS_PINNED,
 
     SWITCH_OFF,
     RELEASE_DRAFT,

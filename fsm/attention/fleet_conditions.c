@@ -50,7 +50,7 @@ struct fleet_survey {
     struct reader reader;
     struct attention_time *time;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, crashing, unwell, changed, foreign, relay;
+    struct trouble silent, crashing, unwell, changed, foreign, relay, twins, pinned;
     uint64_t total;
 };
 
@@ -82,7 +82,8 @@ static bool is_unwell(const struct host_artifact *row)
     if (text_given(row->told.version) || row->restart_id != NULL || !text_given(host_version_on(row)))
         return false;
     const enum host_end end = host_end_of(row, &row->told);
-    if (end == HOST_GAVE_UP) /* of a first version, nothing has ever run there */
+    if (end == HOST_GAVE_UP ||
+        (row->version == NULL && row->told.failed)) /* of a first version, nothing has ever run there */
         return strcmp(host_version_on(row), "unknown") != 0;
     return row->version == NULL || end == HOST_UNWELL || row->told.by_hand;
 }
@@ -136,6 +137,15 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     }
     survey_workers(self, host, arena);
     survey_relay(self, host);
+    if (host->twin_ms != 0)
+        (void)count_host(self, &self->twins, host,
+                         store_wall_ms(reader_meta(self->reader), host->restarted_ms));
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].pin != NULL) {
+            if (count_host(self, &self->pinned, host, 0))
+                self->pinned.finding.why = quote_row(self, host, &host->artifacts[i], host->artifacts[i].pin);
+            break;
+        }
     if (host_awaits_adoption(self->reader, host) != NULL && count_host(self, &self->foreign, host, 0))
         self->foreign.finding.by = arena_printf(&self->arena, "%s", host->followed);
 }
@@ -165,6 +175,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
+    report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
+    report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);
     arena_done(&self.arena);
     return (struct fleet_counts){.total = self.total, .silent = self.silent.finding.count};
 }

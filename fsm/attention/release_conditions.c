@@ -2,8 +2,8 @@
  * the reason. */
 #include <string.h>
 
+#include "base/limits.h"
 #include "fsm/attention/conditions.h"
-#include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -200,7 +200,10 @@ static void find_in_open_stage(struct release *self)
 {
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
-    if (plan->doubted && plan->current + 1 < plan->stage_count) {
+    if (plan->frozen_by != NULL) {
+        found->condition = RELEASE_FROZEN;
+        found->by = plan->frozen_by;
+    } else if (plan->doubted && plan->current + 1 < plan->stage_count) {
         found->condition = RELEASE_DOUBTED;
         found->since_ms = 0;
     } else if (guard_find_wait(plan) != NULL) {
@@ -312,7 +315,10 @@ static void find_taken_back(struct release *self)
     } else {
         found->condition = RELEASE_NO_WAY_BACK;
         found->count = staying;
-        found->why = plan_is_guarded(plan) ? "They have no earlier version. Release a fixed one."
+        found->why = plan->artifact.no_rollback
+                         ? "It has no_rollback, which `rollout recover --despite no_rollback` overrides."
+                     : plan_is_guarded(plan)
+                         ? "No earlier version can be used there; `fleet describe` says why."
                      : sends ? "It was put there by hand, or no other version is known for them."
                              : "Its plan names no previous version.";
     }
@@ -323,7 +329,9 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
 {
     struct release self = {view, plan, time, arena, names_destination, {.condition = RELEASE_DRAFT}};
     self.found.id = arena_printf(arena, "rollout/%s", plan->plan_id);
-    self.found.subject = arena_printf(arena, "%s %s", plan->artifact.name, plan->artifact.version);
+    self.found.subject = version_same(plan->artifact.version, HOST_NO_VERSION)
+                             ? arena_printf(arena, "The removal of %s", plan->artifact.name)
+                             : arena_printf(arena, "%s %s", plan->artifact.name, plan->artifact.version);
     self.found.since_ms = plan->created_ms;
     self.found.count = plan_exposed(plan);
     self.found.stage = plan_current_stage_id(plan);

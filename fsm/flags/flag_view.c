@@ -111,6 +111,12 @@ json_t *kill_switch_json(const struct kill_switch *self)
         return NULL;
     if (self->asked.by != NULL)
         json_object_set_new(object, "reset_asked", schema_to_json(&switch_asked_schema, &self->asked));
+    if (self->until_ms != 0)
+        json_object_set_new(object, "until", json_of_time(self->until_ms));
+    if (self->artifact_count > 0)
+        json_object_set_new(object, "artifacts", json_array());
+    for (size_t i = 0; i < self->artifact_count; i++)
+        json_array_append_new(json_object_get(object, "artifacts"), json_string(self->artifacts[i]));
     if (self->all) {
         json_object_set_new(object, "all", json_true());
     } else if (text_given(self->prefix)) {

@@ -11,6 +11,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/flag_internal.h"
+#include "fsm/flags/freeze.h"
 
 #define SCRATCH_BYTES                                                                                        \
     (1024u * 1024u) /* one switch's record: at most 256 names of 128 bytes and a few sentences */
@@ -26,6 +27,14 @@
         ROW_AS(type_name, prefix, "prefix", FIELD_NAME, .wide_level = LEVEL_3,                               \
                .help = "every flag whose key begins with this"),                                             \
         ROW_AS(type_name, all, "all", FIELD_BOOL)
+
+#define ARTIFACTS(type_name)                                                                                 \
+    ROW(type_name, artifacts, FIELD_TEXTS, .count_offset = offsetof(struct type_name, artifact_count),       \
+        .max = 64, .omit_empty = true, .level = LEVEL_4,                                                     \
+        .help = "whose releases it freezes; a name may end with *")
+#define UNTIL(type_name)                                                                                     \
+    ROW_AS(type_name, until_ms, "until", FIELD_TIME, .omit_empty = true, .level = LEVEL_4,                   \
+           .help = "when a freeze ends by itself")
 
 static const struct field asked_fields[] = {
     ROW_AS(switch_asked, by, "by", FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
@@ -57,6 +66,8 @@ static const struct field switch_fields[] = {
     ROW_AS(kill_switch, acts, "acts", FIELD_TEXTS, .count_offset = offsetof(struct kill_switch, act_count),
            .max = KILL_SWITCH_ACTS_MAX, .level = LEVEL_2),
     ROW_AS(kill_switch, asked, "reset_asked", FIELD_STRUCT, .schema = &switch_asked_schema, .level = LEVEL_2),
+    ARTIFACTS(kill_switch),
+    UNTIL(kill_switch),
 };
 const struct schema kill_switch_schema = SCHEMA("kill switch", struct kill_switch, switch_fields);
 
@@ -65,6 +76,7 @@ static const struct field define_fields[] = {
     SCOPE(switch_define),
     ROW_AS(switch_define, description, "description", FIELD_TEXT, .max = FLAG_TEXT_BYTES_MAX),
     SENTENCE(switch_define, reason, "reason", false),
+    ARTIFACTS(switch_define),
 };
 const struct schema switch_define_schema =
     SCHEMA("kill switch definition", struct switch_define, define_fields);
@@ -72,6 +84,7 @@ const struct schema switch_define_schema =
 static const struct field activate_fields[] = {
     NAME(switch_activate),
     SENTENCE(switch_activate, reason, "reason", true),
+    UNTIL(switch_activate),
 };
 const struct schema switch_activate_schema = SCHEMA("activation", struct switch_activate, activate_fields);
 
@@ -112,6 +125,11 @@ bool kill_switch_read(struct reader reader, const char *name, struct arena *aren
     }
     out->built_in = is_built_in(name);
     return true;
+}
+
+bool kill_switch_has_flags(const struct kill_switch *self)
+{
+    return self->all || text_given(self->prefix) || self->flag_count > 0;
 }
 
 static bool names_flag(const struct kill_switch *self, const char *flag_key)
@@ -259,7 +277,7 @@ bool kill_switch_find(struct apply *apply, const char *name, struct kill_switch 
     return false;
 }
 
-static const char *scope_text(struct apply *apply, const struct kill_switch *self)
+static const char *flags_text(struct apply *apply, const struct kill_switch *self)
 {
     if (self->all)
         return "all";
@@ -275,6 +293,18 @@ static const char *scope_text(struct apply *apply, const struct kill_switch *sel
     const char *text = audit_value_text(apply->arena, bytes_span(&names));
     bytes_done(&names);
     return text;
+}
+
+static const char *scope_text(struct apply *apply, const struct kill_switch *self)
+{
+    if (self->artifact_count == 0)
+        return flags_text(apply, self);
+    const char *text = kill_switch_has_flags(self)
+                           ? arena_printf(apply->arena, "%s; releases of", flags_text(apply, self))
+                           : "releases of";
+    for (size_t i = 0; i < self->artifact_count; i++)
+        text = arena_printf(apply->arena, "%s%s %s", text, i > 0 ? "," : "", self->artifacts[i]);
+    return audit_value_text(apply->arena, span_text(text));
 }
 
 static bool check_flags(struct apply *apply, const struct switch_define *request)
@@ -315,7 +345,7 @@ static bool check_definition(struct apply *apply, const struct switch_define *re
                      request->name);
         return false;
     }
-    if (scopes != 1) {
+    if (scopes > 1 || (scopes == 0 && request->artifact_count == 0)) {
         apply_refuse(apply, RESULT_INVALID, "kill switch \"%s\" takes exactly one of flags, prefix and all",
                      request->name);
         return false;
@@ -332,7 +362,7 @@ static bool check_definition(struct apply *apply, const struct switch_define *re
                      KILL_SWITCHES_MAX);
         return false;
     }
-    return check_flags(apply, request);
+    return check_flags(apply, request) && freeze_check_artifacts(apply, request);
 }
 
 static void record_definition(struct apply *apply, const struct kill_switch *before,
@@ -376,6 +406,8 @@ static void define_switch(struct apply *apply, const void *body)
     self.flag_count = request->flag_count;
     self.prefix = request->prefix;
     self.all = request->all;
+    self.artifacts = request->artifacts;
+    self.artifact_count = request->artifact_count;
     self.description = request->description;
     kill_switch_save(apply, &self);
     record_definition(apply, exists ? &before : NULL, &self, request->reason);
@@ -397,6 +429,8 @@ const struct command_type switch_define_command = {
 void kill_switch_turn_off(struct apply *apply, struct kill_switch *self)
 {
     self->active = false;
+    self->until_ms = 0;
+    freeze_note_switch(apply, self);
     kill_switch_save(apply, self);
     const struct store_key active = active_key(self->name);
     store_delete(apply->store, &active);
@@ -409,6 +443,7 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
 {
     CHECK(!self->active, "kill switch %s is active, and %s activates it", self->name, actor);
     self->active = true;
+    freeze_note_switch(apply, self);
     self->activated_ms = apply_wall_ms(apply);
     self->activated_by = actor;
     self->activate_reason = reason;
@@ -419,7 +454,7 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
     store_meta(apply->store)->active_switch_count++;
 }
 
-bool kill_switch_activate(struct apply *apply, const char *name, const char *reason)
+static bool activate_until(struct apply *apply, const char *name, const char *reason, uint64_t until_ms)
 {
     struct kill_switch self;
     apply_attempt(apply, AUDIT_FLAGS, EVENT_KILLSWITCH_ACTIVATED, "activate", "kill_switch", name, reason);
@@ -438,18 +473,29 @@ bool kill_switch_activate(struct apply *apply, const char *name, const char *rea
                           self.activated_by);
         return false;
     }
+    if (until_ms != 0 && !freeze_check_end(apply, &self, until_ms))
+        return false;
+    char *until = arena_new(apply->arena, TIME_TEXT_BYTES);
+    time_format(until_ms, until);
+    self.until_ms = until_ms;
     kill_switch_turn_on(apply, &self, apply->principal, reason);
     struct field_pair fields[] = {{"scope", scope_text(apply, &self)},
-                                  {"version", apply_number(apply, self.version)}};
-    apply_record_attempt(apply, fields, 2);
+                                  {"version", apply_number(apply, self.version)},
+                                  {"until", until}};
+    apply_record_attempt(apply, fields, until_ms != 0 ? 3 : 2);
     return true;
+}
+
+bool kill_switch_activate(struct apply *apply, const char *name, const char *reason)
+{
+    return activate_until(apply, name, reason, 0);
 }
 
 static void activate_switch(struct apply *apply, const void *body)
 {
     const struct switch_activate *request = body;
     struct kill_switch self;
-    if (kill_switch_activate(apply, request->name, request->reason) &&
+    if (activate_until(apply, request->name, request->reason, request->until_ms) &&
         kill_switch_find(apply, request->name, &self))
         kill_switch_answer(apply, &self);
 }

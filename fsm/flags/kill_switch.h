@@ -45,6 +45,9 @@ struct kill_switch { /* key 'k'; while it is active also key 'K' */
     const char **acts;       /* ids of the latest local activations, oldest first */
     size_t act_count;
     struct switch_asked asked;
+    const char **artifacts; /* whose releases it freezes (freeze.h); a name may end with *. Since level 4 */
+    size_t artifact_count;
+    uint64_t until_ms; /* when this activation ends, by the wall clock; 0: with a reset */
     bool built_in;
 };
 
@@ -55,9 +58,12 @@ struct switch_define {
     const char *prefix;
     bool all;
     const char *description, *reason;
+    const char **artifacts;
+    size_t artifact_count;
 };
 struct switch_activate {
     const char *name, *reason;
+    uint64_t until_ms;
 };
 struct switch_delete {
     const char *name, *reason;
@@ -111,3 +117,5 @@ bool switch_local_counts(struct reader reader, const struct switch_local *act);
 /** {name, flags | prefix | all, description, active, version, activated_at, activated_by, reason, last_reset,
  * built_in}; the scope as the one member that applies. A new reference, or NULL: it has no JSON form. */
 struct json_t *kill_switch_json(const struct kill_switch *self);
+/** Otherwise it is only a freeze. */
+bool kill_switch_has_flags(const struct kill_switch *self);

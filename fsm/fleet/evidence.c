@@ -129,7 +129,7 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
                           uint64_t now_ms)
 {
     struct evidence *self = &row->evidence;
-    bool is_healthy = is_up(row), is_blamed = false;
+    bool is_healthy = is_up(row) && host->twin_ms == 0, is_blamed = false;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *worker = &host->artifacts[i];
         if (!is_judged_by(row, worker) || (is_up(worker) && exits[i] == 0))
@@ -157,9 +157,9 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
     const bool has_restarted = !host_text_same(host->incarnation, report->incarnation);
     bool was_rolled_back = false;
     host->answers |= report->seen != 0;
+    host->incarnation = apply->level >= LEVEL_4 ? report->incarnation : NULL;
     if (!host->answers)
         return;
-    host->incarnation = report->incarnation;
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
         exits[i] = take_counters(&row->evidence, host_told_of(report, row->told.name), apply->time_ms);

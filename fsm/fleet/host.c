@@ -84,6 +84,7 @@ static const struct field report_fields[] = {
     ROW(host_report, relay, FIELD_STRUCT, .schema = &host_relay_schema),
     ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
     ROW(host_report, seen, FIELD_U64, .omit_empty = true, .level = LEVEL_4),
+    ROW(host_report, is_twin, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -105,6 +106,7 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, offered_ms, FIELD_TIME, .level = LEVEL_3),
     ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_3),
     ROW(host_artifact, evidence, FIELD_STRUCT, .schema = &evidence_schema, .level = LEVEL_4),
+    ARTIFACT_TEXT(host_artifact, pin, .max = HOST_PIN_BYTES_MAX, .level = LEVEL_4),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -124,6 +126,11 @@ static const struct field host_fields[] = {
     ROW(host, answers, FIELD_BOOL, .level = LEVEL_4),
     ROW(host, returned_ms, FIELD_TIME, .level = LEVEL_4),
     ARTIFACT_TEXT(host, incarnation, .max = HOST_AGENT_BYTES - 1, .level = LEVEL_4),
+    ROW(host, former, FIELD_TEXTS, .count_offset = offsetof(struct host, former_count),
+        .max = HOST_FORMER_MAX, .level = LEVEL_4),
+    ROW(host, restarted_ms, FIELD_TIME, .level = LEVEL_4),
+    ROW(host, twin_ms, FIELD_TIME, .level = LEVEL_4),
+    ROW(host, machine_ms, FIELD_TIME, .level = LEVEL_4),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 
@@ -135,7 +142,7 @@ struct store_key host_key(const char *host_id)
 bool host_row_is_empty(const struct host_artifact *row)
 {
     return row->plan_id == NULL && row->told.version == NULL && row->told.offer_id == NULL &&
-           row->told.on == NULL;
+           row->told.on == NULL && row->pin == NULL;
 }
 
 void host_told_limit(struct host_told *told, uint32_t level)
@@ -183,7 +190,7 @@ enum host_health host_health_of(const struct host *host)
         if (host_end_of(row, &row->told) == HOST_GAVE_UP || host_row_is_unhealthy(row))
             return HEALTH_UNWELL;
     }
-    return host->silent_ms == 0 ? HEALTH_WELL : HEALTH_SILENT;
+    return host->silent_ms != 0 ? HEALTH_SILENT : host->twin_ms != 0 ? HEALTH_UNWELL : HEALTH_WELL;
 }
 
 bool host_row_is_by_hand(const struct host_artifact *row)

@@ -34,12 +34,11 @@ struct apply;
 #define HOST_LETTERS_MAX              16u /* dead letters of its relay that it names; the others are only counted */
 #define HOST_PEERS_MAX                16u /* of its relay */
 #define HOST_RELAY_ORDERS_MAX         16u /* for its relay, without an outcome */
+#define HOST_PIN_BYTES_MAX            300u
+#define HOST_FORMER_MAX               8u /* incarnations that are remembered */
 #define HOST_WAITS_BYTES_MAX          200u
 #define HOST_RESTART_DETAIL_BYTES_MAX 400u
 #define HOST_AGENT_BYTES              65u /* of an agent's incarnation or version, with its NUL */
-
-/** In place of a version: the destination of a rollback that uninstalls. No archive's version has a blank. Since level 4 */
-#define HOST_NO_VERSION "no version"
 
 enum host_action { HOST_ACTIVATE, HOST_REVERT, HOST_ACTION_COUNT };
 extern const char *const host_action_names[HOST_ACTION_COUNT];
@@ -130,6 +129,7 @@ struct host_report {
     struct host_relay relay;
     const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
     uint64_t seen;        /* index of the newest answer that it has from this generation. Since level 4 */
+    bool is_twin;         /* set by the node: a replaced incarnation has asked again. Since level 4 */
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -177,6 +177,7 @@ struct host_artifact {
     uint64_t offered_ms; /* the moment of the newest offer */
     const char *restart_id;   /* in which it is the host's turn; NULL: none */
     struct evidence evidence; /* since level 4 */
+    const char *pin;          /* who has pinned it, and why; NULL: nobody. Since level 4 */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {
@@ -203,6 +204,12 @@ struct host {
     bool answers;         /* its reports say what it has seen, as those of an agent do */
     uint64_t returned_ms; /* when it last came back from silence; 0: never */
     const char *incarnation;
+    const char **former; /* incarnations that it has replaced, newest first */
+    size_t former_count;
+    uint64_t restarted_ms; /* when it did that last */
+    uint64_t twin_ms;      /* when one of those was last seen polling; 0: not lately */
+    uint64_t machine_ms;   /* the moment since which this machine has the name */
+
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     enum host_health stored_health;
     bool stored_changing;
@@ -241,7 +248,7 @@ enum host_end {
 /** The version that it runs, well or not. NULL: none */
 const char *host_version_on(const struct host_artifact *artifact);
 enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told);
-/** Is its offer to uninstall the artifact? */
+/** Is its offer a rollback that uninstalls? After a release that does, the host reports HOST_NO_VERSION instead. */
 bool host_row_is_removal(const struct host_artifact *row);
 /** Has it done that? */
 bool host_row_is_uninstalled(const struct host_artifact *row);
@@ -309,6 +316,7 @@ struct host_orders {
     struct json_t *canary_of;    /* names of artifacts: likewise */
     uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
     bool withdrawn;              /* it waits with one that isn't among them */
+    bool is_twin;                /* it gets nothing; `differs` then says whether to put that on record */
     bool is_asked;               /* for a fresh report, and doesn't know that yet */
 };
 void host_orders_done(const struct host_orders *self);

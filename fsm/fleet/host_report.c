@@ -7,6 +7,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -53,7 +54,7 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     row->told = *now;
     row->since_ms = apply->time_ms;
     if (apply->level >= LEVEL_3) {
-        if (told == NULL || told->by_hand)
+        if (told == NULL || told->by_hand || (apply->level >= LEVEL_4 && told->on != NULL))
             row->on = now->on;
         else if (after == HOST_GAVE_UP && host_text_same(row->version, row->on))
             row->on = "unknown"; /* it goes back from there, and will say to what */
@@ -235,6 +236,16 @@ struct noted { /* in the hosts' reports of one entry */
     struct host_relay_troubles troubles;
 };
 
+/* Nothing else of its report counts. */
+static void note_twin(struct apply *apply, struct host *host)
+{
+    host->twin_ms = apply->time_ms;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        host->artifacts[i].evidence.healthy_ms = 0;
+    host_write(apply, host);
+    plan_host_settle_all(apply, host->host_id);
+}
+
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
 {
     struct host host;
@@ -242,8 +253,14 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     if (!known)
         host = (struct host){.host_id = report->host_id,
                              .enrolled_ms = apply->level < LEVEL_3 ? apply->time_ms : host_moment(apply)};
+    if (machine_is_replaced(&host, report) && report->is_twin)
+        note_twin(apply, &host);
+    if (machine_is_replaced(&host, report) || report->is_twin)
+        return;
+    const bool is_other_machine = machine_take_report(apply, &host, report);
     const bool is_back = apply->level >= LEVEL_3 && host.silent_ms != 0; /* who was away had no turn */
-    const bool is_other = !host_labels_same(&host, report), moved = !known || is_back || is_other;
+    const bool is_other = !host_labels_same(&host, report),
+               moved = !known || is_back || is_other || is_other_machine;
     if (known && is_other)
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;

@@ -8,6 +8,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
@@ -89,7 +90,11 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
     *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
     if (*at_once)
         json_object_set_new(offer, "at_once", json_true());
-    if (host_row_is_removal(row))
+    if (*at_once && wish.is_older && reader_meta(reader)->level >= LEVEL_4)
+        json_object_set_new(offer, "is_older", json_true());
+    if (wish.no_rollback)
+        json_object_set_new(offer, "no_rollback", json_true());
+    if (host_text_same(row->version, HOST_NO_VERSION))
         json_object_set_new(offer, "remove", json_true());
     json_array_append_new(out->offers, offer);
     return true;
@@ -165,8 +170,11 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     orders.offers = json_array();
     const bool known = host_read(reader, report->host_id, &arena, &host);
     orders.relay_orders = known ? host_relay_orders_json(self, &host, &report->relay) : NULL;
-    orders.differs = !known || differs_from(&host, report, reader_meta(reader)->level);
-    for (size_t i = 0; known && i < host.artifact_count; i++) {
+    orders.is_twin = known && machine_is_replaced(&host, report);
+    orders.differs = !known || (!orders.is_twin && differs_from(&host, report, reader_meta(reader)->level)) ||
+                     (reader_meta(reader)->level >= LEVEL_4 &&
+                      machine_needs_report(&host, report, reader_meta(reader)->time_ms));
+    for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
         if (row->action == HOST_REVERT ||
@@ -253,6 +261,8 @@ static json_t *artifact_json(struct reader reader, const struct host_artifact *r
                              row->told.version, "wanted_version", row->version, "state", state_name(row),
                              "plan_id", row->plan_id, "detail", detail_of(row, arena), "since",
                              json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
+    if (row->pin != NULL)
+        json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
         json_object_set_new(json, "waits", json_string(host_waits(row)));
     if (row->told.changed_ms != 0)
@@ -394,6 +404,7 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("plan_id", .help = "whose offer is the newest", OR_NULL),
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
+    SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
     SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",
                OR_LEFT_OUT),
@@ -450,6 +461,8 @@ static const struct field offer_fields[] = {
     SHAPE_TEXT("sha256", OR_NULL),
     SHAPE_TEXT("signature", OR_NULL),
     SHAPE_WORD("action", host_action_names),
+    SHAPE_YES_NO("is_older", .help = "with at_once: it is the version of an older plan", OR_LEFT_OUT),
+    SHAPE_YES_NO("no_rollback", .help = "after the switch, the host must not go back by itself", OR_LEFT_OUT),
     SHAPE_YES_NO("remove", .help = "uninstall the artifact, and keep its data", OR_LEFT_OUT),
     SHAPE_YES_NO("at_once",
                  .help = "what the host runs was taken back: neither its window nor a hold applies",

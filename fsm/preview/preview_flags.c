@@ -48,27 +48,34 @@ static void tell_switch(struct telling *self, const char *name)
     out->way_back = WAY_BACK_OPEN;
     if (!before.active) {
         out->deed = arena_printf(self->arena, "Turn kill switch %s on", name);
-        preview_say(self, "Programs get the safe %s of %s at once, for as long as kill switch %s is on.",
-                    values, flags, name);
+        if (kill_switch_has_flags(&after))
+            preview_say(self, "Programs get the safe %s of %s at once, for as long as kill switch %s is on.",
+                        values, flags, name);
         preview_say(self, "A reset takes two people.");
     } else if (asks) {
         out->deed = arena_printf(self->arena, "Ask to reset kill switch %s", name);
         preview_say(self,
                     "Kill switch %s stays on until someone else approves the reset, within half an hour.",
                     name);
-        preview_say(self, "Then it no longer holds %s at the safe %s.", flags, values);
+        if (kill_switch_has_flags(&after))
+            preview_say(self, "Then it no longer holds %s at the safe %s.", flags, values);
     } else {
         const bool approves = self->command->type == &switch_approve_reset_command;
         out->deed =
             arena_printf(self->arena, "%s kill switch %s", approves ? "Approve the reset of" : "Reset", name);
-        preview_say(self, "Kill switch %s is on. From the reset on, it no longer holds %s at the safe %s.",
-                    name, flags, values);
+        if (kill_switch_has_flags(&after))
+            preview_say(self,
+                        "Kill switch %s is on. From the reset on, it no longer holds %s at the safe %s.",
+                        name, flags, values);
         if (approves)
             preview_say(self, "%s asked for it, and gave the root cause \"%s\".", after.reset_by,
                         after.root_cause);
         if (after.forced)
             preview_say(self, "The reset is forced: health checks are not looked at.");
     }
+    if (after.artifact_count > 0)
+        preview_say(self, "Releases of %s are frozen while it is on; rollbacks still pass.",
+                    preview_list(self->arena, after.artifacts, after.artifact_count, after.artifact_count));
     out->title = arena_printf(self->arena, "%s?", out->deed);
 }
 

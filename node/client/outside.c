@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/disk/file.h"
 #include "base/net/http_call.h"
 #include "base/net/resolver.h"
 #include "node/client/locate.h"
@@ -18,6 +19,7 @@ struct outside_post {
     CURL *easy;
     struct curl_slist *headers, *addresses;
     char *url;
+    const char *ca_file, *token_file;
     struct bytes body, heard;
     size_t heard_max;
     uint64_t deadline_ms;
@@ -61,15 +63,32 @@ static size_t on_body(char *data, size_t size, size_t count, void *context)
     return bytes <= room ? bytes : 0; /* the status is known, and that was enough */
 }
 
+static bool add_token(struct outside_post *post)
+{
+    struct error error = {0};
+    struct bytes token;
+    bytes_init(&token, 0);
+    if (file_read(post->token_file, &token, &error) == ERROR_OK)
+        http_call_header(&post->headers, "Authorization: Bearer %.*s", (int)token.length,
+                         token.length > 0 ? (const char *)token.data : "");
+    else
+        (void)text_print(post->answer.detail, sizeof post->answer.detail, "%s", error.message);
+    bytes_forget(&token);
+    return error.code == ERROR_OK;
+}
+
 /** Gives it to libcurl once its host is known. @return false: it never will be */
 static bool start(struct outside *self, struct outside_post *post)
 {
     struct error error = {0};
     const uint64_t now = clock_monotonic_ms();
+    if (!post->easy && post->token_file && !add_token(post))
+        return false;
     if (!post->easy)
         post->easy = http_call_prepare(NULL, &(struct http_call){.url = post->url,
                                                                  .agent = "autonomyd/" AUTONOMY_VERSION,
                                                                  .headers = post->headers,
+                                                                 .ca_file = post->ca_file,
                                                                  .body = bytes_span(&post->body),
                                                                  .fault = post->fault,
                                                                  .take = on_body,
@@ -227,6 +246,8 @@ struct outside_post *outside_post(struct outside *self, const struct outside_req
     http_call_header(&post->headers, "Expect:"); /* no waiting for 100-continue */
     post->deadline_ms = clock_monotonic_ms() + request->timeout_ms;
     post->done = request->done;
+    post->ca_file = request->ca_file;
+    post->token_file = request->token_file;
     post->context = request->context;
     self->count++;
     uv_mutex_lock(&self->mutex);

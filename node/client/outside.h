@@ -1,4 +1,4 @@
-/* Requests to hosts that are no nodes: receivers of alerts, and issuers of JWTs.
+/* Requests to hosts that are no nodes: receivers of alerts, issuers of JWTs, and Prometheus.
  *
  * They prove who they are to the system's authorities, which are read for each new connection. That takes too
  * long for the loop, so all of this runs on a thread of its own; the loop hands requests over and gets answers.
@@ -34,6 +34,8 @@ struct outside_request { /* everything is copied */
     struct span body;        /* none: it is a GET */
     size_t answer_bytes_max; /* 0: OUTSIDE_ANSWER_BYTES */
     const char *headers[4];  /* "Name: value", NULL after the last */
+    const char *ca_file;     /* in place of the system's authorities; borrowed until outside_close() */
+    const char *token_file;  /* read for each request, and sent as a bearer token; likewise */
     uint64_t timeout_ms;     /* of the whole exchange */
     outside_done_fn *done;
     void *context;

@@ -268,11 +268,11 @@ static void take_report(struct hosts *self, struct heard *host, const struct hos
 /* --- hearing --- */
 
 /* Each start of an agent has an id of its own. One that comes back after another has asked lives beside it. */
-static bool is_twin(struct heard *host, const char *agent)
+static bool is_twin(struct heard *host, const char *agent, uint64_t now_ms)
 {
     if (strcmp(host->agent, agent) == 0)
         return false;
-    if (strcmp(host->former_agent, agent) == 0)
+    if (strcmp(host->former_agent, agent) == 0 && now_ms < host->heard_ms + GONE_MS)
         return true;
     memcpy(host->former_agent, host->agent, sizeof host->agent);
     snprintf(host->agent, sizeof host->agent, "%s", agent);
@@ -332,7 +332,13 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
     struct heard *host = meet(self, report->host_id);
-    if (report->incarnation != NULL && is_twin(host, report->incarnation)) {
+    if (call->is_twin && call->differs) {
+        take_report(self, host,
+                    &(struct host_report){
+                        .host_id = report->host_id, .incarnation = report->incarnation, .is_twin = true});
+        send_reports(self);
+    }
+    if (call->is_twin || (report->incarnation != NULL && is_twin(host, report->incarnation, now_ms))) {
         answer(self, call, ERROR_CONFLICT,
                "another agent asks under this name: two hosts have the same name, or one agent runs twice");
         return;

@@ -397,11 +397,23 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     if (service_view(service, &view, &out->error) != ERROR_OK)
         return HOST_SYNC_REFUSE;
     out->index = view_index(view);
+    view_pass_time(view, service_state_time_ms(service));
     const enum error_code code = read_state(self, view, &orders, &out->error);
     service_view_close(service, view);
     if (code != ERROR_OK) {
         out->code = code == ERROR_CONFLICT ? result_name(RESULT_LEVEL_NOT_REACHED) : NULL;
         return HOST_SYNC_REFUSE;
+    }
+    if (orders
+            .is_twin) { /* a request that has waited since before a restart is no sign of a second machine */
+        out->call = (struct service_call){.command = bytes_span(self->desk.packed),
+                                          .is_twin = true,
+                                          .differs = orders.differs && !self->is_heard};
+        self->is_heard = true;
+        host_orders_done(&orders);
+        flag_text_release(self->file);
+        flag_text_release(self->killed);
+        return HOST_SYNC_HEAR;
     }
     if (orders.sample_ms != 0 && self->began_ms + orders.sample_ms < self->until_ms)
         self->until_ms = self->began_ms + orders.sample_ms;

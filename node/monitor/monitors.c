@@ -13,6 +13,7 @@
 #include "fsm/rollout/view/view.h"
 #include "node/client/client.h"
 #include "node/monitor/gather.h"
+#include "node/monitor/prometheus.h"
 #include "node/monitor/watched.h"
 #include "node/requests/change.h"
 #include "node/requests/operation.h"
@@ -34,6 +35,7 @@ struct monitors {
     struct service *service;
     struct readings *readings;
     struct watched *watched;
+    struct prometheus *prometheus;
     uint64_t versions_ms;
     struct monitor_settings configured;
     struct arena arena; /* their texts */
@@ -131,9 +133,15 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
     const uint64_t time_ms = consensus_time_ms(self->service->consensus);
     if (time_ms < task->next_ms)
         return false;
-    const struct gathering found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
-                                          self->led_ms + SETTLE_MS, time_ms, arena);
-    if (is_too_early(self, task, &found)) { /* looking at all hosts costs something */
+    const bool asks_prometheus = task->prometheus.errors != NULL;
+    struct gathering found = {0};
+    if (asks_prometheus &&
+        (task->hosts == 0 || !prometheus_gather(self->prometheus, view, task, arena, &found.sums)))
+        return false;
+    if (!asks_prometheus)
+        found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
+                       self->led_ms + SETTLE_MS, time_ms, arena);
+    if (!asks_prometheus && is_too_early(self, task, &found)) { /* looking at all hosts costs something */
         const uint64_t pause_ms = task->settings.fast_interval_ms / 8;
         self->look_ms += pause_ms < WAIT_MS_MAX ? pause_ms : WAIT_MS_MAX;
         return false;
@@ -367,6 +375,7 @@ enum error_code monitors_open(struct service *service, struct monitors **out, st
     arena_init(&self->arena, READINGS_ARENA);
     self->readings = readings_open();
     self->watched = watched_open();
+    self->prometheus = prometheus_open(service);
     if (read_configured(self, service->config->rollout_monitor, error) != ERROR_OK) {
         monitors_close(self);
         return error->code;
@@ -403,6 +412,12 @@ void monitors_close(struct monitors *self)
         return;
     readings_close(self->readings);
     watched_close(self->watched);
+    prometheus_close(self->prometheus);
     arena_done(&self->arena);
     free(self);
+}
+
+struct prometheus *monitors_prometheus(const struct monitors *self)
+{
+    return self->prometheus;
 }

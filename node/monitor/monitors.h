@@ -29,3 +29,4 @@ bool monitor_hear(struct monitors *self, const char *host, const char *artifact,
 /** POST /v1/rollouts/{plan_id}/samples, and the same between nodes: many at once. */
 void monitor_sample_run(struct operation *operation);
 void monitor_readings_run(struct operation *operation);
+struct prometheus *monitors_prometheus(const struct monitors *self);

@@ -46,6 +46,7 @@ struct service_call {
                                 service_hear(): the host's report, packed */
     uint64_t index;          /* of service_wait(), and of service_hear(): that the caller has seen */
     bool differs;            /* of service_hear(): the host's record says something else */
+    bool is_twin;            /* likewise: it is refused; see fsm/fleet/machine.h */
     uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
     uint32_t flags;    /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
     uint64_t switches; /* ... and of this version of the switches that hold here alone */
@@ -143,6 +144,7 @@ enum service_act {
     SERVICE_REACH,          /* {}: how many hosts have all flags; on this node */
     SERVICE_HEARD,          /* POST /v1/internal/heard {node_id, hosts}: on this node */
     SERVICE_ALERT_TEST,     /* POST /v1/alerts/targets/{name}/test {name} */
+    SERVICE_PROMETHEUS,     /* POST /v1/prometheus/trial {errors, requests, host_label} */
     SERVICE_ALERT_HOOK,     /* POST /v1/hooks/alertmanager */
     /** {url, doubted} -> {keys, userinfo: it has that endpoint, fresh: just fetched, pause_s: until a doubt leads to
      * a fetch again}; on this node */

@@ -114,3 +114,8 @@ void monitor_limit_switch(struct apply *apply, struct reader reader, struct plan
 void plan_tick(struct apply *apply, uint64_t stuck_after_ms);
 /** The earliest time at which plan_tick() has something to do; 0: none. It may lie in the past. */
 uint64_t plan_next_deadline_ms(struct view *view, uint64_t stuck_after_ms);
+
+/* --- plan_freeze.c --- */
+
+/** May it start, or go on? @return false after a refusal that says who has frozen it, why and until when */
+bool plan_freeze_permit(struct apply *apply, struct reader reader, const struct plan *plan);

@@ -106,6 +106,8 @@ static bool check_request(struct apply *apply, struct reader reader, const struc
         return refuse_field(
             apply, "artifact.previous_version",
             arena_printf(apply->arena, "\"%s\" is the version that is rolled out", artifact->version));
+    if (artifact->no_rollback && text_given(artifact->previous_version))
+        return refuse_field(apply, "artifact.previous_version", "leave it out: this version has no_rollback");
     if (!check_stages(apply, request))
         return false;
     if (plan_read(reader, plan_id, apply->arena, &existing)) {
@@ -159,5 +161,6 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         return false;
     monitor_limit_switch(apply, reader, out);
     plan_history_fill_url(reader, out);
-    return plan_history_permit(apply, reader, out);
+    return plan_history_permit(apply, reader, out) &&
+           (!request->publish || plan_freeze_permit(apply, reader, out));
 }

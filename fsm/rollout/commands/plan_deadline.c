@@ -46,8 +46,9 @@ void plan_deadline_follow(struct apply *apply, struct plan *plan)
     const struct plan_stage *stage = &plan->stages[plan->current];
     char detail[GATE_DETAIL_BYTES];
     struct plan_verdict verdict;
-    if (stage->spec.on_deadline == DEADLINE_WAITS || stage_count_unanswered(stage) > 0 ||
-        stage->proven_ms != 0 || !judged_bad(plan, stage, apply->time_ms, detail))
+    if (stage->spec.on_deadline == DEADLINE_WAITS || plan_is_frozen(plan) ||
+        stage_count_unanswered(stage) > 0 || stage->proven_ms != 0 ||
+        !judged_bad(plan, stage, apply->time_ms, detail))
         return;
     const char *reason =
         arena_printf(apply->arena, "at the deadline of stage %s: %s", stage->spec.stage_id, detail);

@@ -13,12 +13,17 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 
-static bool can_override(const char *finding)
+/* A freeze is overridden only for its present activation. */
+static bool take_override(struct reader reader, struct plan *plan, const char *name)
 {
+    struct kill_switch freeze;
     for (size_t i = 0; i < FINDING_COUNT; i++)
-        if (strcmp(finding, plan_finding_names[i]) == 0)
+        if (strcmp(name, plan_finding_names[i]) == 0)
             return i != FINDING_BYTES;
-    return false;
+    if (!name_valid(name) || !kill_switch_read(reader, name, plan->arena, &freeze))
+        return false;
+    plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
+    return true;
 }
 
 static size_t count_approvals(const struct plan_guard_spec *spec, size_t stage)
@@ -41,8 +46,7 @@ static const char *find_fault_in_stages(const struct plan_guard_spec *spec)
                : NULL;
 }
 
-static const char *find_fault(struct reader reader, const struct plan_guard_spec *spec,
-                              const struct plan *plan)
+static const char *find_fault(struct reader reader, const struct plan_guard_spec *spec, struct plan *plan)
 {
     const struct plan_stage_spec *scope = &plan->stages[0].spec;
     if (plan->stage_count != 1 || scope->target.percent + scope->target.node_count + scope->gate_count +
@@ -57,8 +61,11 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
     if (plan->artifact.previous_version != NULL)
         return "leave out previous_version; each host returns to what it ran";
     for (size_t i = 0; i < spec->despite_count; i++)
-        if (!can_override(spec->despite[i]))
-            return "despite takes withdrawn, newer and failures";
+        if (!take_override(reader, plan, spec->despite[i]))
+            return "despite takes withdrawn, newer, failures, and the names of kill switches";
+    struct error error = {0};
+    if (spec->prometheus.errors != NULL && plan_prometheus_check(&spec->prometheus, &error) != ERROR_OK)
+        return arena_printf(plan->arena, "%s", error.message);
     if (spec->despite_count > 0 && !text_given(plan->reason))
         return "despite needs a reason";
     return host_any(reader) ? find_fault_in_stages(spec)
@@ -92,6 +99,7 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
     gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
     plan->guard.score.ceiling_bps = given.error_rate_bps;
     plan->guard.spec = *spec;
+    plan->guard.score.counts = spec->prometheus.errors != NULL;
     plan->stage_count = GUARD_STAGES;
     plan->stages = arena_new(plan->arena, GUARD_STAGES * sizeof *plan->stages);
     for (size_t i = 0; i < GUARD_STAGES; i++)

@@ -62,7 +62,8 @@ static void compare_plans(struct history *self, const struct plan *other)
     if (other->phase == PLAN_COMPLETED && self->failures >= FAILURES_MAX)
         self->found.texts[FINDING_FAILURES] =
             "the last three releases were all rolled back automatically; check what builds them";
-    if (is_same && has_run(other))
+    if (is_same && has_run(other) &&
+        (plan_is_withdrawn(other) || strcmp(ours->version, HOST_NO_VERSION) != 0))
         compare_same_version(self, other);
     if (!is_same && other->phase == PLAN_COMPLETED && self->completed == NULL)
         self->completed = arena_printf(plan->arena, "%s", theirs->version);
@@ -146,6 +147,7 @@ void plan_history_fill_url(struct reader reader, struct plan *plan)
         has_other_bytes(ours, &older.artifact))
         return;
     ours->url = older.artifact.url;
+    ours->no_rollback |= older.artifact.no_rollback && ours->previous_version == NULL;
     ours->sha256 = ours->sha256.bytes != 0 ? ours->sha256 : older.artifact.sha256;
     ours->signature = text_given(ours->signature) ? ours->signature : older.artifact.signature;
 }

@@ -48,6 +48,9 @@ static bool check_offer(struct apply *apply, const struct plan *plan, const stru
         return false;
     }
     const struct plan_stage *stage = &plan->stages[node->stage];
+    if (plan_is_frozen(plan) && node->state == NODE_PENDING &&
+        !plan_freeze_permit(apply, apply_reader(apply), plan))
+        return false;
     if (plan->level >= LEVEL_2 && plan_halted(plan)) {
         apply_refuse_with(apply, RESULT_STAGE_HALTED, "stage_phase", stage_phase_names[stage->phase],
                           "plan \"%s\" is halted and offers nothing until it is recovered with skip_failed",

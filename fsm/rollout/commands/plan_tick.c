@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/flags/freeze.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -20,7 +21,8 @@
 
 /* Fuzzed by: state */
 
-#define WAITS_BYTES 1024u
+#define WAITS_BYTES      1024u
+#define FREEZE_WAKES_MAX 8u
 
 struct due_plan {
     uint64_t time_ms;
@@ -171,6 +173,25 @@ static bool has_time(const struct apply *apply, uint32_t budget)
     return (apply->level < LEVEL_3 || budget > 0) && !plan_wrote_enough(apply);
 }
 
+/* The record is written first, since a plan that is woken may activate a switch itself. */
+static void wake_after_freeze(struct apply *apply, uint32_t *budget)
+{
+    const struct store_key all = plan_phase_key(PLAN_ACTIVE, ""), limit = store_key_after(&all);
+    struct freezes freezes = freezes_read(apply_reader(apply), apply->arena);
+    const char *plan_ids[FREEZE_WAKES_MAX];
+    if (!freezes.plans_wait || !has_time(apply, *budget))
+        return;
+    struct store_key first = plan_phase_key(PLAN_ACTIVE, freezes.woken != NULL ? freezes.woken : "");
+    store_key_append_u8(&first, 0);
+    const uint32_t count =
+        plan_node_ids(apply, &first, &limit, all.length, apply->arena, FREEZE_WAKES_MAX, plan_ids);
+    freezes.plans_wait = count == FREEZE_WAKES_MAX;
+    freezes.woken = freezes.plans_wait ? plan_ids[count - 1] : NULL;
+    freezes_write(apply, &freezes);
+    for (uint32_t i = 0; i < count; i++)
+        wake(apply, plan_ids[i], budget);
+}
+
 void plan_tick(struct apply *apply, uint64_t stuck_after_ms)
 {
     uint32_t wave_budget = apply->level < LEVEL_2 ? PLAN_WAVE_NODES_MAX_LEVEL_1 : PLAN_WAVE_NODES_MAX;
@@ -178,6 +199,7 @@ void plan_tick(struct apply *apply, uint64_t stuck_after_ms)
     const struct due_list due = list_due(apply, due_prefix(), apply->time_ms, PLAN_TICK_PLANS_MAX);
     const struct due_list starts = list_due(apply, start_prefix(), apply_wall_ms(apply), PLAN_TICK_PLANS_MAX);
     plan_take_over(apply);
+    wake_after_freeze(apply, &wave_budget);
     plan_rounds_run(apply, &rounds_budget);
     for (uint32_t i = 0; i < due.count && has_time(apply, wave_budget); i++)
         wake(apply, due.plans[i].plan_id, &wave_budget);

@@ -41,7 +41,8 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
 {
     const bool later = plan->start_ms > apply_wall_ms(apply);
     const enum plan_event event = later ? PLAN_EVENT_PUBLISH_LATER : PLAN_EVENT_PUBLISH;
-    if (!plan_permit(apply, plan, event) || !plan_history_permit(apply, apply_reader(apply), plan))
+    if (!plan_permit(apply, plan, event) || !plan_history_permit(apply, apply_reader(apply), plan) ||
+        !plan_freeze_permit(apply, apply_reader(apply), plan))
         return false;
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, event);
@@ -255,6 +256,8 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
 {
     const bool rollback = request->strategy == RECOVER_ROLLBACK,
                again = plan->phase == PLAN_ROLLED_BACK && rollback;
+    if (request->strategy == RECOVER_SKIP_FAILED && !plan_freeze_permit(apply, apply_reader(apply), plan))
+        return false;
     if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_3 &&
         request->policy == REVERT_KEEP) {
         apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
@@ -282,6 +285,7 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
 
 static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
+    plan->despite_no_rollback |= request->despite_no_rollback;
     if (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED) {
         (plan->level < LEVEL_3 ? change_revert : repeat_rollback)(apply, plan, request);
         return;

@@ -119,7 +119,8 @@ bool guard_lacks_approval(const struct plan *plan)
 
 const char *guard_find_wait(const struct plan *plan)
 {
-    if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan->guard.harm != NULL)
+    if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan) ||
+        plan->guard.harm != NULL)
         return NULL;
     const struct totals sum = add_stages(plan);
     if (misses_canary(plan))

@@ -11,9 +11,11 @@ uint64_t plan_deadline_ms(const struct plan *plan, uint64_t now_ms)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
     const uint64_t first_ms = stage->spec.deadline_seconds * 1000;
-    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || first_ms == 0 ||
+    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || first_ms == 0 || plan_is_frozen(plan) ||
         (stage->deadline_ms != 0 && stage_count_unanswered(stage) == 0))
         return 0;
+    if (plan->thawed_ms != 0 && now_ms < plan->thawed_ms + first_ms)
+        return plan->thawed_ms + first_ms;
     const uint64_t limit_ms = stage->deadline_ms == 0 ? first_ms : stage->deadline_ms;
     const uint64_t open_ms = stage_open_ms(stage, now_ms);
     return open_ms >= limit_ms ? FSM_DEADLINE_SWEEP : now_ms + (limit_ms - open_ms);

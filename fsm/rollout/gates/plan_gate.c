@@ -222,7 +222,8 @@ bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
     if (plan->unsettled || is_untested(plan, stage) ||
         (plan->doubted && plan->current + 1 < plan->stage_count))
         return false;
-    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || plan->leaving != 0)
+    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || plan->leaving != 0 ||
+        plan_is_frozen(plan))
         return false;
     if (plan_is_guarded(plan) && (guard_stage_is_empty(plan) || !guard_stage_is_filled(plan)))
         return guard_stage_is_filled(plan) && !guard_lacks_approval(plan);
@@ -265,6 +266,10 @@ void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t 
     }
     if (stage->phase == STAGE_HALTED) {
         snprintf(out, out_bytes, "stage %s is halted; recover or cancel the plan", stage->spec.stage_id);
+        return;
+    }
+    if (plan->frozen_by != NULL) {
+        snprintf(out, out_bytes, "waits for the end of the freeze %s", plan->frozen_by);
         return;
     }
     if (guard_find_wait(plan) != NULL) {

@@ -24,7 +24,7 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
 
 bool plan_queue_ready(const struct plan *plan)
 {
-    if (plan->phase != PLAN_ACTIVE || plan_halted(plan))
+    if (plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan))
         return false;
     for (uint64_t i = 0; i < plan_count_live_stages(plan); i++)
         if (plan->stages[i].counts.queued > 0 && plan_room(plan, i) > 0)

@@ -41,6 +41,10 @@ static const struct field check_fields[] = {
     ROW_AS(monitor_check, old.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX,
            .level = LEVEL_3),
     ROW(monitor_check, old_hosts, FIELD_U64, .max = MONITOR_HOSTS_MAX, .level = LEVEL_4),
+    ROW_AS(monitor_check, before.errors, "errors_before", FIELD_U64, .max = MONITOR_COUNT_MAX,
+           .level = LEVEL_4),
+    ROW_AS(monitor_check, before.requests, "requests_before", FIELD_U64, .max = MONITOR_COUNT_MAX,
+           .level = LEVEL_4),
 };
 const struct schema monitor_check_schema = SCHEMA("monitor sums", struct monitor_check, check_fields);
 

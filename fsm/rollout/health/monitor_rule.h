@@ -104,11 +104,12 @@ struct monitor_check {
     const char **worst; /* "web-3: the probe failed (timeout)", the worst first */
     size_t worst_count;
     /* Since level 3: */
-    uint64_t unheard;          /* hosts that have never said anything in this watch */
-    uint64_t counting;         /* whose programs count requests, */
-    uint64_t unmeasured;       /* and whose counters can't be read */
-    struct monitor_counts old; /* of hosts on the old version, in the same time */
-    uint64_t old_hosts;        /* how many those are; only for a guarded plan */
+    uint64_t unheard;             /* hosts that have never said anything in this watch */
+    uint64_t counting;            /* whose programs count requests, */
+    uint64_t unmeasured;          /* and whose counters can't be read */
+    struct monitor_counts old;    /* of hosts on the old version, in the same time */
+    uint64_t old_hosts;           /* how many those are; only for a guarded plan */
+    struct monitor_counts before; /* of the hosts on the new version, before the plan; only from Prometheus */
 };
 
 /** One check as the window keeps it. */

@@ -119,6 +119,7 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
 {
     if (!monitor_watch_goes_on(watch) || number != watch->checks + 1)
         return false;
+    self->before = check->before.requests > 0 ? check->before : self->before;
     const uint64_t limit_bps = find_limit_bps(self, check);
     if (now_ms >= watch->next_ms + watch->settings.interval_ms) { /* time without checks proves nothing */
         watch->gaps++;

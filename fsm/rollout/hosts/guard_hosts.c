@@ -33,7 +33,8 @@ static bool comes_and_goes(const struct apply *apply, const struct host *host)
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
     const struct evidence *evidence = evidence_of(seats);
-    return seats->host.silent_ms == 0 && seat->node.deferred_ms <= apply->time_ms &&
+    return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
+           seat->node.deferred_ms <= apply->time_ms &&
            (evidence->asked == 0 || apply->time_ms < evidence->asked_ms + CALL_MS);
 }
 
@@ -113,6 +114,10 @@ static const char *find_failure(const struct apply *apply, const struct seats *s
 {
     if (node->state == NODE_FAILED && node->failed_ms != 0)
         return text_given(node->detail) ? node->detail : "its agent gave up";
+    if (node->exposed && version_same(seats->row->version, seats->is.on) &&
+        host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP)
+        return text_given(seats->row->told.detail) ? seats->row->told.detail
+                                                   : "its agent gave up"; /* and couldn't go back */
     return node->state == NODE_ACTIVATED && node->exposed
                ? evidence_of_harm(seats->row, apply->time_ms, apply->arena)
                : NULL;

@@ -146,7 +146,7 @@ static uint64_t stage_of(const struct party *self, const struct seat *seat)
     const struct plan *plan = seat->plan;
     const struct plan_node *node = &seat->node;
     const struct candidate who = candidate_host(plan, &self->seats.host);
-    const uint64_t stage = plan_stage_of(plan, &who);
+    const uint64_t stage = self->seats.is.is_pinned ? PLAN_STAGE_NONE : plan_stage_of(plan, &who);
     const bool has_turn = node->called || node->ran ||
                           (node->state != NODE_PENDING && node->state != NODE_SUPERSEDED) ||
                           version_same(self->seats.is.on, plan->artifact.version);
@@ -395,7 +395,8 @@ static void place(struct party *self, size_t i)
     const bool is_on = version_same(self->seats.is.on, plan->version);
     const bool brings = wanted->why == WANTED_RUNS_IT && wanted->by == plan;
     const bool decides = is_on && (brings || decider(self, self->seats.is.on) == plan);
-    const bool is_meant = wanted->why != WANTED_TAKEN_BACK && wanted->by == plan;
+    const bool is_meant =
+        wanted->why != WANTED_TAKEN_BACK && wanted->why != WANTED_NO_ROLLBACK && wanted->by == plan;
     if (!seat->there && !decides && !is_meant && wanted->waits_for != plan)
         return;
     if (!take_seat(self, seat))

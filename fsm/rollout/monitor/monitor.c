@@ -5,6 +5,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -257,6 +258,8 @@ const struct command_type monitor_stop_command = {
 
 static void pass_guarded_stage(struct apply *apply, struct plan *plan, const struct monitor *self)
 {
+    if (!plan_freeze_permit(apply, apply_reader(apply), plan))
+        return;
     if ((guard_find_wait(plan) == NULL && !plan->stuck_recorded) || plan->guard.harm != NULL ||
         !monitor_current(apply_reader(apply), plan, self)) {
         refuse_phase(apply, self, "a release can only be acknowledged while it waits for a person");

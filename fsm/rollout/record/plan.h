@@ -124,6 +124,7 @@ struct plan_artifact {
     struct span sha256;           /* 32 bytes, or none */
     const char *previous_version; /* what a rollback returns to; NULL: it can't */
     const char *signature;        /* base64; agents with trusted keys ask for it. Since level 2 */
+    bool no_rollback;             /* no rollback goes to a version before it. Since level 4 */
 };
 
 /** One of the three, since level 3 also a share of those with labels; none means every node. */
@@ -154,6 +155,15 @@ struct plan_stage_spec {
         healthy_seconds; /* a node counts once it has run the version so long; 0: plan_proof.c. Since level 2 */
 };
 
+/** Counters in the leader's Prometheus, which then replace what agents count. Since level 4 */
+struct plan_prometheus {
+    const char *errors, *requests; /* selectors; NULL: it isn't used */
+    const char *host_label;
+};
+extern const struct schema plan_prometheus_schema;
+/** @return ERROR_INVALID unless all three can go into a query as they are */
+enum error_code plan_prometheus_check(const struct plan_prometheus *self, struct error *error) MUST_USE;
+
 /** Makes a plan guarded (gates/guard.h). Since level 4 */
 struct plan_guard_spec {
     uint64_t prove_seconds; /* 0: the plan is an ordinary one */
@@ -164,6 +174,7 @@ struct plan_guard_spec {
     const char **approve_after; /* stages that also need an approval */
     size_t approve_after_count;
     uint64_t early_percent, quarter_percent, max_parallel; /* 0: the default */
+    struct plan_prometheus prometheus;
 };
 
 struct plan_create { /* rollout.create */
@@ -188,7 +199,8 @@ struct plan_recover { /* rollout.recover */
     uint32_t strategy;
     const char *reason;
     uint32_t pace, policy;
-    uint64_t wave_seconds; /* 0: PLAN_WAVE_SECONDS_DEFAULT. Since level 2 */
+    uint64_t wave_seconds;    /* 0: PLAN_WAVE_SECONDS_DEFAULT. Since level 2 */
+    bool despite_no_rollback; /* since level 4 */
 };
 struct plan_approve { /* rollout.gate.approve */
     const char *plan_id, *stage_id, *reason;
@@ -336,13 +348,18 @@ struct plan {
     uint64_t repeated_ms; /* it was taken back, for the last time so far */
     /* Since level 4: */
     struct plan_guard guard;
-    uint64_t rules; /* the level at which it was created; 0: below 4 */
+    bool despite_no_rollback; /* as a rollback has asked */
+    bool was_frozen;          /* when it was last saved */
+    uint64_t thawed_ms;       /* its deadlines start over from then */
+    uint64_t despite_ms; /* by the wall clock: freezes that it names and that began by then don't hold it */
+    uint64_t rules;      /* the level at which it was created; 0: below 4 */
     const char
         *superseded_by; /* the plan that has replaced it: it is cancelled, but its version isn't withdrawn */
     /* No part of the record, filled by loading for a command: */
-    bool unsettled; /* hosts are still compared */
-    bool doubted;   /* another plan of its version was taken back since its stage opened */
-    bool has_fleet; /* there are hosts with an agent */
+    const char *frozen_by; /* a kill switch; NULL: none. Ask plan_is_frozen() */
+    bool unsettled;        /* hosts are still compared */
+    bool doubted;          /* another plan of its version was taken back since its stage opened */
+    bool has_fleet;        /* there are hosts with an agent */
     struct plan_place stored;
     struct arena *arena; /* of the texts that it keeps; no part of the record, filled by loading and making */
     uint32_t level;      /* of the cluster; no part of the record, filled by loading and making */

@@ -87,7 +87,8 @@ bool plan_is_withdrawn(const struct plan *plan)
 
 bool plan_is_offering(const struct plan *plan)
 {
-    return (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED) && !plan_halted(plan);
+    return (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED) && !plan_halted(plan) &&
+           !plan_is_frozen(plan);
 }
 
 bool plan_doubted_by(const struct plan *plan, const struct plan *other)
@@ -126,4 +127,9 @@ uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts)
     const bool whole = plan->current + 1 == plan->stage_count || own == 0;
     *hosts = whole ? plan_sum(plan, NODE_ACTIVATED) : own;
     return whole ? PLAN_STAGE_NONE : plan->current;
+}
+
+bool plan_is_frozen(const struct plan *plan)
+{
+    return plan->phase == PLAN_ACTIVE && (plan->frozen_by != NULL || plan->was_frozen);
 }

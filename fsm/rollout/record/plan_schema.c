@@ -37,6 +37,8 @@ static const struct field artifact_fields[] = {
     ROW_AS(plan_artifact, signature, "signature", FIELD_TEXT, .max = 128, .omit_empty = true,
            .level = LEVEL_2,
            .help = "of the file, as autonomy artifact build prints it; agents with trusted keys need it"),
+    ROW(plan_artifact, no_rollback, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4,
+        .help = "no rollback goes to a version before this one"),
 };
 const struct schema plan_artifact_schema = SCHEMA("artifact", struct plan_artifact, artifact_fields);
 
@@ -99,8 +101,9 @@ static const struct schema stage_spec_schema = SCHEMA("stage", struct plan_stage
 static const struct field guard_spec_fields[] = {
     ROW(plan_guard_spec, prove_seconds, FIELD_U64, .required = true, .min = 1, .max = 86400,
         .help = "how long each stage must stay healthy"),
-    ROW(plan_guard_spec, despite, FIELD_TEXTS, COUNT(plan_guard_spec, despite_count), .max = 3,
-        .omit_empty = true, .help = "findings to override: withdrawn, newer, failures"),
+    ROW(plan_guard_spec, despite, FIELD_TEXTS, COUNT(plan_guard_spec, despite_count), .max = 8,
+        .omit_empty = true,
+        .help = "findings to override: withdrawn, newer, failures; or the name of a freeze"),
     ROW(plan_guard_spec, scope_assumed, FIELD_BOOL, .omit_empty = true,
         .help = "refuse the plan if an earlier one has another scope"),
     ROW(plan_guard_spec, has_matchers, FIELD_BOOL, .omit_empty = true,
@@ -113,6 +116,8 @@ static const struct field guard_spec_fields[] = {
         .help = "of the scope; 25 by default"),
     ROW(plan_guard_spec, max_parallel, FIELD_U64, .max = PLAN_NODES_MAX, .omit_empty = true,
         .help = "hosts that switch at a time; a tenth of the scope by default"),
+    ROW(plan_guard_spec, prometheus, FIELD_STRUCT, .schema = &plan_prometheus_schema, .omit_empty = true,
+        .help = "judge the error rate by counters in Prometheus"),
 };
 static const struct schema guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
@@ -155,6 +160,8 @@ static const struct field recover_fields[] = {
     ROW_AS(plan_recover, wave_seconds, "wave_seconds", FIELD_U64, .min = 1, .max = PLAN_WAVE_SECONDS_MAX,
            .omit_empty = true, .level = LEVEL_2,
            .help = "how long a rollback waits for silent nodes before it goes on; 300 when absent"),
+    ROW(plan_recover, despite_no_rollback, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4,
+        .help = "hosts go back even across a version with no_rollback"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
 
@@ -327,6 +334,10 @@ static const struct field plan_fields[] = {
     ROW(plan, rules, FIELD_U64, .level = LEVEL_4),
     ROW(plan, superseded_by, FIELD_NAME, .level = LEVEL_4),
     ROW(plan, guard, FIELD_STRUCT, .schema = &guard_schema, .level = LEVEL_4),
+    ROW(plan, despite_no_rollback, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan, was_frozen, FIELD_BOOL, .level = LEVEL_4),
+    ROW(plan, thawed_ms, FIELD_U64, .level = LEVEL_4),
+    ROW(plan, despite_ms, FIELD_U64, .level = LEVEL_4),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 

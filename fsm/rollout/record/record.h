@@ -35,6 +35,8 @@ uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts);
 bool plan_share_waits(const struct plan *plan);
 uint64_t stage_count_unanswered(const struct plan_stage *stage);
 bool plan_is_guarded(const struct plan *plan);
+/** It makes no offers, opens no stage and runs no deadline. That lasts until it is saved after the freeze. */
+bool plan_is_frozen(const struct plan *plan);
 /** How many stages, from the first, may have hosts that wait for a turn or a time. A guarded plan keeps those in its last. */
 uint64_t plan_count_live_stages(const struct plan *plan);
 /** Was it rolled back or cancelled, so that hosts leave its version? */

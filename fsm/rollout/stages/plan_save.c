@@ -29,8 +29,22 @@ void plan_take_over(struct apply *apply)
         plan_round_begin_raised(apply, artifact, raised_ms);
 }
 
+/* The new revision has its hosts compared again. */
+static void follow_freeze(const struct apply *apply, struct plan *plan)
+{
+    if (plan->phase != PLAN_ACTIVE || plan->was_frozen == (plan->frozen_by != NULL))
+        return;
+    plan->was_frozen = !plan->was_frozen;
+    plan->revision++;
+    if (plan->was_frozen)
+        return;
+    plan->thawed_ms = apply->time_ms;
+    plan_move(apply, plan);
+}
+
 void plan_save(struct apply *apply, struct plan *plan)
 {
+    follow_freeze(apply, plan);
     if (plan->level >= LEVEL_3 && plan->started && plan->revision != plan->stored.revision) {
         plan_round_begin(apply, plan->artifact.name);
         plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);

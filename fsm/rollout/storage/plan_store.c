@@ -1,5 +1,6 @@
 /* Reads and writes plans and their nodes, and keeps their index keys and the tally in step. */
 
+#include "fsm/flags/freeze.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -155,6 +156,7 @@ static bool plan_take(struct reader reader, struct arena *arena, bool alone, str
     }
     plan->stored = place_of(plan);
     plan->arena = arena;
+    plan->frozen_by = plan_find_freeze(reader, plan, 0);
     plan->has_fleet =
         !alone && plan->level >= LEVEL_3 && !plan_phase_terminal(plan->phase) && host_any(reader);
     if (!alone && plan->phase == PLAN_ACTIVE && plan->level >= LEVEL_3)
@@ -238,7 +240,8 @@ static void move_unmoved_key(struct apply *apply, struct plan *plan)
 {
     const struct plan_place *was = &plan->stored;
     const uint64_t since_ms = plan_still_since_ms(plan);
-    plan->unmoved = plan->phase == PLAN_ACTIVE || (plan->level < LEVEL_2 && plan->phase == PLAN_PUBLISHED) ||
+    plan->unmoved = (plan->phase == PLAN_ACTIVE && !plan->was_frozen) ||
+                    (plan->level < LEVEL_2 && plan->phase == PLAN_PUBLISHED) ||
                     (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING);
     if (!was->unmoved || was->stuck_recorded != plan->stuck_recorded || plan->filed_ms > since_ms)
         plan->filed_ms = since_ms;
@@ -340,4 +343,15 @@ void plan_node_save(struct apply *apply, const struct plan *plan, struct plan_no
         move_state_key(apply, plan, node);
     const struct store_key key = plan_node_key(plan->plan_id, node->node_id);
     store_put_record(apply->store, &key, &plan_node_schema, node);
+}
+
+const char *plan_find_freeze(struct reader reader, const struct plan *plan, uint64_t start_ms)
+{
+    const struct freeze_question question = {.artifact = plan->artifact.name,
+                                             .is_guarded = plan_is_guarded(plan),
+                                             .despite = plan->guard.spec.despite,
+                                             .despite_count = plan->guard.spec.despite_count,
+                                             .despite_ms = plan->despite_ms,
+                                             .start_ms = start_ms};
+    return plan_phase_terminal(plan->phase) ? NULL : freeze_find(reader, &question, plan->arena);
 }

@@ -86,6 +86,8 @@ const char *monitor_switch(struct reader reader, const struct monitor_settings *
 /** The same for a plan. A guarded one activates only the switch that it names, also if that was deleted since. */
 const char *plan_switch(struct reader reader, const struct plan *plan,
                         const struct monitor_settings *settings, struct arena *arena);
+/** The kill switch that freezes it; NULL: none. @param start_ms  one that ends by then doesn't count */
+const char *plan_find_freeze(struct reader reader, const struct plan *plan, uint64_t start_ms);
 /** Is it about the run of the stage that is open now? */
 bool monitor_current(struct reader reader, const struct plan *plan, const struct monitor *self);
 bool monitor_read(struct reader reader, const char *plan_id, struct arena *arena, struct monitor *out);

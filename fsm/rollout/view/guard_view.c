@@ -10,6 +10,7 @@
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
 
 static const struct field guard_fields[] = {
@@ -32,6 +33,8 @@ static const char *say_wait(const struct plan *plan)
         return "its start time hasn't come";
     if (plan->phase == PLAN_PAUSED || plan_halted(plan))
         return plan_halted(plan) ? "it is halted" : "it is paused";
+    if (plan->frozen_by != NULL)
+        return "it is frozen";
     if (guard_find_wait(plan) == NULL && plan_guard_awaits_approval(plan))
         return "it needs an approval";
     if (guard_find_wait(plan) == NULL && plan->phase == PLAN_ACTIVE && plan->stuck_recorded)
@@ -60,6 +63,16 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
         state[NODE_FAILED] + stage->counts.harmed, plan_exposed(plan), guard_count_scope(plan));
 }
 
+/* The watch knows why counters can't be read. */
+static const char *say_requests(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    struct monitor monitor;
+    return plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor) &&
+                   monitor.watch.unmeasured
+               ? monitor.watch.reason
+               : release_score_say(&plan->guard.score, arena);
+}
+
 static uint64_t count_added(const struct plan *plan, size_t stage, uint64_t hosts)
 {
     const struct plan_guard_spec *spec = &plan->guard.spec;
@@ -83,7 +96,7 @@ json_t *guard_json(struct reader reader, const struct plan *plan, struct arena *
     return json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
                      (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
                      "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
-                     say_progress(reader, plan, arena), "requests", release_score_say(&guard->score, arena),
+                     say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
                      "waits", say_wait(plan), "harm", guard->harm, "has_started", guard->has_started,
                      "quotas", quotas_json(plan));
 }

@@ -8,8 +8,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/schema/shape.h"
-#include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
 #include "fsm/rollout/gates/guard.h"
@@ -293,6 +293,11 @@ static void warn_about_rollback(struct trial *trial)
         destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
                           DESTINATIONS_UNITS_PREVIEW, trial->arena);
     const char *versions = destinations_versions(&where, trial->arena);
+    if (trial->plan->artifact.no_rollback || (plan_is_guarded(trial->plan) && where.staying > 0)) {
+        add_warning(trial, "because of no_rollback, a rollback would only stop the offers, and hosts would "
+                           "keep this version");
+        return;
+    }
     for (const struct undo_move *move = where.moves; move != NULL; move = move->next)
         if (version_same(move->to, HOST_NO_VERSION))
             add_warning(trial, "some hosts have no earlier version, so a rollback would uninstall it there");

@@ -20,8 +20,10 @@ struct monitor_task {
     uint64_t began_ms;
     bool is_guarded;   /* then only requests are counted: its plan judges health and silence */
     bool has_matchers; /* see struct plan_guard_spec */
-    bool passed;       /* it goes on until the stage is left */
-    bool over;         /* it has ended, and waits for a person */
+    struct plan_prometheus prometheus;
+    uint64_t plan_began_ms; /* by the wall clock */
+    bool passed;            /* it goes on until the stage is left */
+    bool over;              /* it has ended, and waits for a person */
     uint64_t next_number, next_ms;
     struct monitor_settings settings; /* while a watch runs: resolved; before: of the plan, then of flags */
 };
@@ -99,7 +101,9 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
 struct plan_wish {
     const char *version; /* NULL: nothing */
     const char *why;
-    bool leaves_bad; /* what it runs now was taken back */
+    bool is_older;    /* its plan is, than that of what the host runs */
+    bool no_rollback; /* the way there crosses such a version */
+    bool leaves_bad;  /* what it runs now was taken back */
 };
 
 /** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */

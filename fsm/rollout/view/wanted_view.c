@@ -30,6 +30,11 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
         return say_taken_back(wanted->by, seat_of(seats, wanted->by), arena);
     case WANTED_NO_WAY_BACK:
         return arena_printf(arena, "%s was taken back, and no plan names what came before it", seats->is.on);
+    case WANTED_NO_ROLLBACK:
+        return arena_printf(arena, "it stays on %s, because %s has no_rollback", seats->is.on,
+                            wanted->by->version);
+    case WANTED_PINNED:
+        return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
     case WANTED_NO_PLAN:
     case WANTED_WHY_COUNT:
         break;
@@ -53,10 +58,14 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
     if (there) {
         const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
         const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
-        *out = (struct plan_wish){.version = version == NULL ? NULL : arena_printf(arena, "%s", version),
-                                  .why = say_why(&seats, &wanted, arena),
-                                  .leaves_bad = seats.is.on != NULL &&
-                                                wanted_adrift(seats.plans, seats.count, &seats.is)};
+        const struct wanted_plan *left = wanted_decider(seats.plans, seats.count, seats.is.on);
+        *out = (struct plan_wish){
+            .version = version == NULL ? NULL : arena_printf(arena, "%s", version),
+            .why = say_why(&seats, &wanted, arena),
+            .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
+            .no_rollback = seats.is.on != NULL &&
+                           wanted_find_barrier(seats.plans, seats.count, version, seats.is.on) != NULL,
+            .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
     }
     arena_done(&own);
     return there;

@@ -1,7 +1,7 @@
 /* The destinations of a rollback, and its progress, in words. */
 #include <inttypes.h>
 
-#include "fsm/fleet/host.h"
+#include "base/limits.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/destinations.h"

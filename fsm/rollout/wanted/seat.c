@@ -27,8 +27,10 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .is_superseded = plan->superseded_by != NULL,
         .is_on_trial = plan_is_guarded(plan) && plan->phase != PLAN_COMPLETED,
         .uninstalls = plan_is_guarded(plan) && !plan->guard.has_completed,
+        .no_rollback = plan->artifact.no_rollback,
+        .despite_no_rollback = plan->despite_no_rollback,
         .checks_previous = plan->rules >= LEVEL_4,
-        .halted = plan_halted(plan),
+        .halted = plan_halted(plan) || plan_is_frozen(plan),
         .keeps = plan->revert.state == REVERT_KEPT,
         .started_ms = plan->stages[0].opened_ms,
         .retried_ms = plan->retried_ms,
@@ -66,6 +68,15 @@ static uint64_t moment_of(struct reader reader, uint64_t time_ms)
     return reader.view == NULL ? time_ms : store_wall_ms(reader_meta(reader), time_ms);
 }
 
+/* What an earlier machine of this name gave up says nothing about this one. */
+static void forget_predecessor(struct seat *seat, uint64_t machine_ms)
+{
+    if (seat->there && seat->node.failed_ms < machine_ms)
+        seat->node.failed_ms = 0;
+    if (seat->there && seat->node.late_ms < machine_ms)
+        seat->node.late_ms = 0;
+}
+
 /* An agent that gives up on its first version has nothing to go back to, and keeps restarting that worker. */
 static bool keeps_failed_first_version(const struct seats *self, const struct wanted_plan *plan)
 {
@@ -86,6 +97,7 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         (struct wanted_host){.has_agent = true, .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {
         out->row->offered_ms = moment_of(reader, out->row->offered_ms);
+        out->is.is_pinned = out->row->pin != NULL;
         out->is.ran = out->row->evidence.ran;
         out->is.ran_count = out->row->evidence.ran_count;
         out->is.on = host_version_on(out->row);
@@ -97,6 +109,7 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         struct seat *seat = &out->all[i];
         seat->plan = &plans[i];
         seat->there = plan_node_read(reader, seat->plan, host_id, arena, &seat->node);
+        forget_predecessor(seat, moment_of(reader, out->host.machine_ms));
         seat_look(out, seat);
         if (out->row != NULL && keeps_failed_first_version(out, &out->plans[i]))
             out->is.on = out->plans[i].version;

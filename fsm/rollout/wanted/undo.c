@@ -291,6 +291,7 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
         if (self->all[i].is_meant)
             undo_take_back(self->all[i].plan, &seats.plans[i]);
     undo_add_move(self, seats.is.on, undo_destination(&seats));
+    self->meets_barrier |= decide(&seats).why == WANTED_NO_ROLLBACK;
     return true;
 }
 
@@ -344,7 +345,7 @@ void undo_find(struct undo *self, const char *version)
     mark_plans(self);
     if (self->version != NULL)
         forecast_all(self);
-    if (!is_stuck(self))
+    if (!is_stuck(self) || self->meets_barrier) /* then it still stops the offers */
         return;
     self->stays = self->version;
     if (self->is_next && self->choices[1] == NULL) { /* all is back that can go back */

@@ -50,6 +50,9 @@ const char *undo_effect(const struct undo *self)
                             hosts, looked_at, text);
     else if (self->is_cut)
         text = arena_printf(self->arena, "%s; not all of the others were looked at", text);
+    if (self->meets_barrier)
+        text =
+            arena_printf(self->arena, "%s; no_rollback bars their way back, so only the offers stop", text);
     return offered == 0 ? text
                         : arena_printf(self->arena, "%s; %" PRIu64 " more may be installing %s", text,
                                        offered, self->version);

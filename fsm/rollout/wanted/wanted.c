@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/fleet/host.h"
+#include "base/limits.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* The plans of one artifact, and the host that they are asked for. */
@@ -155,8 +155,8 @@ static struct wanted before_all(const struct question *all, const struct wanted_
                            .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
 }
 
-struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
-                             const struct wanted_host *host, bool all_turns)
+static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_count,
+                                  const struct wanted_host *host, bool all_turns)
 {
     const struct question all = {plans, plan_count, host};
     const bool adrift = wanted_adrift(plans, plan_count, host);
@@ -167,6 +167,8 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
     for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
         const uint64_t word_ms = last_word_ms(plan);
         const bool is_on = version_same(host->on, plan->version);
+        if (host->is_pinned && plan < leaves)
+            continue;
         if (brings_back(&all, plan) && word_ms >= home_ms) {
             const bool keeps = host->by_hand_ms > plan->repeated_ms;
             home = (struct wanted){.version = keeps ? NULL : plan->previous_version,
@@ -187,9 +189,10 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
             return (struct wanted){plan->version, plan, waits_for, WANTED_RUNS_IT};
         if (host->by_hand_ms > later(plan->started_ms, plan->retried_ms) && !adrift)
             return (struct wanted){NULL, plan, waits_for, WANTED_BY_HAND};
-        if (plan->had_turn || all_turns || (waits_for != NULL && plan->phase == PLAN_COMPLETED))
+        if (plan->had_turn || all_turns || (host->is_pinned && plan->phase == PLAN_COMPLETED) ||
+            (waits_for != NULL && plan->phase == PLAN_COMPLETED))
             return (struct wanted){plan->version, plan, waits_for, WANTED_OFFERED};
-        if (waits_for == NULL) {
+        if (waits_for == NULL && !host->is_pinned) {
             waits_for = plan;
             if (!adrift)
                 return (struct wanted){NULL, plan, waits_for, WANTED_WAITS};
@@ -201,4 +204,34 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
     }
     return adrift ? before_all(&all, waits_for)
                   : (struct wanted){.waits_for = waits_for, .why = WANTED_NO_PLAN};
+}
+
+const struct wanted_plan *wanted_find_barrier(const struct wanted_plan *plans, size_t plan_count,
+                                              const char *newer, const char *older)
+{
+    const struct wanted_plan *first = wanted_decider(plans, plan_count, newer),
+                             *end = wanted_decider(plans, plan_count, older);
+    for (const struct wanted_plan *plan = first;
+         plan != NULL && plan < (end != NULL ? end : plans + plan_count); plan++)
+        if (plan->no_rollback && (plan == first || plan->may_have) && !plan->despite_no_rollback &&
+            !first->despite_no_rollback)
+            return plan;
+    return NULL;
+}
+
+struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
+                             const struct wanted_host *host, bool all_turns)
+{
+    if (host->is_pinned && (host->on == NULL || !wanted_adrift(plans, plan_count, host)))
+        return (struct wanted){.why = WANTED_PINNED};
+    const struct wanted wanted = follow_plans(plans, plan_count, host, all_turns);
+    const char *to = wanted.version != NULL     ? wanted.version
+                     : wanted.waits_for != NULL ? wanted.waits_for->version
+                                                : NULL;
+    const struct wanted_plan *barrier =
+        to != NULL ? wanted_find_barrier(plans, plan_count, host->on, to) : NULL;
+    if (barrier == NULL)
+        return wanted;
+    const bool awaits_newer = wanted.waits_for != NULL && wanted.waits_for < barrier;
+    return (struct wanted){NULL, barrier, awaits_newer ? wanted.waits_for : NULL, WANTED_NO_ROLLBACK};
 }

@@ -8,6 +8,7 @@
  *       HOST_NO_VERSION.
  *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
  *       or a rollback.
+ *   (4) A pinned host moves only in a rollback, and no rollback crosses a version with no_rollback. Since level 4.
  *
  * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
 #pragma once
@@ -29,6 +30,7 @@ struct wanted_plan {
     bool is_superseded; /* it counts as such a plan, too */
     bool is_on_trial;   /* guarded and not completed: only hosts with a turn may run it */
     bool uninstalls;    /* guarded and never completed: a host with nothing to return to loses the artifact */
+    bool no_rollback, despite_no_rollback;
     bool checks_previous; /* it was created at level 4 */
     uint64_t started_ms;  /* its first stage opened */
     uint64_t retried_ms;  /* 0: never */
@@ -56,6 +58,7 @@ struct wanted_stage {
 
 struct wanted_host {
     const char *on; /* the version that it runs, well or not; NULL: none */
+    bool is_pinned;
     bool has_agent;
     const char *const *ran; /* versions that were healthy on it, newest first; none: unknown */
     size_t ran_count;
@@ -71,6 +74,8 @@ enum wanted_why {
     WANTED_BY_HAND,     /* somebody has changed it on the host since */
     WANTED_TAKEN_BACK,  /* `by` took back what it has */
     WANTED_NO_WAY_BACK, /* what it has was taken back, and nothing is known that came before */
+    WANTED_NO_ROLLBACK, /* what it has was taken back, but the way back would cross `by` */
+    WANTED_PINNED,
     WANTED_WHY_COUNT
 };
 
@@ -98,3 +103,6 @@ const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t
                                          const char *version);
 /** Was the plan taken back, so that its hosts leave its version? */
 bool wanted_taken_back(const struct wanted_plan *plan);
+/** A plan with no_rollback that is after version `older`, and not after `newer`. NULL: there is none */
+const struct wanted_plan *wanted_find_barrier(const struct wanted_plan *plans, size_t plan_count,
+                                              const char *newer, const char *older);

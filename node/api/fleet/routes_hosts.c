@@ -160,6 +160,12 @@ const struct route hosts_routes[] = {
            .id = "remove_host",
            .about = "Forgets a host: plans stop waiting for it. It reappears if its agent syncs again.",
            EXAMPLE("{\"reason\": \"scrapped\"}")),
+    CHANGE("PUT", "/v1/hosts/{host_id}/pins/{artifact}", &host_pin_command, .id = "pin_host",
+           .about = "Keeps a host out of an artifact's plans and gates, but not out of rollbacks.",
+           REASON_EXAMPLE),
+    CHANGE("DELETE", "/v1/hosts/{host_id}/pins/{artifact}", &host_unpin_command, .query = "reason",
+           .prepare = query_reason, .id = "unpin_host", .about = "Lets it follow those plans again.",
+           REASON_EXAMPLE),
     CHANGE("POST", "/v1/fleet/adopt", &fleet_adopt_command, .id = "adopt_fleet",
            .about = "After a restore: adopts the hosts that followed another cluster.",
            EXAMPLE("{\"cluster_id\": \"0123456789abcdef0123456789abcdef\", \"reason\": \"restored after the "

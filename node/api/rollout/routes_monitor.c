@@ -1,4 +1,5 @@
 /* The routes of health monitors, and of the samples that hosts send them. */
+#include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/rollout/health/monitor_reading.h"
 #include "fsm/rollout/monitor/monitor.h"
@@ -23,7 +24,24 @@ static enum error_code monitor_get(struct request *request, struct view *view, j
     return code;
 }
 
+static const struct field trial_fields[] = {
+    SHAPE_COUNT("host_count"),
+    SHAPE_TEXTS("hosts", .help = "the first ten that have fresh counters"),
+    SHAPE_COUNT("unknown_count"),
+    SHAPE_TEXTS("unknown", .help = "the first ten values of the label that are no host's name"),
+    SHAPE_COUNT("requests", .help = "of those hosts, in the last hour"),
+    SHAPE_COUNT("errors"),
+    SHAPE_TEXT("failure", .help = "why a check would be unmeasured", OR_NULL),
+};
+static const struct schema trial_shape = SHAPE("prometheus trial", trial_fields);
+
 const struct route monitor_routes[] = {
+    ACT("POST", "/v1/prometheus/trial", flow_act, .act = SERVICE_PROMETHEUS,
+        .permission = PERMISSION_WRITE_PLANS, .id = "try_prometheus",
+        .about = "Runs a release's query at the leader's Prometheus, and says which hosts it finds.",
+        .body = &plan_prometheus_schema, ANSWERS(&trial_shape),
+        EXAMPLE("{\"errors\": \"failures_total\", \"requests\": \"requests_total\", \"host_label\": "
+                "\"instance\"}")),
     ACT("POST", "/v1/rollouts/{plan_id}/samples", flow_act, .act = SERVICE_SAMPLE, .id = "report_sample",
         .permission = PERMISSION_REPORT,
         .about =

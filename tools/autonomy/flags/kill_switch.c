@@ -51,10 +51,12 @@ static enum cli_exit send_and_warn(struct cli *cli, const char *method, const ch
 /* What a switch holds: "all", "prefix CART_", or its flags. */
 static const char *scope_of(struct cli *cli, const json_t *item)
 {
-    if (json_is_true(json_object_get(item, "all")))
-        return "all flags";
-    const char *prefix = member_text(cli, item, "prefix");
-    return *prefix ? arena_printf(&cli->arena, "prefix %s", prefix) : member_text(cli, item, "flags");
+    const char *prefix = member_text(cli, item, "prefix"), *artifacts = member_text(cli, item, "artifacts");
+    const char *flags = json_is_true(json_object_get(item, "all")) ? "all flags"
+                        : *prefix ? arena_printf(&cli->arena, "prefix %s", prefix)
+                                  : member_text(cli, item, "flags");
+    return *artifacts ? arena_printf(&cli->arena, "%s%sreleases of %s", flags, *flags ? "; " : "", artifacts)
+                      : flags;
 }
 
 static enum cli_exit run_switch_list(struct cli *cli)
@@ -97,9 +99,9 @@ static const struct command kill_switch_list_row = {
 
 static enum cli_exit run_switch_activate(struct cli *cli)
 {
-    const enum cli_exit exit =
-        send_and_warn(cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
-                      json_pack("{s:s}", "reason", cli_value(cli, "reason")));
+    const enum cli_exit exit = send_and_warn(
+        cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
+        json_pack("{s:s, s:s*}", "reason", cli_value(cli, "reason"), "until", cli_value(cli, "until")));
     const char *local = exit == CLI_UNKNOWN ? hint_activate_locally(cli) : NULL;
     if (local != NULL)
         fprintf(cli->err, "or, also without a quorum:\n  %s\n", local);
@@ -108,6 +110,11 @@ static enum cli_exit run_switch_activate(struct cli *cli)
 
 static const struct flag with_switch_activate[] = {
     REASON_ROW(true),
+    {.name = "until",
+     .type = FLAG_TIME,
+     .side = TIME_AHEAD,
+     .value = "TIME",
+     .help = "end a freeze automatically at this time; not for a switch that covers flags"},
     {.name = "local",
      .type = FLAG_SWITCH,
      .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
@@ -200,22 +207,31 @@ static enum cli_exit run_switch_define(struct cli *cli)
 {
     const char *flags = cli_value(cli, "flags"), *prefix = cli_value(cli, "prefix");
     bool all = cli_on(cli, "all");
-    if ((flags != NULL) + (prefix != NULL) + all != 1)
+    const char *artifacts = cli_value(cli, "artifacts");
+    const int scopes = (flags != NULL) + (prefix != NULL) + all;
+    if (scopes > 1 || (scopes == 0 && artifacts == NULL))
         return cli_fail(cli, CLI_USAGE,
-                        "say which flags it controls: --flags KEY,KEY, --prefix PREFIX or --all");
+                        "say which flags it controls: --flags KEY,KEY, --prefix PREFIX or --all; or which "
+                        "releases it freezes: --artifacts NAME,NAME");
     json_t *body = json_pack("{s:s*, s:s*}", "description", cli_value(cli, "description"), "reason",
                              cli_value(cli, "reason"));
     if (flags)
         json_object_set_new(body, "flags", cli_split(flags));
     else if (prefix)
         json_object_set_new(body, "prefix", json_string(prefix));
-    else
+    else if (all)
         json_object_set_new(body, "all", json_true());
+    if (artifacts)
+        json_object_set_new(body, "artifacts", cli_split(artifacts));
     return send_and_warn(cli, "PUT", "", body);
 }
 
 static const struct flag with_switch_define[] = {
     {.name = "flags", .type = FLAG_WORD, .value = "KEY,KEY", .help = "the switch controls these flags"},
+    {.name = "artifacts",
+     .type = FLAG_WORD,
+     .value = "NAME,NAME",
+     .help = "freeze the releases of these while it is on; a name may end with *"},
     {.name = "prefix",
      .type = FLAG_WORD,
      .value = "PREFIX",

@@ -253,6 +253,51 @@ static const struct command fleet_describe_row = {
     .mcp = {.kind = MCP_READS},
 };
 
+static enum cli_exit run_fleet_pin(struct cli *cli)
+{
+    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    const char *path =
+        arena_printf(&cli->arena, "%s/pins/%s", host_path(cli), cli_escape(cli, cli->positional[1]));
+    const enum cli_exit exit =
+        cli_call(cli, strcmp(cli->command->path, "fleet pin") == 0 ? "PUT" : "DELETE", path, body, &answer);
+    json_decref(body);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    fprintf(cli->out, "%s.\n", printable(cli, member_text(cli, answer, "message")));
+    json_decref(answer);
+    return CLI_DONE;
+}
+
+static const struct command fleet_pin_row = {
+    .path = "fleet pin",
+    .summary = "Keep a host on its version of an artifact",
+    .run = run_fleet_pin,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "HOST ARTIFACT",
+    .names = NAMES_HOSTS,
+    .positional_min = 2,
+    .positional_max = 2,
+    .needs_operator = true,
+    .detail = "Plans and gates leave it out. If that version is rolled back, the host still goes back.",
+    .example = "autonomy fleet pin edge-17 checkout --reason \"trade fair\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person should decide which hosts miss fixes"},
+};
+
+static const struct command fleet_unpin_row = {
+    .path = "fleet unpin",
+    .summary = "Let a pinned host follow the plans again",
+    .run = run_fleet_pin,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "HOST ARTIFACT",
+    .names = NAMES_HOSTS,
+    .positional_min = 2,
+    .positional_max = 2,
+    .needs_operator = true,
+    .detail = "It gets the newest completed version at once.",
+    .example = "autonomy fleet unpin edge-17 checkout --reason \"it is back\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "a person should decide which hosts miss fixes"},
+};
+
 static enum cli_exit run_fleet_remove(struct cli *cli)
 {
     const char *host = cli->positional[0];
@@ -453,10 +498,6 @@ static const struct command fleet_add_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it prints a token"},
 };
 
-const struct command *const fleet_rows[] = {&fleet_status_row,
-                                            &fleet_list_row,
-                                            &fleet_add_row,
-                                            &fleet_adopt_row,
-                                            &fleet_describe_row,
-                                            &fleet_remove_row,
-                                            NULL};
+const struct command *const fleet_rows[] = {&fleet_status_row, &fleet_list_row,     &fleet_add_row,
+                                            &fleet_adopt_row,  &fleet_describe_row, &fleet_pin_row,
+                                            &fleet_unpin_row,  &fleet_remove_row,   NULL};

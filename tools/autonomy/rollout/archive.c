@@ -73,5 +73,7 @@ enum error_code archive_put_identity(struct cli *cli, const char *path, json_t *
     bytes_done(&text);
     if (code == ERROR_OK)
         code = put_same(artifact, "name", about->name, error);
+    if (about->no_rollback)
+        json_object_set_new(artifact, "no_rollback", json_true());
     return code != ERROR_OK ? code : put_same(artifact, "version", about->version, error);
 }

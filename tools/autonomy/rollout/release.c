@@ -49,6 +49,30 @@ static enum cli_exit read_archive(struct cli *cli, struct release *self)
     return CLI_DONE;
 }
 
+/* A removal is a release of no version. */
+static enum cli_exit read_removal(struct cli *cli, struct release *self)
+{
+    const char *name = cli->positional[0];
+    json_t *newest = NULL;
+    if (!name_valid(name) || cli_value(cli, "url") != NULL)
+        return cli_fail(cli, CLI_USAGE, "--remove takes an artifact's name, and no --url");
+    self->about.name = name;
+    self->artifact = json_pack("{s:s, s:s}", "name", name, "version", HOST_NO_VERSION);
+    const enum cli_exit exit =
+        cli_call(cli, "GET", arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", name), NULL, &newest);
+    json_decref(newest);
+    return exit != CLI_DONE || cli_on(cli, "dry-run")
+               ? exit
+               : confirm(cli,
+                         arena_printf(&cli->arena, "uninstalls %s from its hosts, and keeps its data", name),
+                         name);
+}
+
+static bool uploads_file(const struct cli *cli)
+{
+    return cli_value(cli, "url") == NULL && !cli_on(cli, "remove");
+}
+
 static enum cli_exit read_overrides(struct cli *cli, struct release *self)
 {
     const char *key;
@@ -91,19 +115,23 @@ static enum cli_exit find_scope(struct cli *cli, struct release *self)
 static const char *name_plan(struct cli *cli, const json_t *artifact, uint32_t attempt)
 {
     char *name = arena_printf(&cli->arena, "%.56s-%.64s", member_text(cli, artifact, "name"),
-                              member_text(cli, artifact, "version"));
+                              cli_on(cli, "remove") ? "removal" : member_text(cli, artifact, "version"));
     for (char *at = name; *at != '\0'; at++)
         if (!isalnum((unsigned char)*at) && strchr("._-", *at) == NULL)
             *at = '_';
     return attempt == 1 ? name : arena_printf(&cli->arena, "%s-%u", name, attempt);
 }
 
+static bool is_same_json(const json_t *a, const json_t *b)
+{
+    return a == b || json_equal(a, b);
+}
+
 static bool is_same_release(const struct release *self, const json_t *plan)
 {
-    return json_object_get(plan, "guard") != NULL &&
-           (self->scope == scope_of(plan) || json_equal(self->scope, scope_of(plan))) &&
-           json_equal(json_object_get(self->artifact, "sha256"),
-                      json_object_get(json_object_get(plan, "artifact"), "sha256"));
+    return json_object_get(plan, "guard") != NULL && is_same_json(self->scope, scope_of(plan)) &&
+           is_same_json(json_object_get(self->artifact, "sha256"),
+                        json_object_get(json_object_get(plan, "artifact"), "sha256"));
 }
 
 /* A plan that has ended without success is tried again with --despite, or if it started on no host. */
@@ -112,7 +140,7 @@ static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
     const char *outcome = member_text(cli, plan, "outcome");
     if (*outcome == '\0' || strcmp(outcome, "completed") == 0)
         return false;
-    return cli_typed(cli, "despite") ||
+    return cli_typed(cli, "despite") || (cli_on(cli, "remove") && strcmp(outcome, "superseded") == 0) ||
            (strcmp(outcome, "rolled_back") == 0 &&
             json_is_false(json_object_get(json_object_get(plan, "guard"), "has_started")));
 }
@@ -145,8 +173,9 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     size_t i;
     json_t *item;
     const json_t *stages = json_object_get(trial, "stages");
-    fprintf(cli->out, "%s %s goes to %s, as plan %s:\n", member_text(cli, self->artifact, "name"),
-            member_text(cli, self->artifact, "version"),
+    fprintf(cli->out, "%s %s %s, as plan %s:\n", self->about.name,
+            cli_on(cli, "remove") ? "is removed from"
+                                  : arena_printf(&cli->arena, "%s goes to", self->about.version),
             self->scope == NULL ? "all hosts"
                                 : plan_target_text(cli, json_object_get(json_array_get(stages, 0), "target")),
             self->plan_id);
@@ -154,6 +183,7 @@ static void print_stages(struct cli *cli, const struct release *self, const json
                                                 member_text(cli, item, "covers"));
     json_array_foreach(json_object_get(trial, "warnings"), i, item)
         fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
+    release_print_prometheus(cli, json_object_get(trial, "prometheus"));
     if (cli_on(cli, "dry-run"))
         fputs("A fault that shows on the canary in that time reaches one host.\n", cli->out);
     json_array_foreach(json_object_get(trial, "undetected"), i, item)
@@ -213,10 +243,16 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     enum cli_exit exit = plan_file_check(cli, &self->file);
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", "/v1/rollouts?dry_run=true", plan, &trial);
-    json_object_set_new(trial, "undetected", release_list_undetected(&self->about));
+    const json_t *counters = json_object_get(json_object_get(plan, "guard"), "prometheus");
+    json_t *found = NULL;
+    if (exit == CLI_DONE && json_is_object(counters))
+        exit = cli_call(cli, "POST", "/v1/prometheus/trial", counters, &found);
+    if (!cli_on(cli, "remove"))
+        json_object_set_new(trial, "undetected", release_list_undetected(&self->about, found != NULL));
+    json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
-    if (exit == CLI_DONE && cli_value(cli, "url") == NULL)
+    if (exit == CLI_DONE && uploads_file(cli))
         exit = upload_archive(cli, cli->positional[0], self->artifact);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
         exit = cli_call(cli, "POST", "/v1/rollouts", plan, &created);
@@ -239,7 +275,8 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
                                       "exists", 1, "outcome", json_object_get(self->existing, "outcome")));
     fprintf(cli->err, "Plan %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
             *outcome ? outcome : "under way");
-    if (*outcome == '\0' && !json_equal(url, json_object_get(self->artifact, "url")))
+    if (*outcome == '\0' && url != NULL && !json_is_null(url) &&
+        !json_equal(url, json_object_get(self->artifact, "url")))
         fprintf(cli->err,
                 "It keeps its own URL. If that is wrong, run `autonomy rollout plan cancel --plan-id %s`, "
                 "and repeat this.\n",
@@ -248,8 +285,7 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
         fprintf(cli->err, "To release it again, add --despite %s.\n",
                 strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
     const bool may_be_needed = strcmp(member_text(cli, self->existing, "phase"), "rolled_back") != 0;
-    if (may_be_needed && cli_value(cli, "url") == NULL &&
-        json_equal(url, json_object_get(self->artifact, "url")))
+    if (may_be_needed && uploads_file(cli) && json_equal(url, json_object_get(self->artifact, "url")))
         (void)!upload_archive(cli, cli->positional[0],
                               self->artifact); /* the nodes may have lost it; the plan's result stands */
     return CLI_DONE;
@@ -258,7 +294,7 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
 static enum cli_exit run_release(struct cli *cli)
 {
     struct release self = {0};
-    enum cli_exit exit = read_archive(cli, &self);
+    enum cli_exit exit = cli_on(cli, "remove") ? read_removal(cli, &self) : read_archive(cli, &self);
     if (exit == CLI_DONE)
         exit = read_overrides(cli, &self);
     if (exit == CLI_DONE)
@@ -302,6 +338,9 @@ static const struct flag with_release[] = {
      .letter = 'f',
      .value = "PLAN_FILE",
      .help = "overrides the defaults: approvals, stage sizes, an error ceiling, a kill switch"},
+    {.name = "remove",
+     .type = FLAG_SWITCH,
+     .help = "uninstall the artifact that is named in place of FILE, stage by stage; its data stays"},
     {.name = "start-at",
      .type = FLAG_TIME,
      .side = TIME_AHEAD,
@@ -310,7 +349,7 @@ static const struct flag with_release[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "release although history speaks against it: withdrawn, newer or failures; needs --reason"},
+     .help = "override withdrawn, newer, failures, or the freeze of this name; needs --reason"},
     DRY_RUN_ROW,
     {0}};
 
@@ -318,7 +357,7 @@ static const struct command release_row = {
     .path = "release",
     .summary = "Ship a version; a bad one stops at its first host",
     .run = run_release,
-    .sets = {with_release, with_server_write, with_output_text},
+    .sets = {with_release, with_server_write, with_confirmed, with_output_text},
     .positional = "FILE",
     .positional_min = 1,
     .positional_max = 1,

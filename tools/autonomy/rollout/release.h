@@ -10,7 +10,9 @@ struct release_log {
 };
 
 /** What a release of this artifact can't notice: a new array of sentences. */
-struct json_t *release_list_undetected(const struct artifact *about);
+struct json_t *release_list_undetected(const struct artifact *about, bool has_prometheus);
+/** What the query of a dry run has found; NULL prints nothing. */
+void release_print_prometheus(struct cli *cli, const struct json_t *found);
 /** Redraws the stages in place, with `status` below them. Only for a terminal. */
 void release_draw(struct cli *cli, const struct json_t *plan, const char *status, struct release_log *log);
 /** Draws on a terminal. Elsewhere it prints a line when something has changed, and at least every five minutes for the sake of CI logs. */

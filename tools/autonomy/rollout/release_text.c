@@ -10,21 +10,40 @@
 #define LINE_MIN_MS 1000u
 #define LINE_MAX_MS 300000u
 
-json_t *release_list_undetected(const struct artifact *about)
+json_t *release_list_undetected(const struct artifact *about, bool has_prometheus)
 {
     const struct artifact_worker *worker = &about->worker;
     json_t *list = json_array();
-    if (worker->command_count == 0)
+    if (worker->command_count == 0 && !has_prometheus)
         json_array_append_new(
             list, json_sprintf("%s has no worker, so only harm to %s is detected.", about->name,
                                about->reader_count > 0 ? "its readers" : "a host or its other workers"));
     if (worker->command_count > 0 && worker->probe.kind == PROBE_NONE)
         json_array_append_new(
             list, json_sprintf("%s has no probe, so a process that hangs isn't detected.", about->name));
-    if (worker->command_count > 0 && worker->metrics.url == NULL)
+    if (worker->command_count > 0 && worker->metrics.url == NULL && !has_prometheus)
         json_array_append_new(
             list, json_sprintf("%s counts no requests, so failing requests aren't detected.", about->name));
     return list;
+}
+
+void release_print_prometheus(struct cli *cli, const json_t *found)
+{
+    const json_int_t hosts = json_integer_value(json_object_get(found, "host_count"));
+    if (found == NULL)
+        return;
+    if (hosts > 0)
+        fprintf(cli->out,
+                "Prometheus has counters for %lld host%s (%s): %s of %s requests failed in the last hour.\n",
+                (long long)hosts, hosts == 1 ? "" : "s", printable(cli, member_text(cli, found, "hosts")),
+                member_text(cli, found, "errors"), member_text(cli, found, "requests"));
+    else
+        fprintf(cli->out, "warning: no stage passes until Prometheus has counters for its hosts. Now: %s\n",
+                *member_text(cli, found, "failure") ? printable(cli, member_text(cli, found, "failure"))
+                                                    : "it has none");
+    if (json_array_size(json_object_get(found, "unknown")) > 0)
+        fprintf(cli->out, "warning: these values of host_label are no host's name: %s\n",
+                printable(cli, member_text(cli, found, "unknown")));
 }
 
 void release_log_progress(struct cli *cli, const json_t *plan, struct release_log *log)
@@ -58,7 +77,8 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
                             json_object_get(plan, "superseded_by") ? member_text(cli, plan, "superseded_by")
                                                                    : "a later release");
     if (exit == CLI_DONE)
-        return arena_printf(&cli->arena, "runs on %s of %s hosts; %s.%s", member_text(cli, guard, "running"),
+        return arena_printf(&cli->arena, "%s on %s of %s hosts; %s.%s",
+                            cli_on(cli, "remove") ? "is done" : "runs", member_text(cli, guard, "running"),
                             member_text(cli, guard, "hosts"), member_text(cli, guard, "requests"),
                             *hosts ? arena_printf(&cli->arena, " Left out so far: %s.", hosts) : "");
     if (exit == CLI_ROLLED_BACK)
@@ -78,6 +98,7 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
     if (exit != CLI_UNDER_WAY)
         return arena_printf(&cli->arena, "%s %s", subject, say_end(cli, plan, exit));
     if (*waits == '\0' || strcmp(member_text(cli, plan, "phase"), "active") != 0 ||
+        strcmp(member_text(cli, plan, "condition"), "frozen") == 0 ||
         json_is_true(json_object_get(plan, "halted")))
         return arena_printf(&cli->arena, "%s %s.", subject, member_text(cli, plan, "text"));
     if (strcmp(member_text(cli, plan, "condition"), "approval") == 0)
@@ -86,11 +107,12 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
             subject, member_text(cli, plan, "plan_id"), member_text(cli, plan, "current_stage_id"));
     const json_t *artifact = json_object_get(plan, "artifact");
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
-    return arena_printf(&cli->arena,
-                        "%s waits: %s. %s Take it back with `autonomy rollout undo %s --version %s --reason "
-                        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
-                        subject, waits,
-                        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
-                        member_text(cli, artifact, "name"), member_text(cli, artifact, "version"),
-                        member_text(cli, plan, "plan_id"));
+    return arena_printf(
+        &cli->arena,
+        "%s waits: %s (%s). %s Take it back with `autonomy rollout undo %s --version %s --reason "
+        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
+        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
+        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
+        member_text(cli, artifact, "name"), member_text(cli, artifact, "version"),
+        member_text(cli, plan, "plan_id"));
 }

@@ -446,8 +446,12 @@ static enum cli_exit run_recover(struct cli *cli)
     static const char *const flags[] = {"strategy", "reason", "pace", "policy", NULL};
     const char *plan_id = cli_value(cli, "plan-id"), *strategy = cli_value(cli, "strategy");
     bool rollback = strcmp(strategy, "rollback") == 0, skip = strcmp(strategy, "skip_failed") == 0;
-    if (!rollback && (cli_value(cli, "pace") || cli_value(cli, "policy") || cli_value(cli, "wave-timeout")))
-        return cli_fail(cli, CLI_USAGE, "--pace, --policy and --wave-timeout belong to --strategy rollback");
+    if (!rollback && (cli_value(cli, "pace") || cli_value(cli, "policy") || cli_value(cli, "wave-timeout") ||
+                      cli_value(cli, "despite")))
+        return cli_fail(cli, CLI_USAGE,
+                        "--despite, --pace, --policy and --wave-timeout belong to --strategy rollback");
+    if (cli_on(cli, "dry-run") && cli_value(cli, "despite"))
+        return cli_fail(cli, CLI_USAGE, "--dry-run can't show a rollback with --despite");
     if (cli_on(cli, "dry-run"))
         return skip ? preview_skip(cli, plan_id)
                     : rollback_show_preview(cli, "rollout_plan", plan_id, strategy);
@@ -460,6 +464,8 @@ static enum cli_exit run_recover(struct cli *cli)
     }
     json_t *body = body_of(cli, flags);
     put_wave_seconds(cli, body);
+    if (cli_value(cli, "despite"))
+        json_object_set_new(body, "despite_no_rollback", json_true());
     wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
     return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }
@@ -482,6 +488,11 @@ static const struct flag with_recover[] = {
      .choices = "revert|keep",
      .help = "for a rollback: whether hosts revert or keep the new version"},
     WAVE_ROW,
+    {.name = "despite",
+     .type = FLAG_CHOICE,
+     .value = "MARK",
+     .choices = "no_rollback",
+     .help = "go back even across a version that has changed data for good"},
     DRY_RUN_ROW,
     {0}};
 

@@ -1,0 +1,58 @@
+#include "fsm/fleet/machine.h"
+
+#include "fsm/apply.h"
+#include "fsm/fleet/host_internal.h"
+
+#define SETTLE_MS    5000u  /* after a restart, in which the old agent's last request may still arrive */
+#define RECORD_MS    60000u /* between two records of a twin */
+#define TWIN_GONE_MS 180000u
+
+bool machine_is_replaced(const struct host *host, const struct host_report *report)
+{
+    for (size_t i = 0; i < host->former_count && host->silent_ms == 0; i++)
+        if (host_text_same(host->former[i], report->incarnation))
+            return !host_text_same(host->incarnation, report->incarnation);
+    return false;
+}
+
+static bool has_twin_gone(const struct host *host, uint64_t now_ms)
+{
+    return host->twin_ms != 0 && (now_ms >= host->twin_ms + TWIN_GONE_MS || host->silent_ms != 0);
+}
+
+bool machine_needs_report(const struct host *host, const struct host_report *report, uint64_t now_ms)
+{
+    if (now_ms < host->restarted_ms + SETTLE_MS)
+        return false;
+    if (machine_is_replaced(host, report))
+        return now_ms >= host->twin_ms + RECORD_MS;
+    return has_twin_gone(host, now_ms) ||
+           (text_given(report->incarnation) && !host_text_same(host->incarnation, report->incarnation));
+}
+
+static void note_restart(struct apply *apply, struct host *host)
+{
+    const char **former = arena_new(apply->arena, HOST_FORMER_MAX * sizeof *former);
+    former[0] = host->incarnation;
+    host->former_count += host->former_count < HOST_FORMER_MAX;
+    for (size_t i = 1; i < host->former_count; i++)
+        former[i] = host->former[i - 1];
+    host->former = former;
+    host->restarted_ms = apply->time_ms;
+}
+
+bool machine_take_report(struct apply *apply, struct host *host, const struct host_report *report)
+{
+    if (apply->level < LEVEL_4)
+        return false;
+    const bool has_restarted = !host_text_same(host->incarnation, report->incarnation),
+               was_twin = has_twin_gone(host, apply->time_ms);
+    const bool is_new = !host->there || (has_restarted && report->seen == 0 && report->artifact_count == 0);
+    if (has_restarted && text_given(host->incarnation))
+        note_restart(apply, host);
+    host->twin_ms = was_twin ? 0 : host->twin_ms;
+    host->machine_ms = is_new ? host_moment(apply) : host->machine_ms;
+    for (size_t i = 0; is_new && i < host->artifact_count; i++)
+        host->artifacts[i].evidence.ran_count = 0;
+    return is_new || was_twin;
+}

@@ -1,0 +1,13 @@
+/* Which machine is behind a host's name. Since level 4.
+ *
+ * Each start of an agent has an incarnation of its own. If one that was replaced keeps polling, two machines share the name: it is refused,
+ * and the host proves nothing. Once the host has gone silent, any incarnation may take the name. */
+#pragma once
+
+#include "fsm/fleet/host.h"
+
+bool machine_is_replaced(const struct host *host, const struct host_report *report);
+/** Must the report go into the log for the sake of these rules? Each is limited in rate, so that clones can't fill the log. */
+bool machine_needs_report(const struct host *host, const struct host_report *report, uint64_t now_ms);
+/** For a report that isn't from a replaced incarnation. @return whether its plans must look at the host again */
+bool machine_take_report(struct apply *apply, struct host *host, const struct host_report *report);

@@ -1,0 +1,19 @@
+/* Prometheus as the source of a guarded plan's checks. Its address is in this node's settings, so a plan can't make the leader call
+ * another. A failed, empty or stale answer makes the check unmeasured.
+ *
+ * Threads: the loop thread. */
+#pragma once
+
+#include "fsm/rollout/view/view.h"
+
+struct operation;
+struct prometheus;
+struct service;
+
+struct prometheus *prometheus_open(struct service *service);
+void prometheus_close(struct prometheus *self);
+/** Sends the query for the task's next check, or takes its answer. @return false: call again later */
+bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
+                       struct arena *arena, struct monitor_check *out);
+/** SERVICE_PROMETHEUS: runs the query for a dry run, and says which hosts it has found. */
+void prometheus_try_run(struct operation *operation);

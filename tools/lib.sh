@@ -18,7 +18,7 @@ packages() {
         libyaml-dev libgnutls28-dev libsystemd-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
         ca-certificates curl jq util-linux procps
     if [ "${1:-}" = tests ]; then
-        printf '%s\n' strace git openssl clang-format systemd debootstrap mmdebstrap iproute2 \
+        printf '%s\n' strace git openssl sqlite3 clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify python3-prometheus-client tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib \

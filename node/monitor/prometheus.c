@@ -132,8 +132,8 @@ static void sum_answer(struct query *query, struct summing *summing, struct aren
     *out = (struct monitor_check){.worst = arena_new(arena, sizeof *out->worst)};
     summing->measured = json_object();
     if (query->error.code == ERROR_OK)
-        (void)!prometheus_query_read(bytes_span(&query->answer), summing->task->prometheus.host_label, add_host,
-                                     summing, &query->error);
+        (void)!prometheus_query_read(bytes_span(&query->answer), summing->task->prometheus.host_label,
+                                     add_host, summing, &query->error);
     view_monitor_hosts(summing->view, summing->task, count_expected, summing);
     json_decref(summing->measured);
     out->errors = summing->now.errors;
@@ -187,10 +187,10 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
         return false;
     sum_answer(own,
                &(struct summing){.view = view,
-                               .task = task,
-                               .window_began_ms =
-                                   consensus_time_ms(self->service->consensus) - task->settings.interval_ms,
-                               .out = out},
+                                 .task = task,
+                                 .window_began_ms =
+                                     consensus_time_ms(self->service->consensus) - task->settings.interval_ms,
+                                 .out = out},
                arena);
     own->until_ms = 0;
     return out->hosts > 0;

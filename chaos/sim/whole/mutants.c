@@ -84,6 +84,10 @@ const struct mutant sim_mutants[] = {
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "releases", .nodes = 1),
     HOOK("rules-raised", "plans of level 3 get the rules of level 4",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "raised-level", .nodes = 1),
+    HOOK("freeze-ignored", "a frozen plan continues",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "freeze", .nodes = 1),
+    HOOK("one-way-ignored", "a rollback crosses no_rollback",
+         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "one-way", .nodes = 1),
     HOOK("agents-stay", "agents stay at a stale node",
          .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
     RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
@@ -99,6 +103,7 @@ static void spoil_plan(struct wanted_plan *plan)
     plan->keeps |= mutant_is("bad-version-stays");
     plan->uninstalls &= !mutant_is("never-uninstalled");
     plan->checks_previous |= mutant_is("rules-raised");
+    plan->no_rollback &= !mutant_is("one-way-ignored");
     if (mutant_is("way-back-forgotten"))
         plan->previous_version = NULL;
     if (mutant_is("refusal-forgotten"))

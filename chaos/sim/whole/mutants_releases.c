@@ -1,6 +1,7 @@
 /* Plants the bugs of guarded releases that mutants.c lists. */
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/wrap.h"
+#include "fsm/flags/freeze.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/gates.h"
@@ -105,4 +106,10 @@ WRAP(plan_history_permit, bool, struct apply *apply, struct reader reader, const
 {
     return (mutant_is("dry-run-lenient") && reader.view != NULL) ||
            REAL(plan_history_permit)(apply, reader, plan);
+}
+
+WRAP(freeze_find, const char *, struct reader reader, const struct freeze_question *question,
+     struct arena *arena)
+{
+    return mutant_is("freeze-ignored") ? NULL : REAL(freeze_find)(reader, question, arena);
 }

@@ -16,14 +16,24 @@ static const struct scenario {
     void (*play)(void);
     uint32_t weight; /* its seeds in each round */
 } scenarios[] = {
-    {"plans", play_random_plans, 8},        {"sick-node", play_sick_node, 4},
-    {"slow-disks", play_slow_disks, 1},     {"member-changes", play_interrupted_member_changes, 1},
-    {"dead-voter", play_dead_voter, 1},     {"healthy-searches", play_healthy_searches, 1},
-    {"deaf-leader", play_deaf_leader, 1},   {"forced-fork", play_forced_fork, 1},
-    {"releases", play_releases, 2},         {"later-trouble", play_later_trouble, 1},
-    {"overtaking", play_overtaking, 1},     {"dead-canary", play_dead_canary, 1},
-    {"late-silence", play_late_silence, 1}, {"first-release", play_first_release, 1},
-    {"raised-level", play_raised_level, 1}, {"hardships", play_hardships, 2},
+    {"plans", play_random_plans, 8},
+    {"sick-node", play_sick_node, 4},
+    {"slow-disks", play_slow_disks, 1},
+    {"member-changes", play_interrupted_member_changes, 1},
+    {"dead-voter", play_dead_voter, 1},
+    {"healthy-searches", play_healthy_searches, 1},
+    {"deaf-leader", play_deaf_leader, 1},
+    {"forced-fork", play_forced_fork, 1},
+    {"releases", play_releases, 2},
+    {"later-trouble", play_later_trouble, 1},
+    {"overtaking", play_overtaking, 1},
+    {"dead-canary", play_dead_canary, 1},
+    {"late-silence", play_late_silence, 1},
+    {"first-release", play_first_release, 1},
+    {"raised-level", play_raised_level, 1},
+    {"hardships", play_hardships, 2},
+    {"freeze", play_freeze, 1},
+    {"one-way", play_one_way, 1},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

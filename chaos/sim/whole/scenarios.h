@@ -12,6 +12,8 @@ void play_dead_canary(void);
 void play_late_silence(void);
 void play_first_release(void);
 void play_raised_level(void);
+void play_freeze(void);
+void play_one_way(void);
 
 /* scenario_hardships.c */
 void play_hardships(void);

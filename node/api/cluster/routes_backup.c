@@ -59,7 +59,7 @@ static const struct field activate_fields[] = {
      .max = REASON_BYTES_MAX},
 };
 static const struct schema backup_activate_schema =
-    SCHEMA("activation", struct activate_body, activate_fields);
+    SCHEMA("restore activation", struct activate_body, activate_fields);
 
 /** Reads what this node has applied. @param backup_id  NULL: all */
 static void answer_rows(struct request *request, const char *backup_id)

@@ -58,14 +58,15 @@ def test_ceiling_rolls_back_and_activates_the_named_switch():
 def test_first_release_that_crashes_is_uninstalled():
     port = free_port()
     with fleet(1, nodes=1) as (cluster, (host,)):
+        run(cluster, "kill-switch", "define", "web", "--prefix", "web.")
         for version in "1", "2":
             frail = Archive(host.folder, ending_manifest("web", version, port, "--exit-after", "1"))
-            said = release(cluster, frail, *write_plan(cluster, "monitor: {switch: DISABLE_NEW}"), "--wait", "1s", code=11, prove="5m")
+            said = release(cluster, frail, *write_plan(cluster, "monitor: {switch: web}"), "--wait", "1s", code=11, prove="5m")
             assert "would uninstall it" in said and "web counts no requests" in said, said
             host.end_worker("web")
             assert "no host runs it" in release(cluster, frail, code=8)
             assert versions([host], "web") == [None] and not host.processes("keeper")
-            assert (host.artifact("web") / f"data/ran-{version}").exists() and active_switches(cluster) == ["DISABLE_NEW"]
+            assert (host.artifact("web") / f"data/ran-{version}").exists() and active_switches(cluster) == ["web"]
         cli(cli_env(cluster), "wait", "settled")
         release(cluster, Archive(host.folder, manifest("web", "3", port)))
         assert get(port).startswith("web 3,")
@@ -119,9 +120,10 @@ def test_matchers_on_an_older_agent_are_unmeasured():
         program = last_released("edged", "0.3.0")
         host.stop()
         host.start(program=program)
-        release(cluster, pack_web(host, "1", port), "--wait", prove="3s")
+        good = pack_web(host, "1", port)
+        release(cluster, good, "--url", good.path.as_uri(), "--wait", prove="3s")
         blind = pack_web(host, "2", port, "--error-rate", "50", errors='web_errors_total{code!="404"}')
-        assert "counters can't be read" in release(cluster, blind, code=11, prove="3s")
+        assert "counters can't be read" in release(cluster, blind, "--url", blind.path.as_uri(), code=11, prove="3s")
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from edge import Archive, Host, add_file, manifest
-from harness import BIN, cli_env, main, wait_for
+from harness import BIN, Skip, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import pack_rules, release, run, versions
 
@@ -79,6 +79,24 @@ def test_limits_refuse_before_anything_is_sent():
         release(cluster, pack_large(cluster, "2", 2))
         assert "files.total_bytes" in release(cluster, pack_large(cluster, "3", 2), code=1)
         assert len(list((node.data / "files").iterdir())) == 1 == len(node.ask("GET", "/v1/rollouts").json()["items"])
+
+
+def test_disk_that_fills_during_an_upload_loses_nothing():
+    with fleet(1, nodes=1, extra="reserve_bytes: 1MiB\n") as (cluster, hosts):
+        archive, node = pack_large(cluster, "2", 2), cluster.nodes[0]
+        (node.data / "files").mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m", "tmpfs", node.data / "files"], check=False).returncode != 0:
+            raise Skip("NOT CHECKED: a small disk can't be mounted")
+        try:
+            release(cluster, pack_large(cluster, "1", 1))
+            content, filler = archive.path.read_bytes(), node.data / "files/filler"
+            assert node.ask("PUT", f"/v1/artifacts/rules/files/{archive.sha256}?bytes={len(content)}", content[:1000]).status == 200
+            filler.write_bytes(bytes(shutil.disk_usage(filler.parent).free))
+            assert re.search("disk|space", release(cluster, archive, code=1)) and versions(hosts) == ["1"]
+            filler.unlink()
+            release(cluster, archive)
+        finally:
+            subprocess.run(["umount", "--lazy", node.data / "files"], check=True)
 
 
 def test_upload_that_was_cut_off_continues():

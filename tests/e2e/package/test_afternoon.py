@@ -1,0 +1,160 @@
+"""A team's first afternoon, from the packages and with security on: the examples of docs/services.md, and a large archive for 20 hosts."""
+import contextlib
+import functools
+import json
+import shutil
+import statistics
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+from examples import example_files
+from harness import ROOT, main, wait_for
+from machine import Base, Machine, connect
+from package.test_edge_package import build
+
+HOSTS = 20
+
+
+@functools.cache
+def node_package():
+    return ROOT / subprocess.run([ROOT / "tools/package"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
+
+
+def shell(machine, script, code=0):
+    ended = machine.run("bash", "-eo", "pipefail", "-c", f"cd /root; {script}", check=False, timeout_s=900)
+    assert ended.returncode == code, (machine.name, script, ended.returncode, ended.stdout[-3000:], ended.stderr[-3000:])
+    return ended.stdout if code == 0 else ended.stdout + ended.stderr
+
+
+def write_files(machine, files):
+    for path, text in files.items():
+        machine.run("sh", "-c", f"cd /root; mkdir -p $(dirname {path}); cat >{path}", stdin=text)
+
+
+def form_cluster(laptop, nodes):
+    first = nodes[0]
+    shell(first, "autonomyd init --name n1 --host n1.example.net; systemctl start autonomyd")
+    shell(first, "autonomyd admin-token | autonomy login --operator root@example.com")
+    pin = shell(first, "autonomyd pin").strip()
+    for node in nodes[1:]:
+        write_files(node, {"invitation": shell(first, "autonomyd invite")})
+        shell(node, f"autonomyd join --name {node.name} --host {node.name}.example.net --invitation-file invitation --pin {pin} "
+                    "https://n1.example.net:7101; systemctl start autonomyd")
+    shell(first, f"autonomy wait settled --nodes {','.join(node.name for node in nodes)}")
+    write_files(laptop, {"token": shell(first, "autonomyd admin-token")})
+    urls = ",".join(f"https://{node.name}.example.net:7101" for node in nodes)
+    shell(laptop, f"autonomy login --operator you@example.com --orchestrator-url {urls} --pin {pin} <token")
+
+
+@contextlib.contextmanager
+def site(node_count, host_count, *packages):
+    """@return the laptop, the nodes and the hosts"""
+    def boot(name, package):
+        machine = stack.enter_context(Machine(base, name, prepared=True))
+        shutil.copy(package, machine.path("/root"))
+        shell(machine, f"dpkg -i {package.name}")
+        return machine
+    with contextlib.ExitStack() as stack:
+        base = Base(node_package(), ("curl", *packages))
+        stack.callback(base.remove)
+        laptop, *nodes = (boot(name, node_package()) for name in ["laptop", *(f"n{i + 1}" for i in range(node_count))])
+        hosts = [boot(f"web-{i}", build()) for i in range(host_count)]
+        connect([laptop, *nodes, *hosts], "example.net")
+        form_cluster(laptop, nodes)
+        for host in hosts:
+            shell(host, shell(laptop, f"autonomy fleet add {host.name}"))
+        shell(laptop, f"autonomy wait settled --hosts {','.join(host.name for host in hosts)}")
+        yield laptop, nodes, hosts
+
+
+def release(laptop, name, version, files, code=0):
+    write_files(laptop, {**example_files(f"{name}/", version), **files})
+    return shell(laptop, f"chmod -R 755 {name}; autonomy artifact build {name}; autonomy release {name}-{version}.tar.gz --prove 3s", code)
+
+
+def answers(hosts, address):
+    return [shell(host, f"curl -fs http://127.0.0.1:{address} || true").strip() for host in hosts]
+
+
+def serve(version, port):
+    return f"echo {version} >/tmp/index.html; exec /bin/busybox httpd -f -p {port} -h /tmp"
+
+
+def check_nginx(laptop, hosts):
+    release(laptop, "site", "v1", {})
+    for version, broken in ("v2", "server { lisen 8080; }"), ("v3", "server { listen 8080; return 500; }"):
+        release(laptop, "site", version, {"site/site.conf": broken}, code=8)
+        assert answers(hosts, "8080/health/v1") == ["v1", "v1"]
+        assert sum(f"site-{version}" in shell(host, "journalctl -u edged") for host in hosts) == 1
+    for words in "stop nginx", "reload dbus":
+        assert "Failed" in shell(hosts[0], f"runuser -u edged -- systemctl --no-ask-password {words} 2>&1 || true")
+
+
+def check_restarted_service(laptop, hosts, name, port):
+    for version in "v1", "v2":
+        release(laptop, name, version, {"shop/bin/serve": f"#!/bin/sh\n{serve(version, port)}"})
+        assert answers(hosts, port) == [version, version]
+    shell(laptop, f"autonomy rollout undo {name} --yes --reason test --wait")
+    assert answers(hosts, port) == ["v1", "v1"]
+    shell(laptop, f"autonomy release --remove {name} --yes --prove 3s")
+    assert answers(hosts, port) == ["", ""]
+
+
+def start_docker(host):
+    """This machine is a container itself, without a registry."""
+    write_files(host, {"/etc/docker/daemon.json": json.dumps({"storage-driver": "vfs", "iptables": False, "bridge": "none", "ip-forward": False})})
+    shell(host, "systemctl reset-failed; systemctl restart docker; mkdir -p image/bin image/tmp; cp /bin/busybox image/bin")
+    for version in "v1", "v2":
+        command = json.dumps(["/bin/busybox", "sh", "-c", serve(version, 8082)])
+        shell(host, f"tar -c -C image . | docker import --change 'CMD {command}' - registry.example.com/blog:{version}")
+
+
+def test_examples_of_existing_services():
+    with site(1, 2, "nginx", "polkitd", "dbus", "busybox-static", "docker.io", "docker-compose") as (laptop, _, hosts):
+        for host in hosts:
+            write_files(host, example_files("/etc/"))
+            start_docker(host)
+        check_restarted_service(laptop, hosts, "shop", 8081)
+        check_restarted_service(laptop, hosts, "blog", 8082)
+        check_nginx(laptop, hosts)
+
+
+def time_switch(laptop, host, name):
+    """From the start of the command until the host has the safe value on its disk, in seconds."""
+    def default():
+        return json.loads(flags.read_text())["flags"].get(name, {}).get("defaultVariant") if flags.exists() else None
+    flags = host.path("/var/lib/edged/flags.json")
+    shell(laptop, f"autonomy flags define {name} --type bool --default true --safe false; autonomy kill-switch define {name} --flags {name}")
+    before = wait_for("the flag", default)
+    began = float(shell(laptop, f"sleep 1.2; date +%s.%N; autonomy kill-switch activate {name} --reason test >said"))
+    wait_for("the safe value", lambda: default() != before)
+    return flags.stat().st_mtime - began
+
+
+def find_with_file(machines, folder, pattern):
+    return [machine for machine in machines if list(machine.path(folder).glob(pattern))]
+
+
+def test_large_archive_reaches_all_hosts_while_nodes_are_killed():
+    with site(3, HOSTS) as (laptop, nodes, hosts), ThreadPoolExecutor() as pool:
+        write_files(laptop, {"maps/artifact.yaml": "{name: maps, version: v1}"})
+        digest = shell(laptop, "head -c 200M /dev/urandom >maps/tiles; tar -cf maps.tar maps; sha256sum <maps/tiles")
+        idle = [time_switch(laptop, hosts[i], f"idle{i}") for i in range(15)]
+        job = pool.submit(shell, laptop, "autonomy release maps.tar --prove 3s --wait")
+        first = wait_for("the upload", lambda: find_with_file(nodes, "/var/lib/autonomy/files", "*-maps"))[0]
+        shell(first, "systemctl kill -s KILL autonomyd")
+        wait_for("a download", lambda: find_with_file(hosts, "/var/lib/edged/artifacts/maps", "*.part"), 300)
+        shell(next(node for node in nodes if node is not first), "systemctl kill -s KILL autonomyd")
+        busy = []
+        while not job.done():
+            busy.append(time_switch(laptop, hosts[len(busy) % HOSTS], f"busy{len(busy)}"))
+        job.result()
+        wait_for("all hosts", lambda: len(find_with_file(hosts, "/var/lib/edged/artifacts/maps", "current")) == HOSTS, 300)
+        assert {shell(host, "sha256sum </var/lib/edged/artifacts/maps/current/tiles") for host in hosts} == {digest}
+        for name, times in ("idle", idle), ("during the downloads", busy):
+            print(f"# {len(times)} kill switches, {name}: median {statistics.median(times):.3f} s, longest {max(times):.3f} s")
+        assert statistics.median(busy) < 3 * statistics.median(idle), "all 24 machines share the cores"
+
+
+if __name__ == "__main__":
+    main(globals(), own_network=False)

@@ -1,5 +1,7 @@
 #include "agent/install/hooks.h"
 
+#include <string.h>
+
 #include "agent/install/unit_internal.h"
 #include "base/clock.h"
 #include "base/logger.h"
@@ -40,10 +42,26 @@ static bool may_continue(void *context)
     return !unit_is_stopping(context);
 }
 
+static bool is_withdrawn(struct unit *self)
+{
+    const char *offer_id = self->journal.next_offer;
+    pthread_mutex_lock(&self->lock);
+    const bool is_gone = self->heard && strcmp(self->wanted[WISH_CONTROL_PLANE].offer_id, offer_id) != 0;
+    pthread_mutex_unlock(&self->lock);
+    return offer_id[0] && is_gone;
+}
+
+/* A withdrawn offer is forgotten, so that it doesn't count as failed: its plan may only be paused. */
 static bool may_continue_before(void *context)
 {
     struct unit *self = context;
-    return !unit_is_stopping(self) && !unit_is_pressed(self, &self->journal.next);
+    if (unit_is_stopping(self))
+        return false;
+    if (!is_withdrawn(self))
+        return !unit_is_pressed(self, &self->journal.next);
+    self->journal.next_offer[0] = '\0';
+    self->journal.is_canary = false;
+    return false;
 }
 
 enum error_code hooks_run_before(struct unit *self, struct error *error)
@@ -100,7 +118,7 @@ bool hooks_settle_debt(struct unit *self)
                   : journal->goes_back ? "forward"
                                        : "back",
                   &error) != ERROR_OK) {
-        log_error("unit", "the version before can't be applied", "artifact=%s why=\"%s\"", self->name,
+        log_error("unit", "the version in use can't be applied", "artifact=%s why=\"%s\"", self->name,
                   error.message);
         self->apply_at_ms = clock_monotonic_ms() + AGAIN_MS;
         return false;

@@ -215,7 +215,7 @@ enum error_code keepers_run(struct keepers *self, const struct keeper_command *c
         }
         clock_sleep(PAUSE_MS);
     }
-    if (WIFEXITED(how) && WEXITSTATUS(how) == 0)
+    if (!stopped && WIFEXITED(how) && WEXITSTATUS(how) == 0)
         return ERROR_OK;
     if (WIFSIGNALED(how))
         (void)keepers_end_check(self);

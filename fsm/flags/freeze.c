@@ -5,7 +5,6 @@
 #include "fsm/apply.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fsm.h"
-#include "fsm/trail/events.h"
 
 #define SCRATCH_BYTES (1024u * 1024u)
 

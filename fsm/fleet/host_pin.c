@@ -7,7 +7,6 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/storage/storage.h"
-#include "fsm/trail/events.h"
 
 struct host_pin {
     const char *host_id, *artifact, *reason;

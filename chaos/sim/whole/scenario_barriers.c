@@ -56,6 +56,7 @@ void play_one_way(void)
     world_run(2 * MINUTE_MS);
     REQUIRE(fleet_count_running("1.1") + fleet_count_running("1.2") == fleet.count, "release",
             "a rollback crosses no_rollback");
-    start_release(3);
-    expect_everywhere(3);
+    start_release(9);
+    expect_outcome(3, "completed");
+    expect_everywhere(9);
 }

@@ -80,7 +80,9 @@ static bool gave_up(const struct host_artifact *row)
 static void note_refusal(struct party *self)
 {
     const struct host_artifact *row = self->seats.row;
-    if (!gave_up(row) || row->action == HOST_REVERT ||
+    const bool stays_on_it = gave_up(row) && self->apply->level >= LEVEL_4 && !row->told.by_hand &&
+                             version_same(row->told.on, row->version);
+    if (!gave_up(row) || stays_on_it || row->action == HOST_REVERT ||
         (self->seats.is.by_hand_ms != 0 && row->offered_ms <= self->seats.is.by_hand_ms))
         return;
     const struct wanted_plan *plan = decider(self, row->version);

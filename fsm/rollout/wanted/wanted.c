@@ -232,6 +232,10 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
         to != NULL ? wanted_find_barrier(plans, plan_count, host->on, to) : NULL;
     if (barrier == NULL)
         return wanted;
-    const bool awaits_newer = wanted.waits_for != NULL && wanted.waits_for < barrier;
-    return (struct wanted){NULL, barrier, awaits_newer ? wanted.waits_for : NULL, WANTED_NO_ROLLBACK};
+    const struct wanted_plan *next =
+        wanted.waits_for != NULL && wanted.waits_for <= barrier ? wanted.waits_for : NULL;
+    if (next != NULL &&
+        next->phase == PLAN_COMPLETED) /* the host has skipped it, and has nowhere else to go */
+        return (struct wanted){next->version, next, NULL, WANTED_OFFERED};
+    return (struct wanted){NULL, barrier, next, WANTED_NO_ROLLBACK};
 }

@@ -33,7 +33,7 @@ def test_removal_keeps_the_data_and_can_be_undone():
     def remove():
         run(cluster, "release", "--remove", "web", "--prove", "1s", "--yes")
         assert versions([host], "web") == [None] and not host.processes() and (host.artifact("web") / "data/precious").exists()
-        assert "No problems" in attention(cluster)
+        assert attention(cluster).startswith(("No problems", "No known problems"))
     port = free_port()
     with fleet(1, nodes=1) as (cluster, (host,)):
         release(cluster, pack("1"))

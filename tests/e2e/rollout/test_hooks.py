@@ -46,14 +46,21 @@ def test_hooks_are_told_the_versions_and_the_direction():
         assert take_calls(host) == ["apply 1> forward"] and not host.processes()
 
 
-def test_rollback_ends_a_slow_before_hook():
+def test_pause_and_rollback_end_a_slow_before_hook():
     with fleet(1, nodes=1) as (cluster, (host,)):
         set_limits(host, check_seconds=3600)
         release(cluster, pack_service(host, "1"))
         release(cluster, pack_service(host, "2", before="touch draining; sleep 3000"), "--wait", "1s", code=11)
-        wait_for("the hook", (host.artifact("rules") / "data/draining").exists)
+        draining = host.artifact("rules") / "data/draining"
+        wait_for("the hook", draining.exists)
+        draining.unlink()
+        run(cluster, "rollout", "plan", "pause", "--plan-id", "rules-2")
+        wait_for("the service", lambda: text_of(draining.with_name("serving")) == "1")
+        run(cluster, "rollout", "plan", "resume", "--plan-id", "rules-2")
+        wait_for("the hook again", draining.exists)
         run(cluster, "rollout", "recover", "--plan-id", "rules-2", "--strategy", "rollback", "--yes", "--wait")
-        assert take_calls(host)[2:] == ["before 1>2 forward", "apply 2>1 stay"]
+        wait_for("the service", lambda: text_of(draining.with_name("serving")) == "1")
+        assert take_calls(host)[2:] == ["before 1>2 forward", "apply 2>1 stay"] * 2
 
 
 def test_failed_way_back_is_unhealthy_until_it_works():

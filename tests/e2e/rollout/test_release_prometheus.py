@@ -55,10 +55,13 @@ def prometheus(folder, port, host):
 
 
 def expect_unmeasured(cluster, host, version, plan, why):
-    release(cluster, pack_rules(host, version), *write_plan(cluster, plan), code=11)
-    guard = describe(cluster, f"rules-{version}")["guard"]
-    assert "counters can't be read" in guard["waits"] and why in guard["requests"], guard
-    run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+    def is_still_watched():
+        answer = cluster.nodes[0].ask("GET", f"/v1/monitors/rules-{version}")
+        return answer.json().get("checks", 0) > 20 and why in answer.body.decode()
+    release(cluster, pack_rules(host, version), *write_plan(cluster, plan), "--wait", "1s", code=11)
+    wait_for("four periods without a pass", is_still_watched)
+    assert describe(cluster, f"rules-{version}")["phase"] == "active"
+    run(cluster, "rollout", "undo", "rules", "--version", version, "--yes", "--wait")
 
 
 def test_errors_roll_back_and_silence_never_passes():

@@ -137,7 +137,7 @@ def test_host_that_skipped_the_one_way_version_does_not_go_back_across_it():
         assert versions(hosts) == ["3", "3"]
         run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
         assert versions(hosts) == ["2", "2"]
-        assert "only the offers stop" in run(cluster, "rollout", "undo", "rules", "--version", "2", "--yes")
+        assert "no_rollback" in run(cluster, "rollout", "undo", "rules", "--version", "2", "--yes", "--wait", code=9)
         cli(cli_env(cluster), "wait", "settled")
         assert versions(hosts) == ["2", "2"]
 

@@ -184,8 +184,8 @@ static bool is_on_its_way(void *context, const char *name)
 /** @return the unit, made if need be; NULL with `error`. `changing` is held. */
 static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
 {
-    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way,
-                                     self,           &self->lost_ms,    find_access};
+    const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self,
+                                     &self->lost_ms, find_access,       self->flags};
     struct unit *unit;
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)
@@ -354,6 +354,7 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     path_join(path, settings->state_dir, "artifacts");
     pthread_mutex_lock(&self->changing);
     const enum error_code code = disk_list(path, open_found, self, error);
+    edge_flags_forget_last_run(self->flags);
     pthread_mutex_unlock(&self->changing);
     if (code == ERROR_OK)
         *out = self;

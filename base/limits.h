@@ -30,3 +30,7 @@
 #define UPLOADED_CHUNK_BYTES (512u * 1024u)   /* of it, at most, in one request */
 /** In place of a version: the artifact is uninstalled. No archive's version has a blank. Since level 4 */
 #define HOST_NO_VERSION      "no version"
+#define STAGED_CHANGES_MAX   8u /* flag changes that are under way at a time */
+#define STAGED_NAME                                                                                          \
+    "staged-flags." /* begins the name under which plans and hosts have one of them, in the place of an artifact */
+#define STAGED_READ "a program has read it" /* a host's `detail` about one */

@@ -129,6 +129,7 @@ static const struct field plan_fields[] = {
     SHAPE_TEXT("last_reason", OR_NULL),
     SHAPE_COUNT("revision"),
     SHAPE_STRUCT("guard", plan_guard_shape, .help = "only of a guarded release", OR_LEFT_OUT),
+    SHAPE_TEXTS("flags", .help = "only of a staged flag change", OR_LEFT_OUT),
     SHAPE_TEXT("superseded_by", .help = "the later plan that has replaced this cancelled one", OR_LEFT_OUT),
     SHAPE_TEXT("rollback_to",
                .help = "where a rollback would take all hosts now; null: they differ, some would stay, or "
@@ -302,6 +303,9 @@ const struct schema rollback_done_shape = SHAPE("rollback done", done_fields);
 
 /* --- flags and kill switches --- */
 
+#define SHAPE_SUPERSEDED                                                                                     \
+    SHAPE_TEXT("superseded_plan", .help = "the staged change that this one has ended", OR_LEFT_OUT)
+
 static const struct field flag_fields[] = {
     SHAPE_TEXT("key"),
     SHAPE_WORD("type", flag_type_names),
@@ -319,6 +323,8 @@ static const struct field flag_fields[] = {
     SHAPE_TIME("changed_at", OR_NULL),
     SHAPE_TEXT("change_reason", OR_NULL),
     SHAPE_ANY("definition", .help = "in the flagd format, of a flag that was imported", OR_LEFT_OUT),
+    SHAPE_TEXT("staged_by", .help = "the plan that is changing it", OR_LEFT_OUT),
+    SHAPE_SUPERSEDED,
 };
 const struct schema flag_shape = SHAPE("flag", flag_fields);
 static const struct field flag_page_fields[] = SHAPE_PAGE(flag_shape);
@@ -326,7 +332,7 @@ const struct schema flag_page_shape = SHAPE("flag page", flag_page_fields);
 
 static const struct field change_fields[] = {SHAPE_TEXT("key"), SHAPE_ANY("value"), SHAPE_COUNT("version")};
 static const struct schema change_shape = SHAPE("flag change", change_fields);
-static const struct field changes_fields[] = {SHAPE_LIST("changes", change_shape)};
+static const struct field changes_fields[] = {SHAPE_LIST("changes", change_shape), SHAPE_SUPERSEDED};
 const struct schema flag_changes_shape = SHAPE("flag changes", changes_fields);
 
 static const struct field imported_fields[] = {
@@ -335,13 +341,13 @@ static const struct field imported_fields[] = {
     SHAPE_COUNT("version", .help = "that the flag has now; in a dry run: that it has"),
 };
 static const struct schema imported_shape = SHAPE("imported flag", imported_fields);
-static const struct field import_fields[] = {SHAPE_LIST("flags", imported_shape)};
+static const struct field import_fields[] = {SHAPE_LIST("flags", imported_shape), SHAPE_SUPERSEDED};
 const struct schema flags_import_shape = SHAPE("flags imported", import_fields);
 
 #define SHAPE_LAST_VERSION                                                                                   \
     SHAPE_COUNT("version",                                                                                   \
                 .help = "the last one; if the name is defined again, its versions continue from here")
-static const struct field flag_deleted_fields[] = {SHAPE_TEXT("key"), SHAPE_LAST_VERSION};
+static const struct field flag_deleted_fields[] = {SHAPE_TEXT("key"), SHAPE_LAST_VERSION, SHAPE_SUPERSEDED};
 const struct schema flag_deleted_shape = SHAPE("flag deleted", flag_deleted_fields);
 static const struct field switch_deleted_fields[] = {SHAPE_TEXT("name"), SHAPE_LAST_VERSION};
 const struct schema kill_switch_deleted_shape = SHAPE("kill switch deleted", switch_deleted_fields);

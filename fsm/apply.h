@@ -37,7 +37,8 @@ struct apply {
     struct bytes body;            /* the answer: a msgpack map with text keys */
     struct audit_record attempt;  /* see apply_attempt() */
     struct plan_errands *errands; /* of plans (plan_errand.c); NULL: each is done at once */
-    struct lineup *lineup; /* the plans of an artifact that are in memory (plan_lineup.c); NULL: none are */
+    struct lineup *lineup;   /* the plans of an artifact that are in memory (plan_lineup.c); NULL: none are */
+    bool ends_staged_change; /* see fsm/flags/staging.h */
 };
 
 /** Says what the command tries: under this name apply_refuse() leaves a record with outcome `denied` (an

@@ -26,6 +26,8 @@ enum command_touches {
     TOUCHES_FLAG,            /* the flag in the body's `key` */
     TOUCHES_FLAGS,           /* the flags of a struct flags_set */
     TOUCHES_IMPORTED_FLAGS,  /* the flags of a struct flags_import */
+    TOUCHES_RELEASED_FLAGS,  /* the flags of a struct flags_release */
+    TOUCHES_UNDONE_FLAGS,    /* all flags of the last change of `key` */
     TOUCHES_SWITCH,          /* the kill switch in `name` */
     TOUCHES_DEFINED_SWITCH,  /* its old flags and its new ones */
     TOUCHES_DELETED_SWITCH,  /* all flags, because monitors fall back on DISABLE_NEW */

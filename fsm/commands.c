@@ -20,6 +20,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host.h"
 #include "fsm/preview/preview.h"
+#include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
@@ -46,7 +47,7 @@ const struct rooms rooms = {
     .flags = {.key_is = flag_key_is},
     .fleet = {.key_is = host_key_is, .count = host_count},
     .preview = {.token = preview_token},
-    .rollout = {.count = plan_count},
+    .rollout = {.count = plan_count, .end_staged_changes = flag_plans_follow_entry},
     .trail = {.append = audit_append},
 };
 

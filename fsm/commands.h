@@ -52,6 +52,7 @@ struct rooms {
     } preview;
     struct {
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
+        void (*end_staged_changes)(struct apply *apply); /* after a handler that has marked some */
     } rollout;
     struct {
         /** Chains a record to the trail. @return its seq */

@@ -261,6 +261,8 @@ static void handler_run(struct apply *apply, const struct command *command)
           command->type->name);
     if (permitted(apply, command) && preview_holds(apply, command))
         command_handler_at(command->type, apply->level)(apply, command->body);
+    if (apply->ends_staged_change && !apply_refused(apply))
+        rooms.rollout.end_staged_changes(apply);
     const char *refusal = store_refusal(apply->store);
     if (refusal != NULL && !apply_refused(apply))
         apply_refuse(apply, RESULT_TOO_MANY, "%s; nothing was changed", refusal);

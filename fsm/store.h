@@ -43,6 +43,9 @@
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'm' "freezes"                        struct freezes
+ *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
+ *   'm' "undo/" key                      struct flag_undo
+ *   'm' "withdrawn/" key                 digest(8) of the flag's last staged change that was rolled back
  *   'l' term(8)                          leadership epoch
  *   'b' node_id(8)                       member
  *   'B' backup_id                        backup on record

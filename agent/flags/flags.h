@@ -1,7 +1,7 @@
 /* The flags of this host: what its programs get, with or without a control plane.
  *
- * The control plane sends a file (base/evaluation/flag_file.h), which lies in `state_dir` as flags.json. That is also all
- * that the agent knows of flags: after a restart they are what they were.
+ * The control plane sends a file (base/evaluation/flag_file.h), from which the agent composes flags.json in `state_dir`.
+ * That is also all that the agent knows of flags: after a restart they are what they were.
  *
  * While nobody answers for `flags.lease_seconds`, no kill switch can reach this host: flags whose `on_lease_loss` is safe go
  * to their safe values by themselves, until a node sends the file again.
@@ -30,16 +30,31 @@ void edge_flags_close(struct edge_flags *self); /* NULL is fine; nothing may be 
  * @param tag   SHA-256 of the file; "": there is none
  * @param seen  of the newest one that only the killed flags were taken of; "": none since the start
  * @return false: programs that read the file still find an older one */
-bool edge_flags_tags(const struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
+bool edge_flags_tags(struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
                      char seen[EDGE_FLAGS_TAG_BYTES]);
-/** A node has sent this file. @param killed_only  what isn't under a kill switch in it says nothing */
-void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only);
+/** A node has sent this file, which may be empty, and this list (base/evaluation/compose.h), which may be NULL. Both apply at once.
+ * @param killed_only  what isn't under a kill switch in the file says nothing */
+void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged);
+/** Appends the staged changes, as a report has them among its artifacts. */
+void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t *artifacts);
 /** A node has answered: the lease begins anew. */
 void edge_flags_heard(struct edge_flags *self);
+/** A request has failed. */
+void edge_flags_unheard(struct edge_flags *self);
 /** Does what is due by now. */
 void edge_flags_turn(struct edge_flags *self);
 /** How long it is until something is due; 0: now. */
-uint64_t edge_flags_next_turn_ms(const struct edge_flags *self);
+uint64_t edge_flags_next_turn_ms(struct edge_flags *self);
+
+/* What the artifacts say: any thread. */
+
+/** Returns when flags.json is right for both versions, which are the same except during a switch. "": none */
+void edge_flags_note_versions(struct edge_flags *self, const char *artifact, const char *now,
+                              const char *next);
+/** All artifacts have done that. Until then, the versions of the last run count for the others. */
+void edge_flags_forget_last_run(struct edge_flags *self);
+/** Could flags.json not be written when this artifact switched? */
+bool edge_flags_are_outdated(struct edge_flags *self, const char *artifact);
 
 /* What programs and people ask: any thread. */
 
@@ -47,3 +62,5 @@ uint64_t edge_flags_next_turn_ms(const struct edge_flags *self);
 struct flag_snapshot *edge_flags_hold(struct edge_flags *self);
 /** {count, lease_lost, file, problem, left_out}: a new reference */
 struct json_t *edge_flags_status(struct edge_flags *self);
+/** A program has asked for this flag; NULL: for all. */
+void edge_flags_note_read(struct edge_flags *self, const char *key);

@@ -33,6 +33,7 @@ static enum error_code post_flags(struct serve_request *request)
                                             .metadata = ""};
     request->status = ofrep_answer(snapshot, &question, &request->text);
     request->type = "application/json; charset=utf-8";
+    edge_flags_note_read(request->context, question.key);
     flag_snapshot_release(snapshot);
     if (request->status == 200 && !question.key)
         end_list(request);

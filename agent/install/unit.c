@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "agent/flags/flags.h"
 #include "agent/install/hooks.h"
 #include "agent/install/unit_internal.h"
 #include "base/check.h"
@@ -27,6 +28,8 @@ void unit_publish(struct unit *self, enum unit_doing doing)
 {
     const struct journal *journal = &self->journal;
     struct unit_report *report = &self->report;
+    edge_flags_note_versions(self->owner.flags, self->name, journal->now.version,
+                             journal->step == STEP_RESTING ? journal->now.version : journal->next.version);
     pthread_mutex_lock(&self->lock);
     const bool other = strcmp(report->now.sha256, journal->now.sha256) != 0,
                news = other || (report->well && journal->step != STEP_RESTING) ||

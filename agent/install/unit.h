@@ -41,7 +41,7 @@ struct offer {
     char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
     bool revert;
     bool at_once;     /* no revert, but what runs was taken back */
-    bool is_older;    /* and this version is of an older plan */
+    bool is_older;    /* its plan is, than that of what runs */
     bool no_rollback; /* this version, or one that the host skips, can't be undone */
     bool remove;      /* no version at all */
     bool restart;     /* the worker of the version in use, and nothing else is wanted; only from this host */
@@ -101,6 +101,7 @@ struct unit_owner {
     void *context;
     const _Atomic uint64_t *lost_ms; /* since when no node answers, by the steady clock; 0: one does */
     void (*find_access)(void *context, struct node_access *out);
+    struct edge_flags *flags; /* they depend on its versions */
 };
 
 /** Begins where the journal ends. */

@@ -1,5 +1,6 @@
 #include "agent/sync/sync.h"
 
+#include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,6 +23,7 @@
 #include "base/levels.h"
 #include "base/logger.h"
 #include "base/net/http_call.h"
+#include "base/schema/schema.h"
 
 /* Fuzzed by: edge */
 
@@ -334,8 +336,12 @@ static void take_flags(struct sync *self, bool killed_only)
     struct edge_flags *flags = agent_flags(self->agent);
     if (!is_foreign(self)) /* which can't turn anything off here, either */
         edge_flags_heard(flags);
-    if (answer->flags.bytes > 0)
-        edge_flags_take(flags, answer->flags, killed_only || answer->flags_killed_only);
+    json_t *staged =
+        answer->node_level < LEVEL_4 && !answer->hold ? json_array() : NULL; /* that cluster has none */
+    if (staged == NULL && answer->staged.bytes > 0)
+        (void)!value_to_json(answer->staged, &staged, NULL);
+    edge_flags_take(flags, answer->flags, killed_only || answer->flags_killed_only, staged);
+    json_decref(staged);
 }
 
 static void share_access(const struct sync *self)
@@ -432,6 +438,7 @@ static void turn(struct sync *self)
         return;
     if (outcome == OUTCOME_FAILED && !node_choice_is_visit(&self->choice)) {
         self->in_touch = false;
+        edge_flags_unheard(agent_flags(self->agent));
         back_off(self, &error);
         return;
     }

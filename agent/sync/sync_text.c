@@ -90,6 +90,7 @@ static void add_readers(json_t *artifact, const struct unit_report *report)
 struct listing {
     json_t *artifacts;
     uint64_t node_level;
+    struct edge_flags *flags;
 };
 
 static void add_artifact(void *context, const struct unit_report *report)
@@ -99,7 +100,7 @@ static void add_artifact(void *context, const struct unit_report *report)
         return; /* nothing is left of it, as after a canary has reverted its first version */
     json_t *artifact = json_object();
     put(artifact, "name", json_string(report->name));
-    if (report->well || report->is_removed)
+    if ((report->well && !edge_flags_are_outdated(listing->flags, report->name)) || report->is_removed)
         put(artifact, "version", json_string(report->is_removed ? HOST_NO_VERSION : report->now.version));
     if (report->offer_id[0])
         put(artifact, "offer_id", json_string(report->offer_id));
@@ -156,7 +157,11 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
                 const char *incarnation, uint64_t seq, struct bytes *out)
 {
     json_t *json = json_object(), *artifacts = json_array();
-    const bool looked = agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level});
+    edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
+    if (last->node_level >= LEVEL_4)
+        put(json, "takes_staged", json_true());
+    const bool looked =
+        agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level, agent_flags(agent)});
     put(json, "incarnation", json_string(incarnation));
     put(json, "seq", json_integer((json_int_t)seq));
     put(json, "agent_version", json_string(AUTONOMY_VERSION));
@@ -232,6 +237,7 @@ struct answer_record {
     uint64_t node_level;
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
+    struct span staged;
     const char *flags;
     bool flags_killed_only, stale, stay;
     const char **canary_of;
@@ -299,6 +305,7 @@ static const struct field answer_fields[] = {
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
     ROW(answer_record, stay, FIELD_BOOL),
+    ROW(answer_record, staged, FIELD_VALUE, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
         .max = OFFERS_MAX),
 };
@@ -394,6 +401,7 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     out->hold = record.hold;
     out->stale = record.stale;
     out->stay = record.stay;
+    out->staged = record.staged;
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;
     out->sync_after_ms = record.sync_after_ms;

@@ -39,6 +39,7 @@ struct sync_answer {
     uint32_t relay_order_count;
     struct span flags; /* a file, whole; bytes 0: this host has it */
     bool flags_killed_only;
+    struct span staged;               /* its staged flag changes, packed; bytes 0: as before */
     char unread[ERROR_MESSAGE_BYTES]; /* what was passed over, and why; "": nothing */
 };
 

@@ -28,6 +28,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/file.h"
+#include "base/hash.h"
 #include "base/logger.h"
 #include "base/process/exit_code.h"
 #include "base/schema/schema.h"
@@ -357,7 +358,9 @@ static void plan_restart(struct keeper *self)
     const uint64_t now = clock_monotonic_ms(), wall_ms = clock_utc_ms(), ran_ms = now - status->began_ms;
     if (ran_ms > CALM_MS)
         self->pauses = 0;
-    self->start_at_ms = now + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->pauses++);
+    uint32_t random; /* so that a fleet that recovers doesn't hit its dependencies all at once */
+    random_bytes(&random, sizeof random);
+    self->start_at_ms = now + backoff_spread(backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->pauses++), random);
     if (++status->exits == 3)
         status->third_exit_ms = wall_ms;
     if (status->restarts == 0 || ran_ms >= KEEPER_QUIET_MS) {

@@ -98,6 +98,19 @@ static bool has_lost(const json_t *flag)
     return json_object_get(json_object_get(flag, "metadata"), LEASE_LOST) != NULL;
 }
 
+bool host_flag_is_held(const struct json_t *flag)
+{
+    return switch_of(flag) != NULL || has_lost(flag);
+}
+
+void host_flag_await_needs(struct json_t *flag)
+{
+    json_t *safe = json_object_get(flag, "safe"),
+           *variant = json_object_get(json_object_get(flag, "variants"), json_string_value(safe));
+    host_flag_fix(flag, variant != NULL ? variant : safe, "safe");
+    note(flag, "unmetNeeds", json_true());
+}
+
 bool flag_file_lease_lost(const struct json_t *file)
 {
     json_t *flag;

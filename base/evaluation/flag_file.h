@@ -20,6 +20,10 @@
 #define FLAG_KILLED_BYTES_MAX (2u * 1024u * 1024u) /* of a file with killed flags only: all names fit */
 #define FLAG_FILE_LEFT_OUT    "left_out" /* a member of the file: which flags aren't in it, and why */
 
+/* A member of a flag, and one of the file. In `flags`, such a flag has only its safe value, so a reader that knows no needs stays safe.
+ * The file's member has its real definition, by key. */
+#define FLAG_FILE_NEEDS "needs"
+
 struct flag_snapshot;
 struct json_t;
 
@@ -29,6 +33,10 @@ void host_flag_name_safe(struct json_t *flag, struct json_t *safe);
 void host_flag_fix(struct json_t *flag, struct json_t *value, const char *name);
 void host_flag_kill(struct json_t *flag, struct json_t *safe, const char *switch_name);
 
+/** Leaves only its safe value, because its needs aren't known to be met. */
+void host_flag_await_needs(struct json_t *flag);
+/** By a kill switch, or a lost lease. */
+bool host_flag_is_held(const struct json_t *flag);
 /** How many objects and lists stand in each other there. @param json  NULL is fine */
 uint32_t flag_depth(const struct json_t *json);
 

@@ -66,6 +66,7 @@ static uint32_t evaluate(const struct flag_snapshot *flags, const struct ofrep_q
                                .wall_s = question->wall_s,
                                .arena = &arena,
                                .sees = question->sees,
+                               .own = question->own,
                                .viewer = question->viewer};
     if (question->key == NULL) {
         asker.steps_left = &steps_left;

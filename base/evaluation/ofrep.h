@@ -21,6 +21,7 @@ struct ofrep_question {
     bool (*sees)(const void *viewer,
                  const char *key); /* to this client, other flags don't exist; NULL: all do */
     const void *viewer;
+    const struct flag_snapshot *own; /* see struct flag_asker */
 };
 /** @param out  gets the JSON; of all flags only `{"flags":[...]`, for the caller to say more and close it
  * @return the HTTP status */

@@ -26,7 +26,7 @@ struct compiled {
     char key[NAME_BYTES_MAX + 1];
     struct span source; /* what a change is told by */
     struct arena arena;
-    bool off;
+    bool off, has_needs;
     struct choice set, fallback, safe;
     struct choice *variants;
     size_t variant_count;
@@ -115,6 +115,7 @@ static void take_terms(struct compiled *self, const struct flag_terms *terms)
 {
     self->metadata = "";
     self->off = terms->off;
+    self->has_needs = json_object_size(json_object_get(terms->definition, "needs")) > 0;
     self->set.value = keep_json(self, terms->set);
     self->fallback.value = keep_json(self, terms->fallback);
     self->safe.value = keep_json(self, terms->safe);
@@ -238,6 +239,14 @@ void flag_snapshot_killed(const struct flag_snapshot *self, flag_killed_fn *visi
     }
 }
 
+void flag_snapshot_each_with_needs(const struct flag_snapshot *self,
+                                   void (*visit)(void *context, const char *key), void *context)
+{
+    for (size_t i = 0; i < self->count; i++)
+        if (self->flags[i].flag->has_needs)
+            visit(context, self->flags[i].flag->key);
+}
+
 const char *flag_snapshot_switch(const struct flag_snapshot *self, const char *key)
 {
     const struct held *held = find(self, key);
@@ -322,6 +331,8 @@ static void append_metadata(const struct held *held, const struct verdict *verdi
 static void evaluate(const struct held *held, const struct flag_asker *asker, const char *more,
                      struct bytes *out)
 {
+    const struct held *own = find(asker->own, held->flag->key);
+    held = own != NULL ? own : held;
     const struct verdict verdict = judge(held, asker);
     bytes_append_text(out, "{\"key\":\"");
     bytes_append_text(out, held->flag->key);

@@ -50,6 +50,8 @@ struct flag_killed {
 };
 typedef void flag_killed_fn(void *context, const struct flag_killed *flag);
 void flag_snapshot_killed(const struct flag_snapshot *self, flag_killed_fn *visit, void *context);
+void flag_snapshot_each_with_needs(const struct flag_snapshot *self,
+                                   void (*visit)(void *context, const char *key), void *context);
 /** The kill switch that a flag is under. @return "": none */
 const char *flag_snapshot_switch(const struct flag_snapshot *self, const char *key);
 
@@ -64,6 +66,7 @@ struct flag_asker {
     uint32_t *steps_left; /* see logic.h */
     bool (*sees)(const void *viewer, const char *key); /* which of all flags are answered; NULL: all */
     const void *viewer;
+    const struct flag_snapshot *own; /* flags that its host has otherwise; NULL: none */
 };
 
 /** Appends what OFREP answers for one flag: {key, reason, value?, variant?, metadata?}.

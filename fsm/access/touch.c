@@ -11,6 +11,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -66,6 +67,29 @@ static const char *imported_flags(const struct touch *self)
     for (size_t i = 0; i < body->flag_count && beyond == NULL; i++)
         beyond = flag_beyond(self, body->flags[i].key);
     return beyond;
+}
+
+static const char *flags_beyond(const struct touch *self, const char *const *keys, size_t count)
+{
+    const char *beyond = NULL;
+    for (size_t i = 0; i < count && beyond == NULL; i++)
+        beyond = flag_beyond(self, keys[i]);
+    return beyond;
+}
+
+static const char *released_flags(const struct touch *self)
+{
+    const char *beyond = NULL;
+    for (size_t i = 0; flag_release_key(self->body, i) != NULL && beyond == NULL; i++)
+        beyond = flag_beyond(self, flag_release_key(self->body, i));
+    return beyond;
+}
+
+static const char *undone_flags(const struct touch *self)
+{
+    const char **keys = NULL;
+    const size_t count = flag_undo_find_keys(self->reader, text_of(self, "key"), self->arena, &keys);
+    return count > 0 ? flags_beyond(self, keys, count) : one_flag(self);
 }
 
 static const char *scope_beyond(const struct touch *self, const struct kill_switch *scope)
@@ -161,6 +185,8 @@ static const char *plan_beyond(const struct touch *self, const char *plan_id)
     const char *beyond = NULL;
     if (!plan_read_alone(self->reader, plan_id, self->arena, &plan))
         return NULL;
+    if (plan_stages_flags(&plan))
+        return flags_beyond(self, plan.flags.keys, plan.flags.key_count);
     for (size_t i = 0; i < plan.stage_count && beyond == NULL; i++)
         beyond = stage_beyond(self, plan.artifact.name, &plan.stages[i].spec);
     return beyond;
@@ -296,6 +322,8 @@ static beyond_fn *const checks[] = {
     [TOUCHES_FLAG] = one_flag,
     [TOUCHES_FLAGS] = set_flags,
     [TOUCHES_IMPORTED_FLAGS] = imported_flags,
+    [TOUCHES_RELEASED_FLAGS] = released_flags,
+    [TOUCHES_UNDONE_FLAGS] = undone_flags,
     [TOUCHES_SWITCH] = one_switch,
     [TOUCHES_DEFINED_SWITCH] = defined_switch,
     [TOUCHES_DELETED_SWITCH] = deleted_switch,

@@ -9,6 +9,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/settled.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
 #include "fsm/trail/audit.h"
 
 #define SCRATCH_BYTES (2 * PLAN_ARENA_BYTES)
@@ -45,6 +46,10 @@ static json_t *row_json(const struct finding *finding)
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:b}", "id", row.id, "condition", rule->name, "rank",
                   attention_rank_names[rule->rank], "subject", row.subject, "text", row.text, "detail",
                   row.detail, "since", json_of_time(row.since_ms), "undo", rule->undo);
+    if (finding->suspicion.text != NULL)
+        json_object_set_new(json, "suspects", json_string(finding->suspicion.text));
+    if (finding->suspicion.flag != NULL)
+        json_object_set_new(json, "undo_flag", json_string(finding->suspicion.flag));
     CHECK(json != NULL, "row %s has no JSON form", row.id);
     arena_done(&arena);
     return json;
@@ -255,6 +260,8 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
     const char *sentence = NULL;
     struct finding finding;
     struct arena scratch;
+    if (version_same(record->event_name, EVENT_HOST_WORKER_ENDING))
+        return fleet_name_suspects(view, &(struct attention_time){now_ms, UINT64_MAX}, arena);
     arena_init(&scratch, SCRATCH_BYTES);
     if (find_for_record(view, record, now_ms, &scratch, &finding) && view_result(view, NULL) == ERROR_OK) {
         const struct attention_row row = finding_row(&finding, &scratch);
@@ -279,6 +286,8 @@ static const struct field row_fields[] = {
     SHAPE_TEXT("detail", .help = "why, in whole sentences; may be empty"),
     SHAPE_TIME("since", OR_NULL),
     SHAPE_YES_NO("undo", .help = "a rollback of the plan would end it"),
+    SHAPE_TEXT("suspects", .help = "changes that came shortly before, the likeliest first", OR_LEFT_OUT),
+    SHAPE_TEXT("undo_flag", .help = "whose undo would take that one back", OR_LEFT_OUT),
 };
 static const struct schema row_shape = SHAPE("attention row", row_fields);
 static const struct field counts_fields[] = {SHAPE_COUNT("harm"), SHAPE_COUNT("waits"), SHAPE_COUNT("held")};

@@ -113,6 +113,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "is frozen on {hosts} by kill switch {by}", "It continues when the freeze ends."},
     [HOSTS_PINNED]          = {"pinned", RANK_HELD, false,
         "{is|are} pinned: {names}", "{why}"},
+    [HOSTS_TOO_OLD]         = {"old_agent", RANK_HELD, false,
+        "{has|have} an agent older than 0.4.0: {names}", "Flags with needs, such as {by}, keep their safe values there."},
 
     /* nobody is needed: said of one plan or switch, and never a row */
     [SWITCH_OFF]            = {"switch_off", RANK_NONE, false, "is off", "{why}"},

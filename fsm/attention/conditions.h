@@ -2,6 +2,7 @@
 #pragma once
 
 #include "fsm/attention/attention.h"
+#include "fsm/attention/suspects.h"
 
 struct plan;
 struct plan_node;
@@ -56,6 +57,7 @@ enum condition {
     SWITCH_FREEZES,
     RELEASE_FROZEN,
     HOSTS_PINNED,
+    HOSTS_TOO_OLD,
 
     SWITCH_OFF,
     RELEASE_DRAFT,
@@ -86,6 +88,7 @@ struct finding {
     uint64_t total;    /* {of}: "2 of 5 hosts" */
     const char *names, *version, *stage, *rate, *limit, *by, *time;
     const char *kept, *why; /* whole sentences; NULL: none */
+    struct suspicion suspicion;
 };
 
 struct attention_row {
@@ -148,6 +151,8 @@ struct fleet_counts {
 };
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context);
+/** What came before the crashes on the first hosts of the fleet; NULL: nothing stands out. */
+const char *fleet_name_suspects(struct view *view, struct attention_time *time, struct arena *arena);
 /** Visits all hosts, each in memory that the next one gets. */
 typedef void fleet_host_fn(void *context, const struct host *host, struct arena *arena);
 void fleet_each(struct view *view, fleet_host_fn *visit, void *context);

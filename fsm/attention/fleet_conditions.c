@@ -3,10 +3,13 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/suspects.h"
+#include "fsm/flags/flag.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 
+#define SAMPLE_HOSTS     1000u
 #define HOST_ARENA_BYTES (16u * 1024u * 1024u)
 /* The agent puts changed files back, and nobody acknowledges that: the row stays until the next morning. */
 #define CHANGE_STAYS_MS  (24u * 3600u * 1000u)
@@ -16,6 +19,8 @@ struct host_walk {
     struct arena arena;
     fleet_host_fn *visit;
     void *context;
+    bool shows_staged;
+    uint64_t hosts_left;
 };
 
 static bool visit_record(void *context, struct span key, struct span value)
@@ -26,17 +31,24 @@ static bool visit_record(void *context, struct span key, struct span value)
     arena_clear(&walk->arena);
     if (!view_unpack(walk->view, &host_schema, value, &walk->arena, &host))
         return false;
+    if (!walk->shows_staged)
+        host_hide_staged(&host);
     walk->visit(walk->context, &host, &walk->arena);
-    return true;
+    return --walk->hosts_left > 0;
+}
+
+static void walk_hosts(struct host_walk walk)
+{
+    const struct store_key all = host_key("");
+    arena_init(&walk.arena, HOST_ARENA_BYTES);
+    view_scan(walk.view, &all, false, visit_record, &walk);
+    arena_done(&walk.arena);
 }
 
 void fleet_each(struct view *view, fleet_host_fn *visit, void *context)
 {
-    const struct store_key all = host_key("");
-    struct host_walk walk = {.view = view, .visit = visit, .context = context};
-    arena_init(&walk.arena, HOST_ARENA_BYTES);
-    view_scan(view, &all, false, visit_record, &walk);
-    arena_done(&walk.arena);
+    walk_hosts(
+        (struct host_walk){.view = view, .visit = visit, .context = context, .hosts_left = UINT64_MAX});
 }
 
 /* --- troubles --- */
@@ -44,13 +56,14 @@ void fleet_each(struct view *view, fleet_host_fn *visit, void *context)
 struct trouble {
     struct finding finding; /* its reason is that of the first host */
     const char *names[NAMES_SHOWN];
+    struct suspects *suspects; /* NULL: none are looked for */
 };
 
 struct fleet_survey {
     struct reader reader;
     struct attention_time *time;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, crashing, unwell, changed, foreign, relay, twins, pinned;
+    struct trouble silent, crashing, unwell, changed, foreign, relay, twins, pinned, too_old;
     uint64_t total;
 };
 
@@ -95,11 +108,16 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
         const struct host_artifact *row = &host->artifacts[i - 1];
         if (row->told.restarts > 0)
             crashing = row;
-        else if (is_unwell(row))
+        else if (is_unwell(row) && !host_name_is_staged(row->told.name))
             unwell = row;
         if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
             changed = row;
     }
+    if (crashing != NULL)
+        suspects_add_host(self->crashing.suspects, host, crashing, crashing->told.restarts_since_ms);
+    if (unwell != NULL)
+        suspects_add_host(self->unwell.suspects, host, unwell,
+                          store_wall_ms(reader_meta(self->reader), unwell->since_ms));
     if (crashing != NULL && count_host(self, &self->crashing, host, crashing->told.restarts_since_ms))
         self->crashing.finding.why = quote_row(
             self, host, crashing,
@@ -137,6 +155,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     }
     survey_workers(self, host, arena);
     survey_relay(self, host);
+    if (!host_composes_flags(host))
+        (void)count_host(self, &self->too_old, host, 0);
     if (host->twin_ms != 0)
         (void)count_host(self, &self->twins, host,
                          store_wall_ms(reader_meta(self->reader), host->restarted_ms));
@@ -160,15 +180,46 @@ static void report_trouble(struct fleet_survey *self, struct trouble *trouble, e
     finding->id = arena_printf(&self->arena, "hosts/%s", condition_rule(condition)->name);
     finding->subject = words_of(finding->count, self->total, "host", &self->arena);
     finding->names = words_names(trouble->names, finding->count, &self->arena);
+    if (trouble->suspects != NULL)
+        finding->suspicion = suspects_name(trouble->suspects, self->total);
     found(context, finding);
+}
+
+static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t hosts_max)
+{
+    arena_init(&self->arena, HOST_ARENA_BYTES);
+    self->crashing.suspects = suspects_new(view, &self->arena);
+    self->unwell.suspects = suspects_new(view, &self->arena);
+    walk_hosts((struct host_walk){
+        .view = view, .visit = survey_host, .context = self, .shows_staged = true, .hosts_left = hosts_max});
+}
+
+const char *fleet_name_suspects(struct view *view, struct attention_time *time, struct arena *arena)
+{
+    struct fleet_survey self = {.reader = view_reader(view), .time = time};
+    survey_fleet(&self, view, SAMPLE_HOSTS);
+    const char *text = suspects_name(self.crashing.suspects, self.total).text;
+    text = text != NULL ? arena_printf(arena, "%s", text) : NULL;
+    arena_done(&self.arena);
+    return text;
+}
+
+static void name_needy_flag(void *context, const struct flag *flag)
+{
+    struct fleet_survey *self = context;
+    if (self->too_old.finding.by == NULL)
+        self->too_old.finding.by = arena_printf(&self->arena, "%s", flag->key);
 }
 
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context)
 {
     struct fleet_survey self = {.reader = view_reader(view), .time = time};
-    arena_init(&self.arena, HOST_ARENA_BYTES);
-    fleet_each(view, survey_host, &self);
+    survey_fleet(&self, view, UINT64_MAX);
+    if (self.too_old.finding.count > 0)
+        flag_each_with_needs(self.reader, name_needy_flag, &self);
+    if (self.too_old.finding.by != NULL)
+        report_trouble(&self, &self.too_old, HOSTS_TOO_OLD, found, context);
     report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
     report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);

@@ -300,7 +300,8 @@ static void find_taken_back(struct release *self)
         plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE || is_undecided;
     const bool must_leave = sends || plan->revert.state == REVERT_NO_TARGET;
     const uint64_t failed = plan_sum(plan, NODE_REVERT_FAILED);
-    const uint64_t leaving = plan_sum(plan, NODE_REVERT_OFFERED) + (sends ? plan_exposed(plan) : 0);
+    const uint64_t leaving = plan_sum(plan, NODE_REVERT_OFFERED) + (sends ? plan_exposed(plan) : 0) +
+                             (plan_stages_flags(plan) ? plan_flags_count_holders(plan) : 0);
     const uint64_t staying = must_leave ? plan_revert_stay(plan) + (sends ? 0 : plan_exposed(plan)) : 0;
     blame_last_actor(self, RELEASE_REVERTING, plan->ended_ms);
     found->total = failed + leaving + staying + plan_sum(plan, NODE_REVERTED);
@@ -329,9 +330,11 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
 {
     struct release self = {view, plan, time, arena, names_destination, {.condition = RELEASE_DRAFT}};
     self.found.id = arena_printf(arena, "rollout/%s", plan->plan_id);
-    self.found.subject = version_same(plan->artifact.version, HOST_NO_VERSION)
-                             ? arena_printf(arena, "The removal of %s", plan->artifact.name)
-                             : arena_printf(arena, "%s %s", plan->artifact.name, plan->artifact.version);
+    self.found.subject =
+        version_same(plan->artifact.version, HOST_NO_VERSION)
+            ? arena_printf(arena, "The removal of %s", plan->artifact.name)
+            : arena_printf(arena, "%s %s", plan_stages_flags(plan) ? "The change of" : plan->artifact.name,
+                           plan->artifact.version);
     self.found.since_ms = plan->created_ms;
     self.found.count = plan_exposed(plan);
     self.found.stage = plan_current_stage_id(plan);

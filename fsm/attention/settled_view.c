@@ -14,6 +14,8 @@
 
 #define LOOKS_MAX 1024u /* at hosts, for one answer */
 
+#define DROP_MS 60000u /* in which a host that is there drops a flag change */
+
 const char *const release_outcome_names[RELEASE_OUTCOME_COUNT] = {"completed", "rolled_back", "kept",
                                                                   "failed", "superseded"};
 
@@ -88,6 +90,14 @@ static enum release_outcome judge_rollback(struct search *self, enum condition c
 {
     const struct plan *plan = self->plan;
     const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
+    if (plan_stages_flags(plan)) {
+        release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+        release_hosts(self->view, plan, NODE_ACTIVATED, find_host, self);
+        if (plan_flags_count_holders(plan) == 0)
+            return RELEASE_OUTCOME_ROLLED_BACK;
+        return plan->guard.lost_canary || self->now_ms > plan->ended_ms + DROP_MS ? RELEASE_OUTCOME_FAILED
+                                                                                  : RELEASE_OUTCOME_NONE;
+    }
     if (plan->guard.lost_canary &&
         test_host_row(self, &(struct plan_node){.node_id = plan->guard.canary}, owes_answer)) {
         (void)note_match(self, plan->guard.canary);

@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/semver.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
+#include "fsm/flags/flag_undo.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/flags/staging.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
 const char *const flag_type_names[FLAG_TYPE_COUNT] = {"bool", "string", "integer", "object", "number"};
@@ -23,6 +26,11 @@ const char *const flag_reason_names[3] = {
 #define VALUE(type_name, member, field_name, is_required)                                                    \
     ROW_AS(type_name, member, field_name, FIELD_VALUE, .required = (is_required), .max = FLAG_VALUE_BYTES_MAX)
 
+#define GUARDS(type_name)                                                                                    \
+    ROW(type_name, needs, FIELD_MAP, .count_offset = offsetof(struct type_name, need_count),                 \
+        .max = AGENT_READERS_MAX, .level = LEVEL_4),                                                         \
+        ROW(type_name, staged_only, FIELD_BOOL, .level = LEVEL_4)
+
 static const struct field flag_fields[] = {
     KEY(flag),
     TYPE(flag, FLAG_TYPE_COUNT),
@@ -36,6 +44,7 @@ static const struct field flag_fields[] = {
     ROW_AS(flag, updated_ms, "updated_at", FIELD_TIME),
     ROW_AS(flag, off, "off", FIELD_BOOL, .level = LEVEL_2),
     ROW_AS(flag, definition, "definition", FIELD_VALUE, .level = LEVEL_2),
+    GUARDS(flag),
 };
 const struct schema flag_schema = SCHEMA("flag", struct flag, flag_fields);
 
@@ -57,12 +66,13 @@ static const struct field imported_fields[] = {
     ROW_AS(flag_define, description, "description", FIELD_TEXT, .max = FLAG_TEXT_BYTES_MAX),
     ROW_AS(flag_define, off, "off", FIELD_BOOL),
     ROW_AS(flag_define, definition, "definition", FIELD_VALUE, .required = true),
+    GUARDS(flag_define),
 };
-static const struct schema imported_schema = SCHEMA("imported flag", struct flag_define, imported_fields);
+const struct schema flag_imported_schema = SCHEMA("imported flag", struct flag_define, imported_fields);
 
 static const struct field import_fields[] = {
     ROW_AS(flags_import, flags, "flags", FIELD_LIST,
-           .count_offset = offsetof(struct flags_import, flag_count), .schema = &imported_schema,
+           .count_offset = offsetof(struct flags_import, flag_count), .schema = &flag_imported_schema,
            .required = true, .min = 1, .max = FLAG_CHANGES_MAX),
     REASON(flags_import),
 };
@@ -85,11 +95,11 @@ static const struct field change_fields[] = {
     VALUE(flag_change, value, "value", true),
     EXPECTED(flag_change),
 };
-static const struct schema change_schema = SCHEMA("flag change", struct flag_change, change_fields);
+const struct schema flag_change_schema = SCHEMA("flag change", struct flag_change, change_fields);
 
 static const struct field set_many_fields[] = {
     ROW_AS(flags_set, changes, "changes", FIELD_LIST,
-           .count_offset = offsetof(struct flags_set, change_count), .schema = &change_schema,
+           .count_offset = offsetof(struct flags_set, change_count), .schema = &flag_change_schema,
            .required = true, .min = 1, .max = FLAG_CHANGES_MAX),
     REASON(flags_set),
 };
@@ -153,7 +163,7 @@ static struct store_key flag_key(const char *key)
 
 bool flag_key_is(struct span key)
 {
-    return key.bytes > 1 && strchr("fkK", *(const char *)key.data) != NULL;
+    return (key.bytes > 1 && strchr("fkK", *(const char *)key.data) != NULL) || staging_key_is(key);
 }
 
 /* The switch of that name is where its value lives. */
@@ -245,6 +255,7 @@ void flag_record(struct apply *apply, const char *event_name, const char *action
         .outcome = AUDIT_SUCCESS,
         .event_name = event_name,
         .action = action,
+        .actor = flag->actor,
         .reason = flag->reason,
         .resource_type = "flag",
         .resource = flag->key,
@@ -274,29 +285,6 @@ static uint64_t stored_flags(struct apply *apply)
         meta->flags_plus_1 = count + 1;
     }
     return meta->flags_plus_1 - 1;
-}
-
-void flag_save(struct apply *apply, struct flag *flag, const char *reason)
-{
-    const struct store_key key = flag_key(flag->key);
-    if (!flag->kept && store_meta(apply->store)->flags_plus_1 != 0)
-        store_meta(apply->store)->flags_plus_1++;
-    flag->kept = true;
-    flag->version++;
-    flag->actor = apply->principal;
-    flag->reason = reason;
-    flag->updated_ms = apply_wall_ms(apply);
-    store_put_record(apply->store, &key, &flag_schema, flag);
-}
-
-void flag_drop(struct apply *apply, struct flag *flag)
-{
-    const struct store_key key = flag_key(flag->key);
-    store_delete(apply->store, &key);
-    if (store_meta(apply->store)->flags_plus_1 > 1)
-        store_meta(apply->store)->flags_plus_1--;
-    flag->version++;
-    removed_version_keep(apply, flag->version);
 }
 
 static bool check_value(struct apply *apply, const struct flag *flag, const char *field, struct span given,
@@ -441,6 +429,19 @@ static bool take_values(struct apply *apply, const struct flag_define *request, 
     const struct span safe = request->safe.bytes != 0 ? request->safe : request->fallback;
     const bool may_lack = request->definition.bytes > 0;
     flag->fallback = flag->safe = (struct span){0};
+    flag->description = request->description;
+    flag->off = request->off;
+    flag->definition = request->definition;
+    flag->needs = request->needs;
+    flag->need_count = request->need_count;
+    flag->staged_only = request->staged_only;
+    for (size_t i = 0; i < flag->need_count; i++)
+        if (!name_valid(flag->needs[i].key) || strlen(flag->needs[i].value) > FLAG_NEED_BYTES_MAX ||
+            !semver_need_is_valid(flag->needs[i].value)) {
+            apply_refuse_with(apply, RESULT_INVALID, "path", "needs",
+                              "needs of flag \"%s\": one can't be read", flag->key);
+            return false;
+        }
     return ((may_lack && request->fallback.bytes == 0) ||
             check_value(apply, flag, "default", request->fallback, &flag->fallback)) &&
            ((may_lack && safe.bytes == 0) || check_value(apply, flag, "safe", safe, &flag->safe));
@@ -461,19 +462,42 @@ bool flag_define_one(struct apply *apply, const struct flag_define *request, con
     if (exists)
         (void)flag_type_fits(&before, request, &type);
     flag->type = type;
-    flag->description = request->description;
-    flag->off = request->off;
-    flag->definition = request->definition;
+
     if (!take_values(apply, request, flag))
         return false;
     if (exists && apply->level >= LEVEL_2 &&
         (!check_obstacle(apply, find_holder(apply_reader(apply), &before, flag->safe, apply->arena)) ||
          !flag_check_person(apply, "redefining flag", request->key, reason)))
         return false;
-    flag_save(apply, flag, reason);
+    if (!flag_save(apply, flag, reason))
+        return false;
     record_definition(apply, exists ? &before : NULL, flag);
     apply->code = exists ? RESULT_OK : RESULT_CREATED;
     return true;
+}
+
+bool flag_check_safe(struct apply *apply, const struct flag *wanted)
+{
+    struct flag now;
+    return flag_find(apply, wanted->key, &now) &&
+           check_obstacle(apply, find_holder(apply_reader(apply), &now, wanted->safe, apply->arena));
+}
+
+bool flag_foresee_define(struct apply *apply, struct reader reader, const struct flag_define *request,
+                         struct flag *flag)
+{
+    const struct span safe = flag->safe;
+    enum flag_type type;
+    (void)flag_type_fits(flag, request, &type);
+    flag->type = type;
+    flag->value = (struct span){0}; /* it would hide the definition */
+    if (check_obstacle(apply, flag_define_obstacle(reader, request, apply->arena)) &&
+        take_values(apply, request, flag) && !span_equal(safe, flag->safe))
+        apply_refuse_with(apply, RESULT_INVALID, "path", "safe",
+                          "a staged change must keep the safe value of flag \"%s\", so that a kill switch "
+                          "means the same on all hosts; give it `safe: %s`",
+                          flag->key, flag_value_describe(apply, safe));
+    return !apply_refused(apply);
 }
 
 static void define_flag(struct apply *apply, const void *body)
@@ -519,6 +543,12 @@ static bool check_change(struct apply *apply, const struct flag_change *change, 
                          struct span *value)
 {
     return flag_find(apply, change->key, flag) && check_value(apply, flag, "value", change->value, value) &&
+           flag_check_version(apply, flag, change->expected_version);
+}
+
+bool flag_foresee_set(struct apply *apply, const struct flag_change *change, struct flag *flag)
+{
+    return check_value(apply, flag, "value", change->value, &flag->value) &&
            flag_check_version(apply, flag, change->expected_version);
 }
 
@@ -587,7 +617,8 @@ static bool set_one(struct apply *apply, const struct flag_change *change, const
                flag_read(apply_reader(apply), FLAG_DISABLE_NEW, apply->arena, flag);
     const char *previous = flag_value_describe(apply, flag->value.bytes != 0 ? flag->value : flag->fallback);
     flag->value = value;
-    flag_save(apply, flag, reason);
+    if (!flag_save(apply, flag, reason))
+        return false;
     struct field_pair fields[] = {
         {"previous", previous},
         {"value", flag_value_describe(apply, value)},
@@ -639,6 +670,10 @@ static void set_many(struct apply *apply, const void *body)
         if (named_twice(apply, request, i) ||
             !set_one(apply, &request->changes[i], request->reason, &flags[i]))
             return;
+    const char *keys[FLAG_CHANGES_MAX];
+    for (size_t i = 0; i < request->change_count; i++)
+        keys[i] = flags[i].key;
+    flag_undo_group(apply, keys, request->change_count, NULL);
     apply_answer_json(apply, flag_changes_json(flags, request->change_count));
 }
 

@@ -30,6 +30,7 @@ struct apply;
 #define FLAG_CHANGES_MAX     64u    /* of one flags.set */
 #define FLAG_VALUE_BYTES_MAX 16384u /* one value, packed */
 #define FLAG_TEXT_BYTES_MAX  1024u  /* a description */
+#define FLAG_NEED_BYTES_MAX  128u
 #define FLAG_DISABLE_NEW     "DISABLE_NEW"
 #define FLAG_ERROR_THRESHOLD "ROLLBACK_ERROR_THRESHOLD" /* health monitors read it */
 
@@ -48,8 +49,11 @@ struct flag { /* key 'f' */
     uint64_t version; /* from 1; rises with every definition and setting */
     const char *actor, *reason;
     uint64_t updated_ms;
-    bool off;               /* `state` is DISABLED */
-    struct span definition; /* of the flagd format, with the shared rules that it names; bytes 0: none */
+    bool off;                 /* `state` is DISABLED */
+    struct span definition;   /* of the flagd format, with the shared rules that it names; bytes 0: none */
+    struct field_pair *needs; /* versions by artifact, as in the definition. Since level 4 */
+    size_t need_count;
+    bool staged_only; /* likewise */
     bool built_in;
     bool kept; /* it has a key in the store: defined, or built in and set once */
 };
@@ -59,6 +63,7 @@ struct flag_evaluation {
     struct span value;
     enum flag_reason reason;
     const char *switch_name; /* with FLAG_DISABLED */
+    const char *staged_by;   /* a plan; only views fill it in */
 };
 
 struct flag_define {
@@ -68,6 +73,9 @@ struct flag_define {
     const char *description, *reason;
     bool off;
     struct span definition;
+    struct field_pair *needs;
+    size_t need_count;
+    bool staged_only;
 };
 struct flags_import {
     struct flag_define *flags;
@@ -115,8 +123,9 @@ enum flag_imported flag_import_compare(struct reader reader, const struct flag_d
 /** Of a flag or a kill switch. */
 bool flag_key_is(struct span key);
 
-extern const struct schema flag_schema, flag_define_schema, flags_import_schema, flag_set_schema,
-    flags_set_schema, flag_unset_schema, flag_delete_schema, removed_versions_schema;
+extern const struct schema flag_schema, flag_change_schema, flag_imported_schema, flag_define_schema,
+    flags_import_schema, flag_set_schema, flags_set_schema, flag_unset_schema, flag_delete_schema,
+    removed_versions_schema;
 
 /** @return false: there is no such flag, built in or defined */
 bool flag_read(struct reader reader, const char *key, struct arena *arena, struct flag *out);
@@ -133,3 +142,8 @@ bool flag_evaluate_under(struct reader reader, const char *key, const char *swit
 /** {key, type, value, stored, default, safe, version, reason, switch, index, description, built_in,
  * changed_by, changed_at, change_reason, definition?}: a new reference, or NULL: it has no JSON form. @param index  of the state it was read from */
 struct json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index);
+/** Does everybody get this value already? */
+bool flag_has_only_value(const struct flag *flag, struct span value);
+/** Visits the flags that have needs. */
+void flag_each_with_needs(struct reader reader, void (*visit)(void *context, const struct flag *flag),
+                          void *context);

@@ -6,6 +6,7 @@
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
+#include "fsm/flags/flag_undo.h"
 
 const char *const flag_import_names[FLAG_IMPORT_COUNT] = {"created", "changed", "unchanged"};
 
@@ -57,10 +58,12 @@ static void import_flags(struct apply *apply, const void *body)
     struct bytes flags;
     bytes_init(&flags, 0);
     uint32_t created = 0;
+    const char *keys[FLAG_CHANGES_MAX];
     for (size_t i = 0; i < request->flag_count && !apply_refused(apply); i++) {
         const struct flag_define *one = &request->flags[i];
         struct flag flag;
         uint64_t version;
+        keys[i] = one->key;
         const enum flag_imported what = flag_import_compare(apply_reader(apply), one, apply->arena, &version);
         if (named_before(apply, request, i) ||
             (what != FLAG_IMPORT_SAME && !flag_define_one(apply, one, request->reason, &flag)))
@@ -69,6 +72,7 @@ static void import_flags(struct apply *apply, const void *body)
         answer_one(&flags, one->key, what, what == FLAG_IMPORT_SAME ? version : flag.version);
     }
     if (!apply_refused(apply)) {
+        flag_undo_group(apply, keys, request->flag_count, NULL);
         apply->code = created > 0 ? RESULT_CREATED : RESULT_OK;
         value_list(apply_answer(apply), "flags", (uint32_t)request->flag_count, bytes_span(&flags));
     }

@@ -34,15 +34,23 @@ const char *flag_value_describe(struct apply *apply, struct span value);
 bool flag_find(struct apply *apply, const char *key, struct flag *out);
 /** @param expected  0: any  @return false after a refusal: the flag has another version */
 bool flag_check_version(struct apply *apply, const struct flag *flag, uint64_t expected);
-/** Stores it one version later, as the command's principal changed it. */
-void flag_save(struct apply *apply, struct flag *flag, const char *reason);
-/** Takes it out of the store; its version rises once more, so that its end has a place among its changes. */
-void flag_drop(struct apply *apply, struct flag *flag);
+/** @return false after a refusal: it would change a safe value that a kill switch holds */
+bool flag_check_safe(struct apply *apply, const struct flag *wanted);
 void flag_record(struct apply *apply, const char *event_name, const char *action, const struct flag *flag,
                  struct field_pair *fields, size_t field_count);
 void flag_answer(struct apply *apply, const struct flag *flag);
 /** Refuses what only the reset of the switch DISABLE_NEW may do. */
 void flag_refuse_reset(struct apply *apply);
+
+/* --- flag_write.c: false after a refusal, because of staged_only --- */
+
+/** Stores it one version later, as the command's principal changed it. */
+bool flag_save(struct apply *apply, struct flag *flag, const char *reason);
+/** Takes it out of the store; its version rises once more, so that its end has a place among its changes. */
+bool flag_drop(struct apply *apply, struct flag *flag);
+/** For a completed plan or an undo: makes an existing flag like this one, and records that. */
+void flag_replace(struct apply *apply, const struct flag *wanted, const char *actor, const char *reason,
+                  const char *action);
 
 /* --- flag_remove.c --- */
 
@@ -61,3 +69,6 @@ void flag_pack(const struct flag_evaluation *evaluation, uint64_t index, struct 
 void apply_answer_json(struct apply *apply, struct json_t *object);
 /** {"changes": [{key, value, version}]}: a new reference. */
 struct json_t *flag_changes_json(const struct flag *flags, size_t count);
+/** Adds a member to the answer that a handler has given. */
+void apply_answer_add(struct apply *apply, const char *name, const char *text);
+bool flag_definitions_differ_in_mark_only(struct span a, struct span b);

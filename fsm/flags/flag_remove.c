@@ -10,6 +10,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/flags/staging.h"
 
 struct removed_versions {
     uint64_t latest;
@@ -68,7 +69,8 @@ static void unset_flag(struct apply *apply, const void *body)
     if (flag.value.bytes > 0) { /* else its default holds already: nothing changes */
         const char *previous = flag_value_describe(apply, flag.value);
         flag.value = (struct span){0};
-        flag_save(apply, &flag, request->reason);
+        if (!flag_save(apply, &flag, request->reason))
+            return;
         struct field_pair fields[] = {
             {"default", flag_value_describe(apply, flag.fallback)},
             {"previous", previous},
@@ -76,6 +78,7 @@ static void unset_flag(struct apply *apply, const void *body)
         };
         flag_record(apply, EVENT_FLAGS_UNSET, "unset", &flag, fields, sizeof fields / sizeof fields[0]);
     }
+    staging_supersede(apply, flag.key, STAGING_DIRECT); /* also if nothing was set */
     flag_answer(apply, &flag);
 }
 
@@ -123,9 +126,8 @@ static void delete_flag(struct apply *apply, const void *body)
     apply_attempt(apply, AUDIT_FLAGS, EVENT_FLAGS_DELETED, "delete", "flag", request->key, request->reason);
     if (!flag_find(apply, request->key, &flag) ||
         !flag_check_version(apply, &flag, request->expected_version) || !may_delete(apply, &flag) ||
-        !flag_check_person(apply, "deleting flag", request->key, request->reason))
+        !flag_check_person(apply, "deleting flag", request->key, request->reason) || !flag_drop(apply, &flag))
         return;
-    flag_drop(apply, &flag);
     struct field_pair fields[] = {
         {"default", flag_value_describe(apply, flag.fallback)},
         {"description", flag.description != NULL ? flag.description : ""},

@@ -7,6 +7,7 @@
 #include "base/schema/json_text.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/flags/staging.h"
 
 /* Fuzzed by: state */
 
@@ -34,6 +35,8 @@ json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index)
                   json_of_time(flag->updated_ms), "change_reason", json_of_text(flag->reason));
     if (object != NULL && flag->definition.bytes > 0)
         json_object_set_new(object, "definition", flag_value_json(flag->definition));
+    if (evaluation->staged_by != NULL)
+        json_object_set_new(object, "staged_by", json_string(evaluation->staged_by));
     return object;
 }
 
@@ -71,7 +74,7 @@ void flag_pack(const struct flag_evaluation *evaluation, uint64_t index, struct 
 static void pack_to_show(const struct flag_evaluation *evaluation, uint64_t index, struct bytes *out)
 {
     const struct flag *flag = &evaluation->flag;
-    value_map(out, flag->definition.bytes > 0 ? 16 : 15);
+    value_map(out, (flag->definition.bytes > 0 ? 16u : 15u) + (evaluation->staged_by != NULL));
     value_text(out, "key", flag->key);
     value_text(out, "type", flag_type_names[flag->type]);
     value_packed(out, "value", evaluation->value);
@@ -89,6 +92,8 @@ static void pack_to_show(const struct flag_evaluation *evaluation, uint64_t inde
     pack_text(out, "change_reason", flag->reason);
     if (flag->definition.bytes > 0)
         value_packed(out, "definition", flag->definition);
+    if (evaluation->staged_by != NULL)
+        value_text(out, "staged_by", evaluation->staged_by);
 }
 
 json_t *kill_switch_json(const struct kill_switch *self)
@@ -146,6 +151,61 @@ json_t *flag_changes_json(const struct flag *flags, size_t count)
                                                  flag_value_json(flags[i].value), "version",
                                                  (json_int_t)flags[i].version));
     return json_pack("{s:o}", "changes", changes);
+}
+
+void apply_answer_add(struct apply *apply, const char *name, const char *text)
+{
+    json_t *answer = flag_value_json(bytes_span(&apply->body));
+    if (json_object_set_new(answer, name, json_string(text)) == 0)
+        apply_answer_json(apply, answer);
+}
+
+/* --- what is inside a definition --- */
+
+bool flag_definitions_differ_in_mark_only(struct span a, struct span b)
+{
+    json_t *one = flag_value_json(a), *other = flag_value_json(b);
+    json_object_del(one, "staged_only");
+    json_object_del(other, "staged_only");
+    const bool are_same = json_equal(one, other);
+    json_decref(one);
+    json_decref(other);
+    return are_same;
+}
+
+bool flag_has_only_value(const struct flag *flag, struct span value)
+{
+    json_t *definition = flag_value_json(flag->definition);
+    const bool has_targeting = json_object_size(json_object_get(definition, "targeting")) > 0;
+    json_decref(definition);
+    return flag->value.bytes > 0 ? span_equal(flag->value, value)
+                                 : !has_targeting && span_equal(flag->fallback, value);
+}
+
+struct needs_walk {
+    struct reader reader;
+    void (*visit)(void *context, const struct flag *flag);
+    void *context;
+};
+
+static bool visit_if_needy(void *context, struct span key, struct span value)
+{
+    const struct needs_walk *walk = context;
+    struct arena one;
+    struct flag flag;
+    (void)key;
+    arena_init(&one, VIEW_ARENA_BYTES);
+    if (reader_unpack(walk->reader, &flag_schema, value, &one, &flag) && flag.need_count > 0)
+        walk->visit(walk->context, &flag);
+    arena_done(&one);
+    return true;
+}
+
+void flag_each_with_needs(struct reader reader, void (*visit)(void *context, const struct flag *flag),
+                          void *context)
+{
+    const struct store_key all = store_key1('f', span_of(NULL, 0));
+    reader_scan(reader, &all, false, visit_if_needy, &(struct needs_walk){reader, visit, context});
 }
 
 /* --- lists --- */
@@ -262,6 +322,15 @@ static enum error_code list_names(struct view *self, char prefix, built_in_fn *b
 
 /* --- flags --- */
 
+static const struct flag_evaluation *add_plan(struct view *view, struct flag_evaluation *evaluation,
+                                              struct arena *arena)
+{
+    const struct staging staging = staging_read(view_reader(view), arena);
+    const struct staged_change *change = staging_find_flag(&staging, evaluation->flag.key);
+    evaluation->staged_by = change != NULL ? change->plan_id : NULL;
+    return evaluation;
+}
+
 static json_t *flag_item(struct view *view, const char *key, const char *switch_name)
 {
     struct arena arena;
@@ -269,7 +338,8 @@ static json_t *flag_item(struct view *view, const char *key, const char *switch_
     arena_init(&arena, VIEW_ARENA_BYTES);
     json_t *json = NULL;
     if (flag_evaluate_under(view_reader(view), key, switch_name, &arena, &evaluation))
-        json = view_shown(view, flag_json(&evaluation, view_index(view)), "flag", key);
+        json =
+            view_shown(view, flag_json(add_plan(view, &evaluation, &arena), view_index(view)), "flag", key);
     arena_done(&arena);
     return json;
 }
@@ -309,7 +379,7 @@ bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
     const bool found = wide_name_valid(key) && flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
                        view_result(view, NULL) == ERROR_OK;
     if (found)
-        pack_to_show(&evaluation, view_index(view), out);
+        pack_to_show(add_plan(view, &evaluation, &arena), view_index(view), out);
     arena_done(&arena);
     return found;
 }

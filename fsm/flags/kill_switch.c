@@ -12,6 +12,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/freeze.h"
+#include "fsm/flags/staging.h"
 
 #define SCRATCH_BYTES                                                                                        \
     (1024u * 1024u) /* one switch's record: at most 256 names of 128 bytes and a few sentences */
@@ -443,6 +444,7 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
 {
     CHECK(!self->active, "kill switch %s is active, and %s activates it", self->name, actor);
     self->active = true;
+    staging_note_switch(apply, self);
     freeze_note_switch(apply, self);
     self->activated_ms = apply_wall_ms(apply);
     self->activated_by = actor;

@@ -167,6 +167,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
             row->evidence.has_worker = false;
             row->evidence.ran_count = 0;
         }
+        was_rolled_back |= host_name_is_staged(row->told.name) && row->evidence.ran_count > 0 && !is_up(row);
         const bool ran_before =
             is_up(row) && is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
         was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;

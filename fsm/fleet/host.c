@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/plan.h"
 
@@ -79,7 +80,8 @@ static const struct field report_fields[] = {
     ROW(host_report, labels, FIELD_MAP, .count_offset = offsetof(struct host_report, label_count),
         .max = PLAN_LABELS_MAX, .help = "what the targets of plans match"),
     ROW(host_report, artifacts, FIELD_LIST, .count_offset = offsetof(struct host_report, artifact_count),
-        .schema = &host_told_schema, .max = HOST_ARTIFACTS_MAX, .help = "all that the host has"),
+        .schema = &host_told_schema, .max = HOST_ARTIFACTS_MAX + STAGED_CHANGES_MAX,
+        .help = "all that the host has"),
     ARTIFACT_TEXT(host_report, incarnation, .max = HOST_AGENT_BYTES - 1),
     ROW(host_report, relay, FIELD_STRUCT, .schema = &host_relay_schema),
     ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
@@ -176,6 +178,33 @@ bool host_key_is(struct span key)
     return key.bytes > 1 && *(const uint8_t *)key.data == 'h';
 }
 
+/* --- flags --- */
+
+bool host_name_is_staged(const char *name)
+{
+    return strncmp(name, STAGED_NAME, strlen(STAGED_NAME)) == 0;
+}
+
+void host_hide_staged(struct host *host)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (!host_name_is_staged(host->artifacts[i].told.name))
+            host->artifacts[kept++] = host->artifacts[i];
+    host->artifact_count = kept;
+}
+
+bool host_composes_flags(const struct host *host)
+{
+    return semver_meets(host->agent_version, ">=0.4.0");
+}
+
+bool host_meets_need(const struct host *host, const char *artifact, const char *need)
+{
+    const struct host_artifact *row = host_artifact(host, artifact);
+    return row != NULL && host_composes_flags(host) && semver_meets(host_version_on(row), need);
+}
+
 /* --- how it is --- */
 
 bool host_row_is_unhealthy(const struct host_artifact *row)
@@ -187,7 +216,8 @@ enum host_health host_health_of(const struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count && host->silent_ms == 0; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        if (host_end_of(row, &row->told) == HOST_GAVE_UP || host_row_is_unhealthy(row))
+        if (!host_name_is_staged(row->told.name) &&
+            (host_end_of(row, &row->told) == HOST_GAVE_UP || host_row_is_unhealthy(row)))
             return HEALTH_UNWELL;
     }
     return host->silent_ms != 0 ? HEALTH_SILENT : host->twin_ms != 0 ? HEALTH_UNWELL : HEALTH_WELL;
@@ -364,8 +394,9 @@ bool host_is_full(const struct host *host, const char *artifact)
     size_t count = 0;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        count += row->plan_id == NULL || row->told.version != NULL || row->told.offer_id != NULL ||
-                 row->version != NULL;
+        if (!host_name_is_staged(row->told.name))
+            count += row->plan_id == NULL || row->told.version != NULL || row->told.offer_id != NULL ||
+                     row->version != NULL;
     }
     return count >= AGENT_ARTIFACTS_MAX && host_artifact(host, artifact) == NULL;
 }

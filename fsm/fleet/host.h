@@ -221,6 +221,8 @@ extern const struct schema host_schema, host_told_schema, host_report_schema, ho
 /** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
 uint64_t host_moment(const struct apply *apply);
 
+struct store_key host_key(const char *host_id); /* "": the prefix of all */
+void host_write(struct apply *apply, struct host *host);
 /** @return false: there is none, or a latched error */
 bool host_read(struct reader reader, const char *host_id, struct arena *arena, struct host *out);
 /** @return that its worker keeps ending, how often and since when; NULL: it doesn't */
@@ -258,6 +260,14 @@ bool host_row_is_unhealthy(const struct host_artifact *row);
 bool host_row_is_interrupted(const struct host_artifact *row);
 /** Is the host expected to be at work on an offer or a relay order? Not if it is silent, or waits for a window or a hold. */
 bool host_is_changing(const struct host *host);
+/** Is it the name of a staged flag change, which has a row like an artifact but isn't one for people? */
+bool host_name_is_staged(const char *name);
+/** Takes those rows out of a record that is only read. */
+void host_hide_staged(struct host *host);
+/** Does its agent know staged changes and needs? */
+bool host_composes_flags(const struct host *host);
+/** Is a flag's need known to be met there? */
+bool host_meets_need(const struct host *host, const char *artifact, const char *need);
 /** Is it the key of a host's record? */
 bool host_key_is(struct span key);
 /** Is there any host at all? */

@@ -4,8 +4,6 @@
 #include "fsm/apply.h"
 #include "fsm/fleet/host.h"
 
-struct store_key host_key(const char *host_id); /* "": the prefix of all */
-void host_write(struct apply *apply, struct host *host);
 enum host_health host_health_of(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);

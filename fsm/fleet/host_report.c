@@ -54,7 +54,7 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     row->told = *now;
     row->since_ms = apply->time_ms;
     if (apply->level >= LEVEL_3) {
-        if (told == NULL || told->by_hand || (apply->level >= LEVEL_4 && told->on != NULL))
+        if (told == NULL || told->by_hand || (apply->level >= LEVEL_4 && text_given(told->on)))
             row->on = now->on;
         else if (after == HOST_GAVE_UP && host_text_same(row->version, row->on))
             row->on = "unknown"; /* it goes back from there, and will say to what */
@@ -91,7 +91,10 @@ static void add_rows(struct apply *apply, struct host *host, const struct host_r
         memcpy(rows, host->artifacts, host->artifact_count * sizeof *rows);
     host->artifacts = rows;
     for (size_t i = 0; i < report->artifact_count; i++)
-        if (host_artifact(host, report->artifacts[i].name) == NULL)
+        if (host_artifact(host, report->artifacts[i].name) == NULL &&
+            (apply->level < LEVEL_4 ||
+             !host_name_is_staged(report->artifacts[i].name))) /* only plans add those */
+
             rows[host->artifact_count++] = (struct host_artifact){.told.name = report->artifacts[i].name};
 }
 

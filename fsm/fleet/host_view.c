@@ -46,6 +46,13 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         if (row_differs(&host->artifacts[i], &told_now))
             return true;
     }
+    for (size_t i = 0; level >= LEVEL_4 && i < report->artifact_count; i++) {
+        const struct host_told *now = &report->artifacts[i];
+        told +=
+            host_name_is_staged(now->name) && host_artifact(host, now->name) == NULL; /* its plan has ended */
+        if (!host->answers && report->seen != 0 && now->sample.bytes > 0 && host_composes_flags(host))
+            return true; /* the record doesn't know its workers yet */
+    }
     return told != report->artifact_count && host->artifact_count < HOST_ROWS_MAX;
 }
 
@@ -90,7 +97,7 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
     *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
     if (*at_once)
         json_object_set_new(offer, "at_once", json_true());
-    if (*at_once && wish.is_older && reader_meta(reader)->level >= LEVEL_4)
+    if (wish.is_older && reader_meta(reader)->level >= LEVEL_4)
         json_object_set_new(offer, "is_older", json_true());
     if (wish.no_rollback)
         json_object_set_new(offer, "no_rollback", json_true());
@@ -140,7 +147,8 @@ static void add_watching(struct reader reader, const struct host *host, const st
     const struct plan_watching watching = plan_find_watching(reader, row->plan_id, host->host_id, arena);
     if (has_sample)
         out->sample_ms = plan_earlier(out->sample_ms, watching.sample_ms);
-    if (!watching.is_canary || json_array_size(out->canary_of) == AGENT_ARTIFACTS_MAX)
+    if (!watching.is_canary || host_name_is_staged(row->told.name) ||
+        json_array_size(out->canary_of) == AGENT_ARTIFACTS_MAX)
         return;
     if (out->canary_of == NULL)
         out->canary_of = json_array();
@@ -177,8 +185,9 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        if (row->action == HOST_REVERT ||
-            host_labels_same(&host, report)) /* else plans must see its new labels first */
+        if (!host_name_is_staged(row->told.name) &&
+            (row->action == HOST_REVERT ||
+             host_labels_same(&host, report))) /* else plans must see its new labels first */
             add_order(reader, &host, row, now, &one, &orders);
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
         orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
@@ -318,7 +327,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
     for (size_t i = 0; i < host->label_count; i++)
         json_object_set_new(labels, host->labels[i].key, json_string(host->labels[i].value));
     for (size_t i = 0; i < host->artifact_count; i++)
-        if (!host_row_is_empty(&host->artifacts[i]))
+        if (!host_row_is_empty(&host->artifacts[i]) && !host_name_is_staged(host->artifacts[i].told.name))
             json_array_append_new(artifacts, artifact_json(reader, &host->artifacts[i], arena));
     pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json =
@@ -461,7 +470,8 @@ static const struct field offer_fields[] = {
     SHAPE_TEXT("sha256", OR_NULL),
     SHAPE_TEXT("signature", OR_NULL),
     SHAPE_WORD("action", host_action_names),
-    SHAPE_YES_NO("is_older", .help = "with at_once: it is the version of an older plan", OR_LEFT_OUT),
+    SHAPE_YES_NO("is_older", .help = "its plan is older than that of the version which the host runs",
+                 OR_LEFT_OUT),
     SHAPE_YES_NO("no_rollback", .help = "after the switch, the host must not go back by itself", OR_LEFT_OUT),
     SHAPE_YES_NO("remove", .help = "uninstall the artifact, and keep its data", OR_LEFT_OUT),
     SHAPE_YES_NO("at_once",
@@ -502,6 +512,10 @@ static const struct field orders_fields[] = {
     SHAPE_YES_NO("stay", .help = "but it has a local kill switch: take only killed flags from other nodes",
                  OR_LEFT_OUT),
     SHAPE_COUNT("sync_after_ms", .help = "when to ask again"),
+    SHAPE_ANY("staged",
+              .help = "all flag changes that the host has now: name, version, offer_id, readers, is_canary, "
+                      "and `flags` unless it has them; absent: as before",
+              OR_LEFT_OUT),
     SHAPE_TEXT("flags", .help = "a file of the flagd format, when the host's own differs", OR_LEFT_OUT),
     SHAPE_YES_NO("flags_killed_only",
                  .help = "only what is under a kill switch in it counts; the other flags stay as they are",

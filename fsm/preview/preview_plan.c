@@ -396,7 +396,9 @@ void preview_tell_plan(struct telling *self)
     if (verb.plan_id == NULL || !plan_read(self->before, verb.plan_id, self->arena, &before) ||
         !plan_read(self->after, verb.plan_id, self->arena, &after))
         return;
-    const char *release = arena_printf(self->arena, "%s %s", after.artifact.name, after.artifact.version);
+    const char *release =
+        arena_printf(self->arena, "%s %s", plan_stages_flags(&after) ? "the change of" : after.artifact.name,
+                     after.artifact.version);
     if (verbs[verb.event].names_stage) {
         out->deed = arena_printf(self->arena, "%s stage %s", verbs[verb.event].deed,
                                  stage_name(&before, before.current));
@@ -408,6 +410,8 @@ void preview_tell_plan(struct telling *self)
     out->hosts.counted = true;
     out->way_back = verb.event == PLAN_EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
     verbs[verb.event].say(self, &before, &after);
-    if (offers_version(verb.event))
+    if (plan_stages_flags(&after) && offers_version(verb.event))
+        out->way_back = WAY_BACK_OPEN;
+    else if (offers_version(verb.event))
         say_way_back(self, &after);
 }

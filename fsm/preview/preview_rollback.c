@@ -147,6 +147,10 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
         .undo = {.reader = self->after, .arena = self->arena, .artifact = after->artifact.name},
         .plan = after,
         .leaving = hosts};
+    if (plan_stages_flags(after)) {
+        preview_say(self, "With the rollback, %s.", plan_flags_say_rollback(after));
+        return;
+    }
     if (after->level >= LEVEL_3)
         undo_read_plans(&forecast.undo);
     reader_scan(self->after, &nodes, false, visit_node, &forecast);
@@ -158,6 +162,9 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
                     before->last_actor != NULL ? before->last_actor : "system");
     if (hosts->total > 0)
         say_leaving(self, &forecast);
+    const char *flags = undo_say_flags(self->after, after->artifact.name, forecast.undo.moves, self->arena);
+    if (*flags)
+        preview_say(self, "Flags need this version%s.", flags);
     if (forecast.staying > 0)
         say_staying(self, &forecast);
     if (hosts->total + forecast.staying == 0)

@@ -60,6 +60,7 @@
     X(preview_routes) \
     X(rollback_routes) \
     X(flags_routes) \
+    X(staging_routes) \
     X(definitions_routes) \
     X(ofrep_routes) \
     X(roles_routes) \
@@ -90,3 +91,7 @@ bool switch_answer_fate(struct request *request);
 enum error_code flag_remove_check(struct request *request, struct error *error);
 /** Adds the view's index to an answer, for clients that poll. @return `code` */
 enum error_code add_view_index(struct view *view, enum error_code code, json_t *json);
+struct plan_refusal;
+/** Answers a dry run that was refused in the words of the change itself, and frees the refusal. @return code */
+enum error_code answer_refused_trial(struct request *request, struct view *view, enum error_code code,
+                                     struct plan_refusal *refusal);

@@ -9,10 +9,10 @@ import { number, when } from "./words.js";
 const UNFOLDED = 5;
 
 // A list offers only what makes things safer. What exposes users stands on the thing's own page.
-function itemRow({ id, rank, subject, text, detail, since, undo }) {
+function itemRow({ id, rank, subject, text, detail, suspects, since, undo }) {
   const sentence = `${subject} ${text}`;
   const action = undo && button("Roll back…", () => rollBack(id.slice("rollout/".length), sentence), "safer");
-  return row({ id, rank, href: linkTo(id), text: sentence, detail, at: since, action });
+  return row({ id, rank, href: linkTo(id), text: sentence, detail: suspects ? `${detail} ${suspects}` : detail, at: since, action });
 }
 
 /** Problems are never folded. `total` counts those, too, that the node has left out. */

@@ -39,7 +39,7 @@ function deeds(plan) {
     phase === "paused" && offer("Resume…", "resume", { exposes: true, done: `${plan.subject} ${halted ? "is resumed, and still halted" : "goes on"}` }),
     runs && (halted || failed) && [
       offer("Try again…", "recover", { ...recover(id, "retry"), exposes: true, done: `${plan.subject} is tried again` }),
-      offer("Skip…", "recover", { ...recover(id, "skip_failed"), exposes: true, guard: artifact.name, done: "The stage is skipped" })],
+      offer("Skip…", "recover", { ...recover(id, "skip_failed"), exposes: true, guard: plan.flags?.[0] ?? artifact.name, done: "The stage is skipped" })],
     phase === "rolled_back" && button("Open an incident…", () => openIncident({ title: `${plan.subject} was rolled back`, planId: id, at: plan.ended_at })),
   ];
 }

@@ -61,7 +61,8 @@ function flagLine(flag) {
   const because = flag.switch ? ["held by ", h("a", { href: linkTo(`switch/${flag.switch}`) }, `kill switch ${flag.switch}`)]
     : flag.reason === "STATIC" ? `set by ${who(flag.changed_by)}` : flag.reason === "DISABLED" ? "disabled" : targeted ? "unless its targeting says otherwise" : "its default";
   const shown = value.length > VALUE_LETTERS_MAX ? `${value.slice(0, VALUE_LETTERS_MAX)}…` : value;
-  return line({ id: flag.key, text: [h("strong", null, flag.key), " is ", h("code", null, shown), ": ", because], at: flag.changed_at });
+  const staged = flag.staged_by ? ["; ", h("a", { href: linkTo(`rollout/${flag.staged_by}`) }, "a change is under way")] : [];
+  return line({ id: flag.key, text: [h("strong", null, flag.key), " is ", h("code", null, shown), ": ", because, staged], at: flag.changed_at });
 }
 
 export async function switches({ find, cursor }) {

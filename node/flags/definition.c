@@ -9,6 +9,7 @@
 #include "base/evaluation/rule.h"
 #include "base/evaluation/snapshot.h"
 #include "base/limits.h"
+#include "base/semver.h"
 #include "fsm/flags/flag.h"
 
 #define FAULT_TEXT_MAX 400u /* of the error's message: the rest is counted */
@@ -131,6 +132,30 @@ static enum error_code check_lease_loss(const json_t *flag, struct error *error)
                : error_set(error, ERROR_INVALID, HOST_FLAG_ON_LEASE_LOSS ": it is hold or safe");
 }
 
+static enum error_code check_guards(const json_t *flag, struct error *error)
+{
+    json_t *needs = json_object_get(flag, FLAG_FILE_NEEDS), *mark = json_object_get(flag, "staged_only"),
+           *need;
+    const char *artifact;
+    if (mark != NULL && !json_is_boolean(mark))
+        return error_set(error, ERROR_INVALID, "staged_only: it is true or false");
+    if (needs != NULL && (json_object_size(needs) == 0 || json_object_size(needs) > AGENT_READERS_MAX))
+        return error_set(error, ERROR_INVALID,
+                         "needs: give 1 to %u artifacts with their versions, such as {checkout: \">=2.4.0\"}",
+                         AGENT_READERS_MAX);
+    if (needs != NULL && json_object_get(flag, "safe") == NULL)
+        return error_set(error, ERROR_INVALID,
+                         "needs: also give `safe`, the value for hosts that don't meet them");
+    json_object_foreach(needs, artifact, need)
+    {
+        if (!name_valid(artifact) || json_string_length(need) > FLAG_NEED_BYTES_MAX ||
+            !semver_need_is_valid(json_string_value(need)))
+            return error_set(error, ERROR_INVALID,
+                             "needs.%.64s: give an artifact one comparison, such as \">=2.4.0\"", artifact);
+    }
+    return ERROR_OK;
+}
+
 static bool is_one_of(const char *name, const char *const *names, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -143,8 +168,8 @@ static bool is_one_of(const char *name, const char *const *names, size_t count)
 static enum error_code check_members(const json_t *flag, struct error *error)
 {
     static const char *const known[] = {
-        "key",         "state", "variants", "defaultVariant",       "targeting", "metadata", "safe",
-        "description", "owner", "tags",     HOST_FLAG_ON_LEASE_LOSS};
+        "key",         "state", "variants", "defaultVariant",        "targeting",     "metadata",   "safe",
+        "description", "owner", "tags",     HOST_FLAG_ON_LEASE_LOSS, FLAG_FILE_NEEDS, "staged_only"};
     const char *name;
     json_t *value;
     if (!json_is_object(flag))
@@ -155,7 +180,7 @@ static enum error_code check_members(const json_t *flag, struct error *error)
             return error_set(
                 error, ERROR_INVALID,
                 "%.64s: unknown member; a flag has state, variants, defaultVariant, targeting, metadata, "
-                "safe, on_lease_loss, description, owner and tags",
+                "safe, needs, staged_only, on_lease_loss, description, owner and tags",
                 name);
         if ((strcmp(name, "description") == 0 || strcmp(name, "owner") == 0) && !json_is_string(value))
             return error_set(error, ERROR_INVALID, "%s: it is no text", name);
@@ -246,11 +271,15 @@ static enum error_code read_flag(const char *key, const json_t *flag, const json
     if (code == ERROR_OK)
         code = check_lease_loss(flag, error);
     if (code == ERROR_OK)
+        code = check_guards(flag, error);
+    if (code == ERROR_OK)
         code = check_targeting(flag, json_object_get(file, RULE_EVALUATORS), used, error);
     if (code == ERROR_OK) {
         const char *description = json_string_value(json_object_get(flag, "description"));
         *out = json_pack("{s:s, s:s, s:b, s:o}", "key", key, "type", flag_type_names[type], "off", (int)off,
                          "definition", make_definition(flag, file, used));
+        json_object_set(*out, "needs", json_object_get(flag, FLAG_FILE_NEEDS));
+        json_object_set(*out, "staged_only", json_object_get(flag, "staged_only"));
         if (fallback != NULL)
             json_object_set(*out, "default", fallback);
         if (safe != NULL)
@@ -266,7 +295,7 @@ static enum error_code read_flag(const char *key, const json_t *flag, const json
 
 static enum error_code check_file(const json_t *file, struct error *error)
 {
-    static const char *const known[] = {"flags", "metadata", "reason"};
+    static const char *const known[] = {"flags", "metadata", "reason", FLAG_FILE_NEEDS};
     const json_t *flags = json_object_get(file, "flags"),
                  *evaluators = json_object_get(file, RULE_EVALUATORS);
     const char *name;
@@ -295,8 +324,8 @@ struct reading {
 static void take_flag(struct reading *self, const char *key, const json_t *flag)
 {
     struct error error = {0};
-    json_t *one = NULL;
-    if (read_flag(key, flag, self->file, &one, &error) == ERROR_OK) {
+    json_t *one = NULL, *real = json_object_get(json_object_get(self->file, FLAG_FILE_NEEDS), key);
+    if (read_flag(key, real != NULL ? real : flag, self->file, &one, &error) == ERROR_OK) {
         json_array_append_new(self->out, one);
         return;
     }
@@ -360,7 +389,7 @@ static json_t *definition_of(const json_t *flag)
 
 struct json_t *definitions_file(const struct json_t *flags)
 {
-    json_t *by_key = json_object(), *shared = json_object(), *flag;
+    json_t *by_key = json_object(), *shared = json_object(), *needs = json_object(), *flag;
     size_t i;
     json_array_foreach(flags, i, flag)
     {
@@ -369,12 +398,19 @@ struct json_t *definitions_file(const struct json_t *flags)
             continue; /* every cluster has them, and nobody can define them */
         json_t *definition = definition_of(flag);
         rule_share(definition, shared);
+        if (json_object_get(definition, FLAG_FILE_NEEDS) != NULL) {
+            json_object_set_new(needs, key, json_copy(definition));
+            host_flag_await_needs(definition);
+        }
         json_object_set_new(by_key, key, definition);
     }
     json_t *file =
         json_pack("{s:s, s:o}", "$schema", "https://flagd.dev/schema/v0/flags.json", "flags", by_key);
     if (json_object_size(shared) > 0)
         json_object_set(file, RULE_EVALUATORS, shared);
+    if (json_object_size(needs) > 0)
+        json_object_set(file, FLAG_FILE_NEEDS, needs);
+    json_decref(needs);
     json_decref(shared);
     return file;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/evaluation/flag_file.h"
 #include "base/evaluation/snapshot.h"
 #include "base/hash.h"
 #include "fsm/flags/flag.h"
@@ -47,10 +48,12 @@ static void add_flag(struct flag_snapshot *snapshot, const struct flag *flag, st
 {
     json_t *set = json_of(flag->value), *fallback = json_of(flag->fallback), *safe = json_of(flag->safe),
            *definition = json_of(flag->definition);
+    if (flag->need_count > 0) /* for programs that name no host */
+        host_flag_await_needs(definition);
     const struct flag_terms terms = {.key = flag->key,
                                      .off = flag->off,
-                                     .set = set,
-                                     .fallback = fallback,
+                                     .set = flag->need_count > 0 ? NULL : set,
+                                     .fallback = flag->need_count > 0 ? safe : fallback,
                                      .safe = safe,
                                      .definition = definition};
     flag_snapshot_add(snapshot, &terms, stored);

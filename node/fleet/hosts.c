@@ -317,6 +317,8 @@ static void keep_lasting(struct host_report *report, uint32_t level)
     if (level < LEVEL_4) {
         report->incarnation = NULL;
         report->seen = 0;
+        report->artifact_count =
+            report->artifact_count < HOST_ARTIFACTS_MAX ? report->artifact_count : HOST_ARTIFACTS_MAX;
     }
     if (level < LEVEL_3)
         report->followed = NULL;

@@ -11,6 +11,7 @@
 #include "fsm/rollout/record/plan.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
+#include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 
 #define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
@@ -32,6 +33,7 @@ struct host_sync {
     struct host_seen seen;
     const char *flags, *flags_seen; /* NULL: the agent wants none */
     bool flags_unwritten;
+    bool takes_staged;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
     struct service_status *node; /* as of the last look */
@@ -42,6 +44,8 @@ struct host_sync {
     const char *unconfirmed;  /* why nothing may be activated; NULL: it may */
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
+    json_t *staged;
+    size_t staged_count; /* that the host has */
     uint64_t switches;
     bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
 };
@@ -76,6 +80,9 @@ static const struct field sync_fields[] = {
         .help = "its disk doesn't take the file: programs that read it still find an older one"),
     ROW_AS(host_sync, report.relay, "relay", FIELD_STRUCT, .schema = &host_relay_schema,
            .help = "files that it brings elsewhere"),
+    ROW(host_sync, takes_staged, FIELD_BOOL,
+        .help = "the agent wants the list of its staged flag changes; it reports those that it has among its "
+                "artifacts"),
 };
 const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, sync_fields);
 
@@ -102,16 +109,25 @@ static void cut_text(struct arena *arena, const char **text, size_t bytes_max)
         *text = arena_printf(arena, "%.*s...", (int)bytes_max - 3, *text);
 }
 
+static size_t find_staged(const struct host_report *report, const char *names[STAGED_CHANGES_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < report->artifact_count && count < STAGED_CHANGES_MAX; i++)
+        if (host_name_is_staged(report->artifacts[i].name))
+            names[count++] = report->artifacts[i].name;
+    return count;
+}
+
 /* One long text, or one artifact too many, doesn't keep the rest from the log. What was cut says so in the record. */
 static void fit_report(struct host_report *report, struct arena *arena)
 {
-    const size_t count = report->artifact_count;
-    if (count > HOST_ARTIFACTS_MAX) {
-        report->artifact_count = HOST_ARTIFACTS_MAX;
-        report->artifacts[HOST_ARTIFACTS_MAX - 1].detail =
-            arena_printf(arena, "the host has %zu artifacts, and %u are on record; missing: %s%s", count,
-                         HOST_ARTIFACTS_MAX, report->artifacts[HOST_ARTIFACTS_MAX].name,
-                         count > HOST_ARTIFACTS_MAX + 1 ? ", ..." : "");
+    const char *staged[STAGED_CHANGES_MAX];
+    const size_t count = report->artifact_count, most = HOST_ARTIFACTS_MAX + find_staged(report, staged);
+    if (count > most) {
+        report->artifact_count = most;
+        report->artifacts[most - 1].detail =
+            arena_printf(arena, "the host has %zu artifacts, and %zu are on record; missing: %s%s", count,
+                         most, report->artifacts[most].name, count > most + 1 ? ", ..." : "");
     }
     if (report->label_count > PLAN_LABELS_MAX)
         report->label_count = PLAN_LABELS_MAX;
@@ -257,8 +273,38 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     if (code != ERROR_OK) {
         flag_text_release(self->killed);
         host_orders_done(orders);
+    } else if (self->takes_staged && self->file != NULL) {
+        const char *had[STAGED_CHANGES_MAX];
+        self->staged_count = find_staged(&self->report, had);
+        self->staged = host_flags_list_staged(view, self->report.host_id, had, self->staged_count);
     }
     return code;
+}
+
+static void release_flags(struct host_sync *self)
+{
+    flag_text_release(self->file);
+    json_decref(self->staged);
+    flag_text_release(self->killed);
+    self->staged = NULL;
+}
+
+static bool is_new_change(const json_t *change)
+{
+    return json_object_get(change, "flags") != NULL;
+}
+
+/* The list goes only with the file of the same state, or to a host that has that file. */
+static void weigh_staged(struct host_sync *self, struct sync_facts *facts)
+{
+    if (self->staged == NULL || facts->is_held || !facts->node_is_fresh) {
+        json_decref(self->staged);
+        self->staged = NULL;
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(self->staged); i++)
+        facts->has_news |= is_new_change(json_array_get(self->staged, i));
+    facts->has_orders |= facts->has_news || json_array_size(self->staged) != self->staged_count;
 }
 
 static bool sends_host_away(const struct host_sync *self)
@@ -347,6 +393,14 @@ static int sync_after_ms(const char *hold, bool has_offers, enum sync_flags flag
                                      : SYNC_AFTER_MS;
 }
 
+static void add_staged(json_t *staged, bool is_confirmed, json_t *answer)
+{
+    for (size_t i = json_array_size(staged); i-- > 0 && !is_confirmed;)
+        if (is_new_change(json_array_get(staged, i)))
+            json_array_remove(staged, i);
+    json_object_set(answer, "staged", staged);
+}
+
 /* @param orders  taken over */
 static void answer(const struct host_sync *self, const struct sync_next *next, const char *hold,
                    const struct host_orders *orders, struct host_sync_result *out)
@@ -373,6 +427,7 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                           orders->restarts, "node_level", (int)FSM_LEVEL, "sync_after_ms",
                           sync_after_ms(is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
                                         has_offers, next->flags));
+    add_staged(self->staged, next->orders == SYNC_ORDERS_ALL, out->json);
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);
     if (self->node->freshness != NODE_CURRENT)
@@ -411,14 +466,14 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
                                           .differs = orders.differs && !self->is_heard};
         self->is_heard = true;
         host_orders_done(&orders);
-        flag_text_release(self->file);
-        flag_text_release(self->killed);
+        release_flags(self);
         return HOST_SYNC_HEAR;
     }
     if (orders.sample_ms != 0 && self->began_ms + orders.sample_ms < self->until_ms)
         self->until_ms = self->began_ms + orders.sample_ms;
     service_status(service, self->node);
-    const struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
+    struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
+    weigh_staged(self, &facts);
     const struct sync_next next = sync_next(&facts);
     self->is_heard = true;
     self->is_asked = next.step == HOST_SYNC_CONFIRM; /* not for long: it may wait until it looks again */
@@ -435,8 +490,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         answer(self, &next, hold, &orders, out);
     else
         host_orders_done(&orders);
-    flag_text_release(self->file);
-    flag_text_release(self->killed);
+    release_flags(self);
     return next.step;
 }
 

@@ -61,6 +61,9 @@ static const struct argument arguments[] = {
     {.name = "ticket",
      .type = ARGUMENT_TEXT,
      .help = "instead of a header: POST /v1/events/ticket gives one"},
+    {.name = "host",
+     .type = ARGUMENT_TEXT,
+     .help = "instead of the header Autonomy-Host: the host that the program runs on"},
 
     /* of lists */
     {.name = "limit", .type = ARGUMENT_NUMBER, .min = 1, .max = PAGE_LIMIT_MAX, .otherwise = "100"},

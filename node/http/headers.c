@@ -138,7 +138,7 @@ static void let_in(struct request *request, const char *origin)
     answer_header(request, "Vary", "Origin");
     if (strcmp(request->method, "OPTIONS") == 0) {
         answer_header(request, "Access-Control-Allow-Headers",
-                      "Authorization, Content-Type, If-None-Match, X-API-Key");
+                      "Authorization, Content-Type, If-None-Match, X-API-Key, Autonomy-Host");
         answer_header(request, "Access-Control-Max-Age", "600");
     } else {
         answer_header(request, "Access-Control-Expose-Headers", "ETag");

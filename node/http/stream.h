@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/limits.h"
 #include "fsm/trail/audit.h"
 #include "node/http/request.h"
 #include "node/http/server.h"
@@ -52,11 +53,12 @@ enum stream_status { STREAM_STATUS_NONE, STREAM_STATUS_TOO, STREAM_STATUS_ONLY }
 extern const struct schema stream_status_shape;
 
 struct stream_filter {
-    uint32_t categories;     /* bit by enum audit_category; 0: all */
-    const char *event_types; /* "a,b"; NULL: all */
-    bool strayed;            /* the id to begin after is of another history: see stream_open() */
-    bool refetch;            /* don't send the records: only say that there are some, as OFREP has it */
-    uint32_t status;         /* enum stream_status */
+    uint32_t categories;           /* bit by enum audit_category; 0: all */
+    const char *event_types;       /* "a,b"; NULL: all */
+    bool strayed;                  /* the id to begin after is of another history: see stream_open() */
+    bool refetch;                  /* don't send the records: only say that there are some, as OFREP has it */
+    uint32_t status;               /* enum stream_status */
+    char host[NAME_BYTES_MAX + 1]; /* with `refetch`: also when the flags of this host change */
 };
 
 struct stream_hub *stream_hub_new(struct service *service, struct http_server *server,

@@ -201,6 +201,8 @@ static void *serve_streams(void *context)
 {
     struct stream_hub *self = context;
     struct news *news = memory_zero(1, sizeof(*news));
+    uint64_t round_ms = 0; /* over the streams that name a host; 0: none is under way */
+
     for (;;) {
         struct turn turn = wait_for_news(self);
         if (turn.stopping)
@@ -213,6 +215,11 @@ static void *serve_streams(void *context)
         }
         fill_ring(self, turn.told_seq, news);
         status_frame_renew(self);
+        round_ms = round_ms != 0 ? round_ms : clock_monotonic_ms();
+        if (notices_check_hosts(self, round_ms))
+            stream_hub_walk(self);
+        else
+            round_ms = 0;
         pthread_mutex_lock(&self->lock);
         walk_streams(self, clock_monotonic_ms());
         pthread_mutex_unlock(&self->lock);

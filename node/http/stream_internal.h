@@ -19,6 +19,7 @@ struct notices {
     uint64_t news, told,
         fetched; /* how often it has had news; which of them was sent last, and asked for last */
     uint64_t told_ms, pause_ms; /* about when that was sent, and how long until it is sent again */
+    uint64_t host_stamp, host_index, host_ms; /* of its host's flags, and when they were looked at */
 };
 
 struct stream {
@@ -106,6 +107,8 @@ void status_say(struct stream *self);
 
 /** Makes a new frame if it is time for one (the hub's thread; the lock is not held). */
 void status_frame_renew(struct stream_hub *hub);
+/** Gives news to some streams whose host has other flags now (likewise). @return whether more are due */
+bool notices_check_hosts(struct stream_hub *hub, uint64_t now_ms);
 void status_frame_done(struct status_frame *self);
 /** A record of at least this seq is in the state (the lock is not held). */
 void stream_hub_learn(struct stream_hub *self, uint64_t seq);

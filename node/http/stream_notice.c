@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/hash.h"
+#include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/http/stream_internal.h"
 
@@ -20,6 +21,8 @@
 #define REMIND_LAST_MS    60000u
 #define REMIND_WATCHED_MS 1000u /* while an operator asks who is behind */
 #define REMIND_JITTER_MS  400u  /* clients in a fixed order could meet the same wrong node in each round */
+#define HOST_LOOK_MS      500u
+#define HOST_LOOKS_MAX    64u /* while the lock is held */
 
 /* --- one stream (under the hub's lock) --- */
 
@@ -74,6 +77,31 @@ void notices_say(struct stream *self, uint64_t now_ms)
                  "-%" PRIu64 "-%" PRIu64 "\",\"lastModified\":%" PRIu64 "}\n\n",
                  self->seq, self->seq, notices->id, notices->news,
                  service_wall_ms(self->hub->service) / 1000);
+}
+
+bool notices_check_hosts(struct stream_hub *hub, uint64_t now_ms)
+{
+    struct error error = {0};
+    struct view *view = NULL;
+    uint32_t looks = 0;
+    if (stream_hub_count(hub) == 0 || service_view(hub->service, &view, &error) != ERROR_OK)
+        return false;
+    pthread_mutex_lock(&hub->lock);
+    for (struct stream *each = hub->list; each != NULL && looks < HOST_LOOKS_MAX; each = each->next) {
+        struct notices *notices = &each->notices;
+        if (each->filter.host[0] == '\0' || notices->host_index == view_index(view) ||
+            now_ms < notices->host_ms + HOST_LOOK_MS)
+            continue;
+        const uint64_t stamp = host_flags_stamp(view, each->filter.host);
+        notices->news += stamp != notices->host_stamp;
+        notices->host_stamp = stamp;
+        notices->host_index = view_index(view);
+        notices->host_ms = now_ms;
+        looks++;
+    }
+    pthread_mutex_unlock(&hub->lock);
+    service_view_close(hub->service, view);
+    return looks == HOST_LOOKS_MAX;
 }
 
 /* --- the request after a notice --- */

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host.h"
 #include "node/client/outside.h"
 #include "node/monitor/prometheus_query.h"
 #include "node/requests/internal.h"

@@ -1,6 +1,6 @@
 // What programs do with OpenFeature's own clients. Reads commands from standard input, one JSON list a line, and answers each with a line.
 //
-//   ["server", URL, TOKEN]              asks the node at each evaluation
+//   ["server", URL, TOKEN, HOST]        asks the node at each evaluation
 //   ["web", URL, TOKEN, CONTEXT]        evaluates all flags once, and again when the node says that they have changed
 //   ["get", KIND, TYPE, KEY, DEFAULT, CONTEXT]   the details of one flag, by the client of that kind
 //   ["wait", KEY, VALUE]                until the web client has that value for a boolean flag, for a minute at most
@@ -14,11 +14,11 @@ import { OFREPWebProvider } from "@openfeature/ofrep-web-provider";
 globalThis.EventSource = EventSource; // browsers have it
 const evaluate = { boolean: "getBooleanDetails", string: "getStringDetails", number: "getNumberDetails", object: "getObjectDetails" };
 const clients = {};
-const headers = (token) => (token ? { headers: [["Authorization", `Bearer ${token}`]] } : {});
+const headers = (token, host) => ({ headers: [token && ["Authorization", `Bearer ${token}`], host && ["Autonomy-Host", host]].filter(Boolean) });
 
 const commands = {
-  async server(url, token) {
-    await Server.setProviderAndWait(new OFREPProvider({ baseUrl: url, ...headers(token) }));
+  async server(url, token, host) {
+    await Server.setProviderAndWait(new OFREPProvider({ baseUrl: url, ...headers(token, host) }));
     clients.server = Server.getClient();
   },
   async web(url, token, context) {

@@ -2,6 +2,7 @@
  * is such a file; its members `$context` and `context` are who asks. */
 #include <jansson.h>
 
+#include "base/evaluation/compose.h"
 #include "base/evaluation/flag_file.h"
 #include "base/evaluation/logic.h"
 #include "base/evaluation/ofrep.h"
@@ -34,9 +35,22 @@ static void evaluate(const json_t *flag, const json_t *context)
     logic_free(logic);
 }
 
+/* Whatever a host composes, it can take apart again after a restart. */
+static void compose_on_host(const json_t *text)
+{
+    json_t *file = json_deep_copy(text);
+    const struct host_flags host = flag_file_decompose(file);
+    json_t *own = flag_file_compose(file, host);
+    const struct host_flags again = flag_file_decompose(own);
+    json_t *const all[] = {file, own, host.staged, host.versions, again.staged, again.versions};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+        json_decref(all[i]);
+}
+
 /* An agent takes the same as the flags of its host, and as what a program asks: there is always an answer. */
 static void evaluate_on_host(json_t *file, struct span text)
 {
+    compose_on_host(file);
     for (uint32_t i = 0; i < 2; i++) {
         struct flag_snapshot *flags = flag_file_compile(file);
         const struct ofrep_question question = {.body = text, .wall_s = 1767225600, .metadata = ""};

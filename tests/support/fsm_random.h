@@ -255,6 +255,11 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a.d[1] % 12);
         return "host.remove";
     }
+    if (a.d[0] % 32 == 31) {
+        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"}",
+                 a.d[1] % 12);
+        return PICK(a.d[2], "host.pin", "host.unpin");
+    }
     if (a.d[0] % 16 == 1) {
         snprintf(json, bytes, "{\"cluster_id\": \"c%u\", \"reason\": \"r\"}", a.d[1] % 3);
         return "fleet.adopt";
@@ -392,7 +397,7 @@ FIXTURE_FN const char *random_removal(struct fsm_random *r, char *json, size_t b
     snprintf(json, bytes, "{\"key\": \"%s\", \"reason\": \"r\"%s}",
              PICK(a.d[1], "f0", "f1", "f2", "f3", "f3", "PROMPT_MODE", "DISABLE_NEW"),
              PICK(a.d[2], "", "", "", ", \"expected_version\": 2"));
-    return PICK(a.d[3], "flag.unset", "flag.delete");
+    return PICK(a.d[3], "flag.unset", "flag.delete", "flags.undo");
 }
 
 FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t bytes)
@@ -426,9 +431,10 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
     case 3:
         snprintf(json, bytes,
                  "{\"changes\": [{\"key\": \"f%u\", \"value\": %u}, {\"key\": \"%s\", \"value\": %u}], "
-                 "\"reason\": \"r\"}",
-                 flag, (a.d[1] % 50), PICK(a.d[0], "f0", "f1", "nothing"), (a.d[2] % 50));
-        return "flags.set";
+                 "\"reason\": \"r\"%s}",
+                 flag, (a.d[1] % 50), PICK(a.d[0], "f0", "f1", "nothing"), (a.d[2] % 50),
+                 a.d[1] % 3 == 0 ? ", \"guard\": {\"prove_seconds\": 1}" : "");
+        return a.d[1] % 3 == 0 ? "flags.release" : "flags.set";
     case 4:
         snprintf(json, bytes, "{\"name\": \"k%u\", \"flags\": [\"f0\", \"f%u\"]}", (a.d[0] % 3), flag);
         return "switch.define";

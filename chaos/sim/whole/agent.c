@@ -46,6 +46,9 @@ static void take_answer(struct sim_host *host, const json_t *answer)
     const bool follows = node_choice_note_answer(&host->choice, &node);
     take_flags(host, member_text(answer, "flags"),
                !follows || json_is_true(json_object_get(answer, "flags_killed_only")));
+    if (fleet.composes_flags)
+        agent_flags_take(host, answer,
+                         !follows || json_is_true(json_object_get(answer, "flags_killed_only")));
     if (!follows)
         return;
     host->failures = 0;
@@ -89,6 +92,8 @@ static void ask_node(void *context)
     const uint32_t wait_s = !host->in_touch || is_visit ? 0 : host->has_offers ? OFFERED_WAIT_S : WAIT_S;
     char path[64];
     json_t *body = programs_describe(host);
+    if (fleet.composes_flags)
+        agent_flags_report(host, body);
     json_object_update_new(body, json_pack("{s:o, s:I, s:O*, s:s, s:s}", "incarnation",
                                            json_sprintf("%" PRIu64, host->incarnation), "seq",
                                            (json_int_t)++host->seq, "seen", host->seen, "flags",

@@ -9,7 +9,8 @@
 
 #define FLEET_HOSTS_MAX 24u
 #define FLEET_ARENA     (16u << 20)
-#define FLEET_FLAG      "cart" /* hosts note whether a kill switch covers it */
+#define FLEET_STAGED    "limit" /* an integer flag that PROGRAM_WEB reads */
+#define FLEET_FLAG      "cart"  /* hosts note whether a kill switch covers it */
 
 /* Versions of PROGRAM_WEB, by the last digit of their number: */
 #define FLEET_SICK   3u /* answers with errors */
@@ -52,6 +53,9 @@ struct sim_host {
     json_t *seen;
     bool in_touch, has_offers, flag_is_killed;
     char flags_tag[2 * DIGEST_BYTES + 1], killed_tag[2 * DIGEST_BYTES + 1];
+    json_t *shared, *staged;
+    int64_t value; /* of FLEET_STAGED */
+    bool value_has_fallen;
 };
 
 struct fleet {
@@ -59,6 +63,8 @@ struct fleet {
     uint32_t count;
     uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
     bool starts_empty; /* new hosts run nothing */
+    bool composes_flags;
+    uint64_t files_built; /* of flags, by all nodes */
 };
 extern struct fleet fleet;
 
@@ -73,6 +79,10 @@ void agent_report(struct sim_host *host);
 /** The host reaches no node for this long. */
 void agent_disconnect(struct sim_host *host, uint64_t ms);
 void agent_reconnect(struct sim_host *host);
+
+/* agent_flags.c */
+void agent_flags_take(struct sim_host *host, const json_t *answer, bool killed_only);
+void agent_flags_report(struct sim_host *host, json_t *body);
 
 /* programs.c */
 uint32_t fleet_number(const char *version);

@@ -34,6 +34,9 @@ static const struct scenario {
     {"hardships", play_hardships, 2},
     {"freeze", play_freeze, 1},
     {"one-way", play_one_way, 1},
+    {"staged-flag", play_staged_flag, 1},
+    {"flag-conflicts", play_flag_conflicts, 1},
+    {"flag-needs", play_flag_needs, 1},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

@@ -14,6 +14,9 @@ void play_first_release(void);
 void play_raised_level(void);
 void play_freeze(void);
 void play_one_way(void);
+void play_staged_flag(void);
+void play_flag_conflicts(void);
+void play_flag_needs(void);
 
 /* scenario_hardships.c */
 void play_hardships(void);

@@ -269,7 +269,7 @@ static void recover_plan(struct apply *apply, const void *body)
     name_attempt(apply, PLAN_EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
     if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
         return;
-    if (apply->level >= LEVEL_3 && plan.phase == PLAN_ROLLED_BACK)
+    if (apply->level >= LEVEL_3 && plan.phase == PLAN_ROLLED_BACK && !plan_stages_flags(&plan))
         begin_wave(apply, &plan, &verdict);
     if (apply->level >= LEVEL_3 && request->strategy == RECOVER_RETRY && host_any(apply_reader(apply)))
         offer_again(apply, &plan, &verdict);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -106,6 +107,8 @@ static bool check_request(struct apply *apply, struct reader reader, const struc
         return refuse_field(
             apply, "artifact.previous_version",
             arena_printf(apply->arena, "\"%s\" is the version that is rolled out", artifact->version));
+    if (apply->level >= LEVEL_4 && host_name_is_staged(artifact->name) && request->flags.key_count == 0)
+        return refuse_field(apply, "artifact.name", "names that begin with " STAGED_NAME " are reserved");
     if (artifact->no_rollback && text_given(artifact->previous_version))
         return refuse_field(apply, "artifact.previous_version", "leave it out: this version has no_rollback");
     if (!check_stages(apply, request))
@@ -149,6 +152,7 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         .last_actor = apply->principal,
         .last_reason = request->reason,
         .monitor = monitor,
+        .flags = request->flags,
         .rules = apply->level >= LEVEL_4 ? LEVEL_4 : 0,
         .arena = apply->arena,
         .level = apply->level,

@@ -20,7 +20,8 @@ bool plan_freeze_permit(struct apply *apply, struct reader reader, const struct 
     if (!plan->started && freeze.until_ms != 0)
         advice = arena_printf(apply->arena, " To start when it ends, add --start-at %s.%s", until, advice);
     apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "kill_switch", name,
-                      "%s is frozen until %s. %s activated %s: \"%.*s\".%s", plan->artifact.name, until,
+                      "%s is frozen until %s. %s activated %s: \"%.*s\".%s",
+                      plan_stages_flags(plan) ? plan->artifact.version : plan->artifact.name, until,
                       freeze.activated_by, name, (int)utf8_fit(freeze.activate_reason, 200),
                       freeze.activate_reason, advice);
     return false;

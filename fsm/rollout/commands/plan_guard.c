@@ -89,7 +89,8 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
     const char *fault = find_fault(reader, spec, plan);
     if (fault != NULL)
         apply_refuse_with(apply, RESULT_INVALID, "path", "guard", "guard: %s", fault);
-    if (fault != NULL || (spec->despite_count > 0 && !may_override(apply, reader)))
+    if (fault != NULL ||
+        (spec->despite_count > 0 && !plan_stages_flags(plan) && !may_override(apply, reader)))
         return false;
     const struct plan_target scope = plan->stages[0].spec.target;
 

@@ -109,6 +109,11 @@ static void plan_report_handle(struct apply *apply, const void *body)
                     report->state == NODE_OFFERED ? PLAN_EVENT_NODE_OFFER : PLAN_EVENT_NODE_ANSWER);
         return;
     }
+    if (plan_stages_flags(&plan)) {
+        apply_refuse(apply, RESULT_NODE_STATE, "plan \"%s\" changes flags, so only agents report to it",
+                     plan.plan_id);
+        return;
+    }
     const struct candidate who = candidate_node(&plan, report->node_id, report->labels, report->label_count);
     if (!plan_node_meet(apply, &plan, &who, &node)) {
         apply_refuse(apply, RESULT_TOO_MANY, "plan \"%s\" has %u nodes, and no more may enrol", plan.plan_id,

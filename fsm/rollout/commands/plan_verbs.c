@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
@@ -317,7 +318,7 @@ static void find_destinations(struct apply *apply, struct plan *plan, uint64_t w
 static void record_recovery(struct apply *apply, struct plan *plan, const struct plan_recover *request,
                             const struct plan_verdict *verdict, const char *stage_id)
 {
-    const bool rollback = request->strategy == RECOVER_ROLLBACK;
+    const bool rollback = request->strategy == RECOVER_ROLLBACK && !plan_stages_flags(plan);
     const bool sends = plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE;
     const struct destinations *where = verdict->destinations;
     const char *version = rollback && sends ? plan->artifact.previous_version : NULL, *detail = NULL;
@@ -349,6 +350,8 @@ const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
 {
     const struct destinations *where = verdict->destinations;
     const bool is_cancelled = plan->phase == PLAN_CANCELLED;
+    if (plan_stages_flags(plan))
+        return plan_flags_say_rollback(plan);
     if (where == NULL)
         return is_cancelled ? cancelled_message(apply, plan) : plan_revert_message(plan, apply->arena);
     if (is_cancelled && where->leaving == 0)
@@ -360,7 +363,8 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
                        struct plan_verdict *verdict)
 {
     const enum plan_event event = recover_event(request->strategy);
-    if (!recover_permit(apply, plan, request))
+    if (!recover_permit(apply, plan, request) ||
+        (event == PLAN_EVENT_ROLLBACK && plan_stages_flags(plan) && !flag_plan_restore(apply, plan, request)))
         return false;
     note_actor(apply, plan, request->reason, verdict);
     const char *stage_id = plan_current_stage_id(plan);

@@ -58,7 +58,9 @@ static struct totals add_stages(const struct plan *plan)
         sum.proven += counts->state[NODE_ACTIVATED] - counts->unproven;
         sum.overtaken += counts->state[NODE_SUPERSEDED];
     }
-    const uint64_t quota = guard_quota(&plan->guard.spec, guard_count_scope(plan), plan->current);
+    const uint64_t quota = plan_stages_flags(plan) && plan->current == 0
+                               ? PLAN_NODES_MAX /* plan_flags_admits() limits them */
+                               : guard_quota(&plan->guard.spec, guard_count_scope(plan), plan->current);
     sum.lacking = quota > sum.reached + sum.called ? quota - sum.reached - sum.called : 0;
     return sum;
 }
@@ -101,14 +103,16 @@ static bool has_enough_hosts(const struct plan *plan, const struct totals *sum, 
 {
     if (plan->current + 1 == plan->stage_count)
         return hosts > 0 && 2 * hosts >= guard_count_scope(plan);
-    return sum->lacking == 0 || !guard_stage_is_empty(plan);
+    return sum->lacking == 0 || !guard_stage_is_empty(plan) ||
+           (plan->flags.label_count > 0 && plan->current > 0);
 }
 
 bool guard_stage_is_filled(const struct plan *plan)
 {
     const struct totals sum = add_stages(plan);
-    return plan->guard.harm == NULL && !misses_canary(plan) && sum.called == 0 &&
-           (sum.lacking == 0 || sum.queued == 0) && has_enough_hosts(plan, &sum, sum.proven);
+    return plan->guard.harm == NULL && !misses_canary(plan) && plan_flags_find_missing(plan) == NULL &&
+           sum.called == 0 && (sum.lacking == 0 || sum.queued == 0) &&
+           has_enough_hosts(plan, &sum, sum.proven);
 }
 
 bool guard_lacks_approval(const struct plan *plan)
@@ -131,6 +135,8 @@ const char *guard_find_wait(const struct plan *plan)
         return NULL;
     if (has_too_many_failures(plan, &sum))
         return "it has failed on too many hosts to pass, and on too few for a rollback";
+    if (sum.queued + sum.called + sum.switching == 0 && plan_flags_find_missing(plan) != NULL)
+        return "one of its readers has no available host";
     if (sum.queued + sum.called + sum.switching + sum.overtaken > 0 ||
         has_enough_hosts(plan, &sum, sum.reached))
         return NULL;

@@ -34,19 +34,34 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
 {
     const struct evidence *evidence = evidence_of(seats);
     return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
+           (!plan_stages_flags(seat->plan) || plan_flags_admits(seat->plan, &seats->host)) &&
            seat->node.deferred_ms <= apply->time_ms &&
            (evidence->asked == 0 || apply->time_ms < evidence->asked_ms + CALL_MS);
 }
 
+/* Before a host has a flag change, only the plan knows its readers. */
+static void count_requests(const struct seats *seats, const struct plan *plan, struct monitor_counts *sum)
+{
+    const struct host_artifact change = {
+        .told = {.files = true, .readers = plan->flags.readers, .reader_count = plan->flags.reader_count}};
+    (void)evidence_count_requests(&seats->host, plan_stages_flags(plan) ? &change : seats->row, sum);
+}
+
 /* In which search for a canary the host is good enough. */
-static uint64_t rank_canary(const struct apply *apply, const struct seats *seats)
+static uint64_t rank_canary(const struct apply *apply, const struct seats *seats, const struct plan *plan)
 {
     struct monitor_counts counted = {0};
+    if (seats->is.on != NULL && !evidence_is_switching(seats->row) &&
+        wanted_find_barrier(seats->plans, seats->count, seats->is.on, HOST_NO_VERSION) != NULL &&
+        wanted_adrift(seats->plans, seats->count, &seats->is))
+        return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm = !comes_and_goes(apply, &seats->host);
     for (size_t i = 0; i < seats->host.artifact_count; i++)
-        is_calm &= !evidence_is_switching(&seats->host.artifacts[i]) &&
+        is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
+                    &seats->host.artifacts[i] == seats->row) &&
+                   !evidence_is_switching(&seats->host.artifacts[i]) &&
                    !evidence_is_failing(&seats->host.artifacts[i], apply->time_ms);
-    (void)evidence_count_requests(&seats->host, seats->row, &counted);
+    count_requests(seats, plan, &counted);
     return !is_calm ? 3 : counted.requests == 0 ? 2 : 1;
 }
 
@@ -72,9 +87,11 @@ void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *sea
 
 static void begin_turn(const struct apply *apply, const struct seats *seats, struct plan *plan)
 {
-    (void)evidence_count_requests(&seats->host, seats->row, &plan->guard.score.before);
+    count_requests(seats, plan, &plan->guard.score.before);
     if (plan->current > 0)
         return;
+    if (plan_stages_flags(plan))
+        plan_flags_add_canary(plan, &seats->host);
     plan->guard.canary = arena_printf(plan->arena, "%s", seats->host.host_id);
     plan->guard.look_ms = apply->time_ms + LOOK_MS;
     plan->guard.misses = 0;
@@ -96,8 +113,8 @@ bool guard_call_host(struct apply *apply, const struct seats *seats, struct seat
         begin_turn(apply, seats, plan);
         return true;
     }
-    if (!node->called &&
-        (guard_room(plan) == 0 || (plan->current == 0 && rank_canary(apply, seats) > plan->guard.searches)))
+    if (!node->called && (guard_room(plan) == 0 ||
+                          (plan->current == 0 && rank_canary(apply, seats, plan) > plan->guard.searches)))
         return false;
     if (evidence->asked == 0)
         evidence_ask(apply, node->node_id, plan->artifact.name);
@@ -148,6 +165,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan_node *node = &seat->node;
     const char *failure = find_failure(apply, seats, node);
     struct monitor_counts counted = {0};
+    plan->flags.was_read |=
+        plan_stages_flags(plan) && seats->row != NULL && version_same(seats->row->told.detail, STAGED_READ);
     guard->has_started |= node->exposed || (failure != NULL && !is_about_download(plan, failure));
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
     const bool harmed = failure != NULL && node->state == NODE_ACTIVATED && node->unproven;
@@ -188,8 +207,10 @@ void guard_watch_canary(struct apply *apply, struct plan *plan)
     guard->look_ms = apply->time_ms + LOOK_MS;
     if (evidence->asked != 0 && version_same(row->plan_id, plan->plan_id))
         guard->misses = misses >= GUARD_MISSES_MAX ? misses : is_late ? 0 : misses + 1;
-    if (evidence->asked == 0)
+    if (evidence->asked == 0) { /* of several, the look stays on one that owes an answer */
+        guard->canary = plan_flags_next_canary(plan);
         evidence_ask(apply, guard->canary, plan->artifact.name);
+    }
     if (guard->misses < GUARD_MISSES_MAX || plan->current > 0 || comes_and_goes(apply, &host))
         return;
     guard->lost_canary = guard->has_started = true;

@@ -94,3 +94,8 @@ void plan_settle_all(struct apply *apply, struct plan_errands *all);
 void plan_settle_spread(struct apply *apply, const char **hosts, size_t count, uint32_t *budget);
 /** The host will be removed, or have other labels: plans that may have it as it stands are to look at it afterwards. */
 void plan_host_leaves(struct apply *apply, const char *host_id);
+
+/* --- plan_flags_sweep.c --- */
+
+/** The plan has ended, or the host is gone. */
+void plan_flags_sweep_host(struct apply *apply, struct plan *plan, const char *host_id);

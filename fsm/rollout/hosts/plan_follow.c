@@ -410,6 +410,8 @@ static void place(struct party *self, size_t i)
         seat_idle(self, seat);
     if (is_guarded(seat))
         guard_judge_host(self->apply, &self->seats, seat);
+    if (seat->plan->current == 0 && (seat->node.stage != 0 || seat->node.state == NODE_PENDING))
+        plan_flags_drop_canary(seat->plan, seat->node.node_id);
     if (seat->changed)
         plan_node_save(self->apply, seat->plan, &seat->node);
 }
@@ -420,6 +422,10 @@ static void place(struct party *self, size_t i)
 static void release(struct apply *apply, struct plan *plan, const char *host_id)
 {
     struct plan_node node;
+    if (plan_stages_flags(plan)) { /* no round would find its seat any more */
+        plan_flags_sweep_host(apply, plan, host_id);
+        return;
+    }
     if (!plan_node_read(apply_reader(apply), plan, host_id, apply->arena, &node) ||
         (!node.exposed && node.state == NODE_SUPERSEDED && !plan_is_guarded(plan)))
         return;
@@ -451,6 +457,10 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     struct plan *plans = plan_lineup_plans(lineup, &count);
     struct party party = {
         .apply = apply, .artifact = plan_lineup_artifact(lineup), .raised_ms = plan_lineup_raised_ms(lineup)};
+    if (count > 0 && plan_stages_flags(plans) && plan_phase_terminal(plans->phase)) {
+        plan_flags_sweep_host(apply, plans, host_id);
+        return;
+    }
     if (!seats_read(apply_reader(apply), apply->arena, party.artifact, plans, count, host_id, &party.seats)) {
         for (uint32_t i = 0; i < count; i++)
             release(apply, &plans[i], host_id);

@@ -90,8 +90,11 @@ bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
     const struct host_artifact *row = host_artifact(host, self->artifact);
     if (row != NULL && row->version != NULL)
         return true;
-    const struct candidate who = {
-        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    const struct candidate who = {.node_id = host->host_id,
+                                  .labels = host->labels,
+                                  .label_count = host->label_count,
+                                  .shows_flags = self->plan_count > 0 && plan_stages_flags(self->plans) &&
+                                                 plan_flags_can_show(self->plans, host)};
     for (uint32_t i = 0; i < self->plan_count; i++)
         for (size_t stage = 0; stage < self->plans[i].stage_count; stage++)
             if (stage_may_have(&self->plans[i], stage, &who))
@@ -147,6 +150,7 @@ void plan_lineup_close(struct apply *apply, struct lineup *self)
     const bool settled = self->waited && !plan_round_waits(apply_reader(apply), self->artifact);
     for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
         if (settled || self->kept[i].used ||
+            (plan_stages_flags(&self->plans[i]) && plan_phase_terminal(self->plans[i].phase)) ||
             !span_equal(self->kept[i].packed, pack(&self->plans[i], &self->arena)))
             close_plan(apply, self, &self->plans[i]);
     apply->lineup = NULL;

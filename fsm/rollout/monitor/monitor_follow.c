@@ -95,6 +95,9 @@ static bool hosts_can_go_back(struct apply *apply, const struct plan *plan)
 {
     if (apply->level < LEVEL_4)
         return text_given(plan->artifact.previous_version);
+    if (plan_is_guarded(plan))
+        return true; /* at least its offers must stop */
+
     const struct destinations where =
         destinations_find(apply_reader(apply), plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, apply->arena);
     return where.moves != NULL || where.version != NULL;

@@ -30,6 +30,7 @@
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/rollout/health/release_score.h"
+#include "fsm/rollout/record/plan_flags.h"
 #include "fsm/tally.h"
 
 struct arena;
@@ -160,7 +161,7 @@ struct plan_prometheus {
     const char *errors, *requests; /* selectors; NULL: it isn't used */
     const char *host_label;
 };
-extern const struct schema plan_prometheus_schema;
+extern const struct schema plan_prometheus_schema, plan_guard_spec_schema;
 /** @return ERROR_INVALID unless all three can go into a query as they are */
 enum error_code plan_prometheus_check(const struct plan_prometheus *self, struct error *error) MUST_USE;
 
@@ -187,6 +188,7 @@ struct plan_create { /* rollout.create */
     bool publish;
     uint64_t start_at;
     struct plan_guard_spec guard;
+    struct plan_flags flags; /* no part of the command; only flags.release fills it */
 };
 struct plan_request { /* rollout.publish, .pause, .resume, .cancel */
     const char *plan_id, *reason;
@@ -348,6 +350,7 @@ struct plan {
     uint64_t repeated_ms; /* it was taken back, for the last time so far */
     /* Since level 4: */
     struct plan_guard guard;
+    struct plan_flags flags;
     bool despite_no_rollback; /* as a rollback has asked */
     bool was_frozen;          /* when it was last saved */
     uint64_t thawed_ms;       /* its deadlines start over from then */

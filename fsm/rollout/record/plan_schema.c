@@ -119,7 +119,7 @@ static const struct field guard_spec_fields[] = {
     ROW(plan_guard_spec, prometheus, FIELD_STRUCT, .schema = &plan_prometheus_schema, .omit_empty = true,
         .help = "judge the error rate by counters in Prometheus"),
 };
-static const struct schema guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
+const struct schema plan_guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
 static const struct field create_fields[] = {
     ROW_AS(plan_create, plan_id, "plan_id", FIELD_NAME, .help = "generated when absent"),
@@ -134,8 +134,8 @@ static const struct field create_fields[] = {
     ROW_AS(plan_create, publish, "publish", FIELD_BOOL, .help = "publish in the same command"),
     ROW_AS(plan_create, start_at, "start_at", FIELD_TIME,
            .help = "a published plan starts at this time; at once when absent"),
-    ROW(plan_create, guard, FIELD_STRUCT, .schema = &guard_spec_schema, .omit_empty = true, .level = LEVEL_4,
-        .help = "makes it a guarded release; give one stage, whose labels are the scope"),
+    ROW(plan_create, guard, FIELD_STRUCT, .schema = &plan_guard_spec_schema, .omit_empty = true,
+        .level = LEVEL_4, .help = "makes it a guarded release; give one stage, whose labels are the scope"),
 };
 const struct schema plan_create_schema = SCHEMA("plan", struct plan_create, create_fields);
 
@@ -271,7 +271,7 @@ static const struct schema plan_monitor_schema =
     SCHEMA("plan monitor", struct plan_monitor, plan_monitor_fields);
 
 static const struct field guard_fields[] = {
-    ROW(plan_guard, spec, FIELD_STRUCT, .schema = &guard_spec_schema),
+    ROW(plan_guard, spec, FIELD_STRUCT, .schema = &plan_guard_spec_schema),
     ROW_AS(plan_guard, score.counts, "counts", FIELD_BOOL),
     ROW_AS(plan_guard, score.before.errors, "old_errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW_AS(plan_guard, score.before.requests, "old_requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
@@ -338,6 +338,7 @@ static const struct field plan_fields[] = {
     ROW(plan, was_frozen, FIELD_BOOL, .level = LEVEL_4),
     ROW(plan, thawed_ms, FIELD_U64, .level = LEVEL_4),
     ROW(plan, despite_ms, FIELD_U64, .level = LEVEL_4),
+    ROW(plan, flags, FIELD_STRUCT, .schema = &plan_flags_schema, .level = LEVEL_4),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 

@@ -45,13 +45,6 @@ struct candidate candidate_node(const struct plan *plan, const char *node_id, st
                               .place = place_in(plan, node_id)};
 }
 
-struct candidate candidate_host(const struct plan *plan, const struct host *host)
-{
-    struct candidate who = candidate_node(plan, host->host_id, host->labels, host->label_count);
-    who.enrolled_ms = host->enrolled_ms;
-    return who;
-}
-
 bool plan_target_given(const struct plan_target *target)
 {
     return target->percent != 0 || target->label_count != 0 || target->node_count != 0;
@@ -63,6 +56,14 @@ static bool has_label(const struct candidate *who, const struct field_pair *want
         if (strcmp(who->labels[i].key, wanted->key) == 0)
             return strcmp(who->labels[i].value, wanted->value) == 0;
     return false;
+}
+
+bool candidate_has_labels(const struct candidate *who, const struct field_pair *labels, size_t label_count)
+{
+    for (size_t i = 0; i < label_count; i++)
+        if (!has_label(who, &labels[i]))
+            return false;
+    return true;
 }
 
 static bool is_named(const struct candidate *who, const struct plan_target *target)
@@ -78,10 +79,9 @@ bool stage_may_have(const struct plan *plan, size_t stage, const struct candidat
     const struct plan_target *target = &plan->stages[stage].spec.target;
     if (target->node_count != 0)
         return is_named(who, target);
-    for (size_t i = 0; i < target->label_count; i++)
-        if (!has_label(who, &target->labels[i]))
-            return false;
-    return true;
+    if (plan_stages_flags(plan))
+        return who->shows_flags;
+    return candidate_has_labels(who, target->labels, target->label_count);
 }
 
 bool stage_uncounted(const struct plan_stage *stage)

@@ -23,6 +23,7 @@ struct candidate {
     size_t label_count;
     uint64_t enrolled_ms; /* NEVER_COUNTED: it has no agent */
     uint32_t place;       /* plan_cohort_ppm() */
+    bool shows_flags;     /* plan_flags_can_show() */
 };
 #define NEVER_COUNTED ((UINT64_C(1) << 53) - 1) /* the last number that a record takes */
 
@@ -49,3 +50,4 @@ bool plans_overlap(const struct plan *a, const struct plan *b);
 /** Does the target ask for another value of one of these labels? */
 bool plan_target_contradicts(const struct plan_target *target, const struct field_pair *labels,
                              size_t label_count);
+bool candidate_has_labels(const struct candidate *who, const struct field_pair *labels, size_t label_count);

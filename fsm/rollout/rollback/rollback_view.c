@@ -63,6 +63,8 @@ static const char *say_rollback(struct reader reader, const struct plan *plan, s
     const struct destinations where =
         destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_PREVIEW, arena);
     const char *detail = destinations_detail(&where, plan, arena);
+    if (plan_stages_flags(plan))
+        return plan_flags_say_rollback(plan);
     if (where.leaving + where.staying + where.unchecked == 0)
         return "no host has activated the artifact";
     if (where.leaving + where.unchecked == 0)
@@ -71,10 +73,11 @@ static const char *say_rollback(struct reader reader, const struct plan *plan, s
                             plan->artifact.previous_version == NULL
                                 ? "the plan names no artifact.previous_version"
                                 : "there is no version to go back to, or another plan has the same one");
+    const char *flags = undo_say_flags(reader, plan->artifact.name, where.moves, arena);
     if (detail != NULL)
-        return arena_printf(arena, "the destinations would be: %s", detail);
-    return arena_printf(arena, "version %s would be offered to %" PRIu64 " host%s", where.version,
-                        PLAN_NODES(where.leaving));
+        return arena_printf(arena, "the destinations would be: %s%s", detail, flags);
+    return arena_printf(arena, "version %s would be offered to %" PRIu64 " host%s%s", where.version,
+                        PLAN_NODES(where.leaving), flags);
 }
 
 /* What every preview says of the choice, and after it what only this one does. Takes `more`. */

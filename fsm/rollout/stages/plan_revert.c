@@ -10,6 +10,8 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
     const uint32_t policy = request->policy;
     CHECK(plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED,
           "plan %s is %s, and brings nodes back", plan->plan_id, plan_phase_names[plan->phase]);
+    if (plan_stages_flags(plan)) /* nothing has to be offered */
+        return;
     plan->revert = (struct plan_revert){
         .state = policy == REVERT_KEEP                          ? REVERT_KEPT
                  : !text_given(plan->artifact.previous_version) ? REVERT_NO_TARGET

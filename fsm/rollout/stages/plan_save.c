@@ -1,5 +1,9 @@
 /* What follows from any change of a plan: its moment, a round over the hosts, and the time of its next tick. */
+#include "fsm/flags/flag_undo.h"
+#include "fsm/flags/staging.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -42,8 +46,27 @@ static void follow_freeze(const struct apply *apply, struct plan *plan)
     plan_move(apply, plan);
 }
 
+static void end_staged_change(struct apply *apply, const struct plan *plan)
+{
+    const struct plan_flags *flags = &plan->flags;
+    if (plan->phase == PLAN_COMPLETED) {
+        staging_complete(apply, plan->plan_id, plan->created_by, plan->reason);
+        return;
+    }
+    staging_drop(apply, plan->plan_id);
+    for (size_t i = 0;
+         i < flags->key_count && plan->superseded_by == NULL && plan->stored.phase != PLAN_CANCELLED; i++) {
+        flag_undo_hide(apply, flags->keys[i]);
+        if (plan->guard.has_started && !flags->was_killed)
+            staging_withdraw(apply, flags->keys[i], flags->digest);
+    }
+}
+
 void plan_save(struct apply *apply, struct plan *plan)
 {
+    const bool has_ended_flags = plan_stages_flags(plan) && plan_phase_terminal(plan->phase);
+    if (has_ended_flags && plan->phase != plan->stored.phase)
+        end_staged_change(apply, plan);
     follow_freeze(apply, plan);
     if (plan->level >= LEVEL_3 && plan->started && plan->revision != plan->stored.revision) {
         plan_round_begin(apply, plan->artifact.name);
@@ -51,4 +74,7 @@ void plan_save(struct apply *apply, struct plan *plan)
     }
     plan->due_ms = plan_due_ms(plan, apply->time_ms);
     plan_write(apply, plan);
+    if (has_ended_flags && plan_flags_count_holders(plan) == 0 &&
+        !round_read(apply, plan->artifact.name).runs && !plan_round_has_lists(apply, plan->artifact.name))
+        plan_unfile(apply, plan);
 }

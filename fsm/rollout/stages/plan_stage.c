@@ -207,7 +207,8 @@ void plan_supersede(struct apply *apply, struct plan *plan, const char *by)
     plan->repeated_ms = 0;
     plan->superseded_by = by;
     plan_revert_start(apply, plan, &(struct plan_recover){.policy = REVERT_KEEP});
-    plan->last_reason = arena_printf(plan->arena, "superseded by plan %s", by);
+    plan->last_reason =
+        arena_printf(plan->arena, "superseded by %s%s", plan_stages_flags(plan) ? "" : "plan ", by);
     plan->last_actor = NULL;
     plan_tell_all_nodes(apply, plan);
     plan_record(apply, plan, NULL, EVENT_ROLLOUT_PLAN_CANCELLED, "supersede", plan->last_reason,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -164,9 +165,9 @@ void plan_file(struct apply *apply, const struct plan *plan)
     for (int side = 0; side < 2; side++) {
         struct store_key key = started_key(plan->artifact.name, side == 1);
         append_owner(&key, &self);
-        const bool belongs =
-                       (plan->phase != PLAN_CANCELLED || was_offered(plan) || plan->superseded_by != NULL) &&
-                       running == (side == 1),
+        const bool belongs = (plan->phase != PLAN_CANCELLED || was_offered(plan) ||
+                              plan->superseded_by != NULL || plan_stages_flags(plan)) &&
+                             running == (side == 1),
                    has_ended = belongs && side == 0 && plan->level >= LEVEL_3 &&
                                !reader_has(apply_reader(apply), &key);
         if (belongs)
@@ -181,6 +182,17 @@ void plan_file(struct apply *apply, const struct plan *plan)
     /* also when it completes: one that began at level 1 wasn't filed yet */
     if (plan->level >= LEVEL_3 && (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED))
         plan_reach_file(apply, plan);
+}
+
+void plan_unfile(struct apply *apply, const struct plan *plan)
+{
+    const struct plan_owner self = plan_as_owner(plan);
+    const struct store_key version = plan_version_key(plan);
+    struct store_key ended = started_key(plan->artifact.name, false);
+    append_owner(&ended, &self);
+    store_delete(apply->store, &ended);
+    store_delete(apply->store, &version);
+    plan_reach_unfile(apply, plan);
 }
 
 struct last_plan {
@@ -298,8 +310,8 @@ static bool take_artifact(void *context, struct span key, struct span value)
     const char *name = (const char *)key.data + 1;
     (void)value;
     snprintf(next->name, sizeof next->name, "%.*s", (int)strnlen(name, key.bytes - 1), name);
-    next->found = true;
-    return false;
+    next->found = !host_name_is_staged(next->name);
+    return !next->found;
 }
 
 bool plan_artifact_after(struct reader reader, const char *artifact, char out[NAME_BYTES_MAX + 1])

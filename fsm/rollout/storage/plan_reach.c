@@ -1,7 +1,7 @@
 /* Which artifacts may concern a host: found by its labels, so that a new host needn't be compared with thousands of plans.
  *
  * Key 'x' has an artifact under each label, and each host's name, that a target of its started plans asks for, and under none
- * if a stage is for all. Nothing is ever taken out: who finds an artifact in vain is compared in vain. Since level 3. */
+ * if a stage is for all. Only flag plans are taken out: who finds an artifact in vain is compared in vain. Since level 3. */
 #include <string.h>
 
 #include "fsm/fleet/host.h"
@@ -39,6 +39,13 @@ void plan_reach_file(struct apply *apply, const struct plan *plan)
         for (size_t node = 0; node < target->node_count; node++)
             file(apply, plan, reach_key(REACH_NAME, target->nodes[node], ""));
     }
+}
+
+void plan_reach_unfile(struct apply *apply, const struct plan *plan)
+{
+    struct store_key key = reach_key(REACH_ALL, "", "");
+    store_key_append(&key, span_text(plan->artifact.name));
+    store_delete(apply->store, &key);
 }
 
 struct found {

@@ -117,6 +117,8 @@ extern const struct schema plan_owner_schema;
 
 /** Files a plan under its artifact and version, from its start on. */
 void plan_file(struct apply *apply, const struct plan *plan);
+/** Of a flag plan that has ended, and has no hosts left. */
+void plan_unfile(struct apply *apply, const struct plan *plan);
 /** The key that files a started plan under its version. */
 struct store_key plan_version_key(const struct plan *plan);
 /** The place of a plan that starts now: behind all others, whatever the clock says. */
@@ -155,6 +157,7 @@ typedef void plan_reach_fn(void *context, const char *artifact);
 
 /** The plan has started: hosts that may be in its stages will find its artifact. */
 void plan_reach_file(struct apply *apply, const struct plan *plan);
+void plan_reach_unfile(struct apply *apply, const struct plan *plan); /* only a flag plan */
 /** An artifact may be visited more than once, or in vain. */
 void plan_reach_find(struct reader reader, const struct host *host, plan_reach_fn *visit, void *context);
 

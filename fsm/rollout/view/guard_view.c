@@ -48,7 +48,8 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
     const uint64_t *state = stage->counts.state;
     if (stage->phase != STAGE_OPEN || guard_stage_is_empty(plan))
         return NULL;
-    const char *canary = plan->current == 0 ? plan->guard.canary : NULL;
+    const char *canary =
+        plan->current == 0 && state[NODE_OFFERED] + state[NODE_ACTIVATED] <= 1 ? plan->guard.canary : NULL;
     const char *retry = canary != NULL
                             ? host_retry_text(host_read_artifact(reader, canary, plan->artifact.name, arena))
                             : NULL;
@@ -67,18 +68,30 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
 static const char *say_requests(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     struct monitor monitor;
+    if (plan_stages_flags(plan) && plan->phase == PLAN_COMPLETED && !plan->flags.was_read)
+        return arena_printf(arena,
+                            "%s; no program asked an agent for it, so the new value may not have been used",
+                            release_score_say(&plan->guard.score, arena));
     return plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor) &&
                    monitor.watch.unmeasured
                ? monitor.watch.reason
                : release_score_say(&plan->guard.score, arena);
 }
 
+/* A flag change may have several canaries. */
+static uint64_t count_after(const struct plan *plan, size_t stage, uint64_t hosts)
+{
+    const uint64_t *first = plan->stages[0].counts.state,
+                   quota = guard_quota(&plan->guard.spec, hosts, stage);
+    const uint64_t canaries = plan_stages_flags(plan) ? first[NODE_OFFERED] + first[NODE_ACTIVATED] : 0;
+    return quota > canaries ? quota : canaries;
+}
+
 static uint64_t count_added(const struct plan *plan, size_t stage, uint64_t hosts)
 {
-    const struct plan_guard_spec *spec = &plan->guard.spec;
     return hosts == 0
                ? 0
-               : guard_quota(spec, hosts, stage) - (stage == 0 ? 0 : guard_quota(spec, hosts, stage - 1));
+               : count_after(plan, stage, hosts) - (stage == 0 ? 0 : count_after(plan, stage - 1, hosts));
 }
 
 static json_t *quotas_json(const struct plan *plan)

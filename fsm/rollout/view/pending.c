@@ -188,7 +188,7 @@ static bool foresee_offer(struct pending *self, struct pending_offer *offer)
 static void check_artifact(struct pending *self, const char *artifact)
 {
     struct pending_offer offer = {.artifact = artifact};
-    if (self->reads == 0 || foresee_offer(self, &offer))
+    if (!host_name_is_staged(artifact) && (self->reads == 0 || foresee_offer(self, &offer)))
         self->visit(self->context, &offer);
 }
 

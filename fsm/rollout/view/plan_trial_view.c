@@ -294,7 +294,8 @@ static void warn_about_rollback(struct trial *trial)
                           DESTINATIONS_UNITS_PREVIEW, trial->arena);
     const char *versions = destinations_versions(&where, trial->arena);
     if (trial->plan->artifact.no_rollback || (plan_is_guarded(trial->plan) && where.staying > 0)) {
-        add_warning(trial, "because of no_rollback, a rollback would only stop the offers, and hosts would "
+        add_warning(trial, "because this version or an earlier one has no_rollback, a rollback would only "
+                           "stop the offers, and hosts would "
                            "keep this version");
         return;
     }
@@ -315,6 +316,21 @@ static void warn_about_rollback(struct trial *trial)
                                  versions, named));
 }
 
+static void warn_about_prometheus(struct trial *trial)
+{
+    const struct reader reader = view_reader(trial->view);
+    const char *plan_id = plan_newest(reader, trial->plan->artifact.name, trial->arena);
+    struct plan last;
+    if (trial->plan->guard.spec.prometheus.errors == NULL && plan_id != NULL &&
+        plan_read_alone(reader, plan_id, trial->arena, &last) && last.guard.spec.prometheus.errors != NULL)
+        add_warning(
+            trial,
+            arena_printf(
+                trial->arena,
+                "Prometheus judged plan %s, but won't judge this one; each release needs the plan file",
+                plan_id));
+}
+
 static json_t *trial_json(struct trial *trial, const struct plan_create *request)
 {
     const struct plan *plan = trial->plan;
@@ -323,6 +339,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(trial, i));
     warn_about_rollback(trial);
+    warn_about_prometheus(trial);
     const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
     for (size_t i = 0; i < FINDING_COUNT; i++)
         if (found.texts[i] != NULL)

@@ -178,6 +178,10 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
         json_object_set_new(object, "superseded_by", json_string(plan->superseded_by));
     if (plan_is_guarded(plan))
         json_object_set_new(object, "guard", guard_json(view_reader(view), plan, arena));
+    if (plan_stages_flags(plan))
+        json_object_set_new(object, "flags", json_array());
+    for (size_t i = 0; i < plan->flags.key_count; i++)
+        json_array_append_new(json_object_get(object, "flags"), json_string(plan->flags.keys[i]));
     json_object_set_new(object, "monitor", monitor_summary(view, plan, arena));
     return object;
 }

@@ -31,8 +31,8 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
     case WANTED_NO_WAY_BACK:
         return arena_printf(arena, "%s was taken back, and no plan names what came before it", seats->is.on);
     case WANTED_NO_ROLLBACK:
-        return arena_printf(arena, "it stays on %s, because %s has no_rollback", seats->is.on,
-                            wanted->by->version);
+        return arena_printf(arena, "it stays on %s, because %s has no_rollback",
+                            seats->is.on != NULL ? seats->is.on : HOST_NO_VERSION, wanted->by->version);
     case WANTED_PINNED:
         return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
     case WANTED_NO_PLAN:

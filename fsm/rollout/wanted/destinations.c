@@ -276,6 +276,8 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
                                       struct arena *arena)
 {
     struct arena plans;
+    if (plan_stages_flags(plan))
+        return (struct destinations){0};
     arena_init(&plans, PLAN_LINEUP_BYTES);
     struct survey self = {.plan = plan,
                           .question = question,

@@ -15,6 +15,11 @@ static const char *say_who_stays(const struct plan *plan, uint64_t count, struct
 
 const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying, struct arena *arena)
 {
+    if (plan_is_guarded(plan) || plan->artifact.no_rollback)
+        return arena_printf(arena,
+                            "no earlier version can be used, so version %s stays on %" PRIu64
+                            " host%s; `fleet describe` says why",
+                            plan->artifact.version, PLAN_NODES(staying));
     return arena_printf(
         arena, "the plan names no artifact.previous_version, so version %s stays on %" PRIu64 " node%s",
         plan->artifact.version, PLAN_NODES(staying));

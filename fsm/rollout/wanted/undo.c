@@ -345,7 +345,10 @@ void undo_find(struct undo *self, const char *version)
     mark_plans(self);
     if (self->version != NULL)
         forecast_all(self);
-    if (!is_stuck(self) || self->meets_barrier) /* then it still stops the offers */
+    bool stops_offers = false;
+    for (uint32_t i = 0; i < self->count; i++)
+        stops_offers |= self->all[i].is_meant && self->all[i].plan->ended_ms == 0;
+    if (!is_stuck(self) || (self->meets_barrier && stops_offers))
         return;
     self->stays = self->version;
     if (self->is_next && self->choices[1] == NULL) { /* all is back that can go back */

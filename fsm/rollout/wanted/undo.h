@@ -74,3 +74,6 @@ const char *undo_effect(const struct undo *self);
 const char *undo_question(const struct undo *self);
 /** Why it can't be done; NULL: it can. @param asked  the version that was asked for; NULL: none was */
 const char *undo_refusal(const struct undo *self, const char *asked);
+/** "; this also turns new-checkout off on 40 hosts", for flags whose needs the moves no longer meet; else "". It reads all flags. */
+const char *undo_say_flags(struct reader reader, const char *artifact, const struct undo_move *moves,
+                           struct arena *arena);

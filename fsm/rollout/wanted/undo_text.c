@@ -2,9 +2,13 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
+#include "base/semver.h"
+#include "fsm/flags/flag.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/undo.h"
 #include "fsm/rollout/wanted/wanted.h"
+
+#define FLAGS_NAMED_MAX 5u
 
 const char *undo_actor(const struct undo_plan *plan)
 {
@@ -36,6 +40,37 @@ static const char *say_moves(const struct undo *self)
     return text;
 }
 
+struct lost_flags {
+    const char *artifact, *text;
+    const struct undo_move *moves;
+    struct arena *arena;
+    uint32_t count;
+};
+
+static void add_lost_flag(void *context, const struct flag *flag)
+{
+    struct lost_flags *self = context;
+    uint64_t hosts = 0;
+    for (const struct field_pair *need = flag->needs; need < flag->needs + flag->need_count; need++)
+        for (const struct undo_move *move = self->moves;
+             move != NULL && version_same(need->key, self->artifact); move = move->next)
+            hosts += semver_meets(move->from, need->value) && !semver_meets(move->to, need->value)
+                         ? move->hosts
+                         : 0;
+    if (hosts > 0 && !flag_has_only_value(flag, flag->safe) && self->count++ < FLAGS_NAMED_MAX)
+        self->text = arena_printf(self->arena, "%s%s %s off on %" PRIu64 " host%s", self->text,
+                                  self->count == 1 ? "; this also turns" : ",", flag->key, hosts,
+                                  hosts == 1 ? "" : "s");
+}
+
+const char *undo_say_flags(struct reader reader, const char *artifact, const struct undo_move *moves,
+                           struct arena *arena)
+{
+    struct lost_flags self = {.artifact = artifact, .text = "", .moves = moves, .arena = arena};
+    flag_each_with_needs(reader, add_lost_flag, &self);
+    return self.count > FLAGS_NAMED_MAX ? arena_printf(arena, "%s, and other flags", self.text) : self.text;
+}
+
 const char *undo_effect(const struct undo *self)
 {
     const uint64_t hosts = undo_hosts_on(self, self->version);
@@ -50,6 +85,8 @@ const char *undo_effect(const struct undo *self)
                             hosts, looked_at, text);
     else if (self->is_cut)
         text = arena_printf(self->arena, "%s; not all of the others were looked at", text);
+    text = arena_printf(self->arena, "%s%s", text,
+                        undo_say_flags(self->reader, self->artifact, self->moves, self->arena));
     if (self->meets_barrier)
         text =
             arena_printf(self->arena, "%s; no_rollback bars their way back, so only the offers stop", text);
@@ -88,6 +125,11 @@ const char *undo_question(const struct undo *self)
 
 const char *undo_refusal(const struct undo *self, const char *asked)
 {
+    if (self->stays != NULL && self->meets_barrier)
+        return arena_printf(self->arena,
+                            "no host can leave %s: the way back crosses a version with no_rollback. Release "
+                            "a fix, or see `rollout recover --despite`",
+                            self->stays);
     if (self->stays != NULL)
         return arena_printf(self->arena,
                             "no host can leave %s: no plan names a version before it that wasn't taken back",

@@ -219,6 +219,17 @@ const struct wanted_plan *wanted_find_barrier(const struct wanted_plan *plans, s
     return NULL;
 }
 
+/* A host with nothing installed meets the data of the others, so it counts as coming from the newest version that has completed. */
+static const char *find_origin(const struct wanted_plan *plans, size_t plan_count,
+                               const struct wanted_host *host)
+{
+    const bool has_nothing = host->on == NULL || version_same(host->on, "unknown");
+    for (const struct wanted_plan *plan = plans; has_nothing && plan < plans + plan_count; plan++)
+        if (plan->may_have && (plan->phase == PLAN_COMPLETED || (plan->is_on_trial && !plan->uninstalls)))
+            return plan->version;
+    return host->on;
+}
+
 struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
                              const struct wanted_host *host, bool all_turns)
 {
@@ -229,7 +240,7 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
                      : wanted.waits_for != NULL ? wanted.waits_for->version
                                                 : NULL;
     const struct wanted_plan *barrier =
-        to != NULL ? wanted_find_barrier(plans, plan_count, host->on, to) : NULL;
+        to != NULL ? wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host), to) : NULL;
     if (barrier == NULL)
         return wanted;
     const struct wanted_plan *next =

@@ -67,7 +67,8 @@ bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct a
                          char why[PLAN_WHY_BYTES])
 {
     const char *ids[PLAN_STARTED_MAX];
-    if (plan->level < LEVEL_3 || !plan->started || !plan_phase_terminal(plan->phase) ||
+    if (plan->level < LEVEL_3 || !plan->started || plan_stages_flags(plan) ||
+        !plan_phase_terminal(plan->phase) ||
         (plan->phase == PLAN_CANCELLED && plan_sum(plan, NODE_ACTIVATED) == 0) || !host_any(reader))
         return false;
     for (uint32_t i = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, ids); i > 0; i--)

@@ -20,6 +20,9 @@ static const struct field file_fields[] = {
      .help = "by key: state, variants, defaultVariant, targeting, metadata, safe, description, owner, tags"},
     {.name = "$evaluators", .type = FIELD_VALUE, .help = "rules that several flags name by $ref"},
     {.name = "metadata", .type = FIELD_VALUE, .help = "of all flags of the file"},
+    {.name = "needs",
+     .type = FIELD_VALUE,
+     .help = "as an export has it; these definitions replace those in `flags`"},
     {.name = "$schema", .type = FIELD_VALUE, .help = "for editors"},
     {.name = "reason",
      .type = FIELD_TEXT,
@@ -31,6 +34,9 @@ static const struct schema flag_file_schema = SHAPE("flag file", file_fields);
 static const struct field exported_fields[] = {
     SHAPE_TEXT("$schema"),
     SHAPE_ANY("flags", .help = "by key"),
+    SHAPE_ANY("needs",
+              .help = "the real definitions of flags with needs, which have only their safe value in `flags`",
+              OR_LEFT_OUT),
     SHAPE_ANY("$evaluators", .help = "rules that several flags name by $ref", OR_LEFT_OUT),
 };
 static const struct schema exported_flags_shape = SHAPE("exported flags", exported_fields);

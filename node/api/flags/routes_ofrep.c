@@ -12,6 +12,7 @@
 #include "fsm/access/roles.h"
 #include "node/api/routes.h"
 #include "node/flags/evaluator.h"
+#include "node/flags/host_flags.h"
 #include "node/http/access.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
@@ -95,8 +96,17 @@ static void refuse(struct request *request, const char *key, const char *why)
     bytes_done(&text);
 }
 
+/* A browser's stream can't have headers. @return NULL: the program names none */
+static const char *find_host(struct request *request)
+{
+    const char *header = request_header(request, "Autonomy-Host"),
+               *host = header != NULL ? header : request_query(request, "host");
+    return name_valid(host) ? host : NULL;
+}
+
 /* @return false: answered */
-static bool take_flags(struct request *request, struct ofrep_question *question, struct flag_snapshot **out)
+static bool take_flags(struct request *request, struct ofrep_question *question, struct flag_snapshot **out,
+                       struct flag_snapshot **own)
 {
     struct error error = {0};
     struct view *view = NULL;
@@ -106,6 +116,8 @@ static bool take_flags(struct request *request, struct ofrep_question *question,
         request->answer.index = view_index(view);
         if (!request->limited || narrow(request, view, question, &error) == ERROR_OK)
             (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
+        if (error.code == ERROR_OK && find_host(request) != NULL)
+            question->own = *own = host_flags_compile(view, *out, find_host(request), question->key);
         service_view_close(request->service, view);
     }
     if (error.code != ERROR_OK)
@@ -137,14 +149,15 @@ static struct age describe_age(struct request *request)
 /* @param key  NULL: all flags  @return the status; 500: answered */
 static uint32_t ask(struct request *request, const char *key, struct bytes *out)
 {
-    struct flag_snapshot *flags = NULL;
+    struct flag_snapshot *flags = NULL, *own = NULL;
     struct ofrep_question question = {
         .key = key, .body = bytes_span(&request->body), .wall_s = service_wall_ms(request->service) / 1000};
-    if (!take_flags(request, &question, &flags))
+    if (!take_flags(request, &question, &flags, &own))
         return 500;
     question.metadata = describe_age(request).metadata;
     const uint32_t status = ofrep_answer(flags, &question, out);
     flag_snapshot_release(flags);
+    flag_snapshot_release(own);
     return status;
 }
 
@@ -198,6 +211,9 @@ static void append_streams(struct request *request, struct bytes *out)
         bytes_append_text(out, "?ticket=");
         append_escaped(out, ticket);
     }
+    if (find_host(request) != NULL)
+        bytes_printf(out, "%chost=%s", server_authority(request->server) != NULL ? '&' : '?',
+                     find_host(request));
     bytes_printf(out, "\"%s,\"inactivityDelaySec\":%d}]", base != NULL ? "" : "}", QUIET_S);
 }
 
@@ -279,7 +295,9 @@ static void ofrep_evaluate_all(struct request *request)
 static void ofrep_stream(struct request *request)
 {
     struct error error = {0};
-    const struct stream_filter filter = {.categories = 1u << AUDIT_FLAGS, .refetch = true};
+    struct stream_filter filter = {.categories = 1u << AUDIT_FLAGS, .refetch = true};
+    if (find_host(request) != NULL)
+        (void)text_print(filter.host, sizeof filter.host, "%s", find_host(request));
     if (stream_open(server_streams(request->server), request, &filter, UINT64_MAX, &error) != ERROR_OK)
         problem_error(request, &error);
 }
@@ -311,7 +329,7 @@ const struct route ofrep_routes[] = {
          "OFREP: evaluates all flags for a context. With If-None-Match it answers 304 when nothing changed.",
      ANSWERS(&ofrep_answers_shape),
      OFREP_EXAMPLE},
-    LOCAL("/ofrep/v1/events", ofrep_stream, .query = "ticket", .permission = PERMISSION_READ_FLAGS,
+    LOCAL("/ofrep/v1/events", ofrep_stream, .query = "ticket host", .permission = PERMISSION_READ_FLAGS,
           .id = "follow_flags",
           .about = "OFREP: announces flag changes as server-sent events; clients then evaluate again.",
           .content = EVENTS_CONTENT_TYPE, ANSWERS(&ofrep_news_shape)),

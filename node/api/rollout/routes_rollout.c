@@ -50,6 +50,19 @@ static enum error_code rollout_create(struct request *request, struct error *err
     return ERROR_OK;
 }
 
+enum error_code answer_refused_trial(struct request *request, struct view *view, enum error_code code,
+                                     struct plan_refusal *refusal)
+{
+    if (code == ERROR_OK && !result_succeeded(refusal->code)) {
+        request->outcome.code = refusal->code;
+        request->outcome.index = view_index(view);
+        request->outcome.body = bytes_span(&refusal->body);
+        flow_change_answer(request);
+    }
+    bytes_done(&refusal->body);
+    return code;
+}
+
 static enum error_code rollout_trial(struct request *request, struct view *view, json_t **out,
                                      struct error *error)
 {
@@ -58,14 +71,7 @@ static enum error_code rollout_trial(struct request *request, struct view *view,
     const enum error_code code =
         view_plan_trial(view, request->parsed, request->principal, request->credential,
                         service_wall_ms(request->service), &refusal, out, error);
-    if (code == ERROR_OK && !result_succeeded(refusal.code)) { /* in the words of the change itself */
-        request->outcome.code = refusal.code;
-        request->outcome.index = view_index(view);
-        request->outcome.body = bytes_span(&refusal.body);
-        flow_change_answer(request);
-    }
-    bytes_done(&refusal.body);
-    return code;
+    return answer_refused_trial(request, view, code, &refusal);
 }
 
 static enum error_code rollout_list(struct request *request, struct view *view, json_t **out,

@@ -34,7 +34,7 @@ def write_files(machine, files):
 def form_cluster(laptop, nodes):
     first = nodes[0]
     shell(first, "autonomyd init --name n1 --host n1.example.net; systemctl start autonomyd")
-    shell(first, "autonomyd admin-token | autonomy login --operator root@example.com")
+    shell(first, "autonomyd admin-token | autonomy login --operator you@example.com")
     pin = shell(first, "autonomyd pin").strip()
     for node in nodes[1:]:
         write_files(node, {"invitation": shell(first, "autonomyd invite")})
@@ -43,7 +43,7 @@ def form_cluster(laptop, nodes):
     shell(first, f"autonomy wait settled --nodes {','.join(node.name for node in nodes)}")
     write_files(laptop, {"token": shell(first, "autonomyd admin-token")})
     urls = ",".join(f"https://{node.name}.example.net:7101" for node in nodes)
-    shell(laptop, f"autonomy login --operator you@example.com --orchestrator-url {urls} --pin {pin} <token")
+    shell(laptop, f"autonomy login --operator you@example.com {urls} --pin {pin} <token")
 
 
 @contextlib.contextmanager
@@ -85,7 +85,7 @@ def check_nginx(laptop, hosts):
     for version, broken in ("v2", "server { lisen 8080; }"), ("v3", "server { listen 8080; return 500; }"):
         release(laptop, "site", version, {"site/site.conf": broken}, code=8)
         assert answers(hosts, "8080/health/v1") == ["v1", "v1"]
-        assert sum(f"site-{version}" in shell(host, "journalctl -u edged") for host in hosts) == 1
+        assert sum(f"artifact=site version={version}" in shell(host, "journalctl -u edged") for host in hosts) == 1
     for words in "stop nginx", "reload dbus":
         assert "Failed" in shell(hosts[0], f"runuser -u edged -- systemctl --no-ask-password {words} 2>&1 || true")
 

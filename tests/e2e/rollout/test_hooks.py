@@ -6,10 +6,10 @@ import sqlite3
 import time
 
 import edge
-from edge import Archive, edgectl, text_of
+from edge import Archive, Host, edgectl, text_of
 from examples import example_files
 from harness import cli, cli_env, main, wait_for
-from agent.test_edge_fleet import fleet
+from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import release, run, set_limits, versions
 
 KILLS = int(os.environ.get("HOOK_KILLS", "20"))
@@ -137,9 +137,19 @@ def test_host_that_skipped_the_one_way_version_does_not_go_back_across_it():
         assert versions(hosts) == ["3", "3"]
         run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
         assert versions(hosts) == ["2", "2"]
-        assert "no_rollback" in run(cluster, "rollout", "undo", "rules", "--version", "2", "--yes", "--wait", code=9)
-        cli(cli_env(cluster), "wait", "settled")
-        assert versions(hosts) == ["2", "2"]
+        assert "no_rollback" in run(cluster, "rollout", "undo", "rules", "--version", "2", "--yes", code=1)
+        run(cluster, "rollout", "recover", "--plan-id", "rules-2", "--strategy", "rollback", "--yes", "--wait", code=9)
+        with Host([cluster.nodes[0].url], name="new", **enrol(cluster, "new")) as new:
+            cli(cli_env(cluster), "wait", "settled", "--hosts", "new")
+            assert versions([*hosts, new]) == ["2", "2", None], "version 1 must not meet the migrated data"
+
+
+def test_fix_goes_to_the_stranded_host_first():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        release(cluster, pack_service(hosts[0], "1", probe={"command": ["true"]}))
+        for version in "23":
+            release(cluster, pack_service(hosts[0], version, apply="false", no_rollback=True), code=9)
+        assert sorted(versions(hosts)) == ["1", "3"]
 
 
 if __name__ == "__main__":

@@ -32,5 +32,11 @@ def test_outages_stop_at_one_host():
     assert "last three releases" in demo("cloudflare")
 
 
+def test_outages_by_flags():
+    assert "exit code 9" in demo("crowdstrike", "--flag")
+    assert "next: autonomy flags undo policy" in demo("google")
+    assert "too old: a1." in demo("knight")
+
+
 if __name__ == "__main__":
     main(globals())

@@ -115,6 +115,15 @@ static const char *command_for(struct cli *cli, const json_t *row)
     return NULL;
 }
 
+void attention_print_suspects(struct cli *cli, const json_t *row, const char *indent)
+{
+    const char *suspects = shown(cli, row, "suspects"), *flag = shown(cli, row, "undo_flag");
+    if (*suspects)
+        fprintf(cli->out, "%s%s\n", indent, suspects);
+    if (*flag)
+        fprintf(cli->out, "%snext: autonomy flags undo %s --reason REASON\n", indent, cli_quoted(cli, flag));
+}
+
 static void print_group(struct cli *cli, const json_t *answer, size_t group)
 {
     uint64_t printed = 0;
@@ -133,6 +142,7 @@ static void print_group(struct cli *cli, const json_t *answer, size_t group)
         fprintf(cli->out, "  %s\n", sentence_of(cli, row));
         if (*detail)
             fprintf(cli->out, "    %s\n", detail);
+        attention_print_suspects(cli, row, "    ");
         if (command)
             fprintf(cli->out, "    see: %s\n", command);
         printed++;

@@ -12,3 +12,5 @@ bool attention_greet(struct cli *cli);
 /** The verdict with what it rests on, and a line for each row, in at most `lines_max` lines; the first is always there.
  * @param with_held  also kill switches that are on */
 void attention_print_brief(struct cli *cli, const struct json_t *answer, uint32_t lines_max, bool with_held);
+/** The changes that came before a row's trouble, if it names any. */
+void attention_print_suspects(struct cli *cli, const struct json_t *row, const char *indent);

@@ -34,6 +34,7 @@ static json_t *file_part(struct cli *cli, const json_t *file, json_t *flags)
     json_t *part = json_copy((json_t *)(uintptr_t)file);
     json_object_set_new(part, "flags", flags);
     json_object_del(part, "$schema"); /* of any length */
+    json_object_del(part, "needs");
     if (cli_value(cli, "reason") != NULL)
         json_object_set_new(part, "reason", json_string(cli_value(cli, "reason")));
     return part;
@@ -72,6 +73,7 @@ static enum cli_exit send_part(struct import *self, json_t *flags)
     const enum cli_exit exit = cli_call(self->cli, "POST", self->path, part, &answer);
     if (exit == CLI_DONE)
         json_array_extend(self->done, json_object_get(answer, "flags"));
+    flag_note_superseded(self->cli, answer);
     json_decref(answer);
     json_decref(part);
     return exit;
@@ -214,6 +216,8 @@ static enum cli_exit run_flags_import(struct cli *cli)
     struct import work = {.cli = cli, .file = file.json, .done = json_array()};
     flag_file_keep_texts(&file);
     exit = by_key(cli, file.json, &flags);
+    json_object_update_existing(flags, json_object_get(file.json, "needs")); /* of an export */
+
     if (exit == CLI_DONE && cli_value(cli, "safe") != NULL)
         flags_give_safe(cli, flags, cli_value(cli, "safe"));
     if (exit == CLI_DONE)

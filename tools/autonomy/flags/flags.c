@@ -45,6 +45,25 @@ struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *pu
     return json;
 }
 
+void flag_note_superseded(struct cli *cli, const struct json_t *answer)
+{
+    const char *plan_id = member_text(cli, answer, "superseded_plan");
+    if (*plan_id)
+        fprintf(cli->err, "note: this has ended plan %s; its other flags keep their stored values\n",
+                printable(cli, plan_id));
+}
+
+static void note_needs(struct cli *cli, const json_t *flag)
+{
+    if (json_object_get(json_object_get(flag, "definition"), "needs") == NULL)
+        return;
+    json_t *hosts = flag_read_aside(cli, key_path(cli, member_text(cli, flag, "key"), "/hosts"),
+                                    "which hosts meet its needs");
+    if (*member_text(cli, hosts, "message"))
+        fprintf(cli->err, "%s\n", printable(cli, member_text(cli, hosts, "message")));
+    json_decref(hosts);
+}
+
 static enum cli_exit run_flags_list(struct cli *cli)
 {
     static const char *const names[] = {"KEY",     "TYPE",   "VALUE",  "STORED",
@@ -75,6 +94,7 @@ static enum cli_exit run_flags_get(struct cli *cli)
     json_t *flag = NULL;
     enum cli_exit exit =
         cli_call(cli, "GET", cli_read_path(cli, key_path(cli, cli->positional[0], "")), NULL, &flag);
+    note_needs(cli, flag);
     return answer_print(cli, exit, flag);
 }
 
@@ -173,7 +193,7 @@ static enum cli_exit read_change(struct cli *cli, const char *key, const char *t
     return *value ? CLI_DONE : CLI_USAGE;
 }
 
-static enum cli_exit read_changes(struct cli *cli, json_t *changes)
+enum cli_exit flag_read_changes(struct cli *cli, json_t *changes)
 {
     for (uint32_t i = 0; i < cli->positional_count; i++) {
         const char *text = cli->positional[i], *equals = strchr(text, '=');
@@ -247,13 +267,15 @@ static enum cli_exit run_flags_set(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "--expected-version goes with one flag, not with %u",
                         cli->positional_count);
     }
-    enum cli_exit exit = read_changes(cli, changes);
+    enum cli_exit exit = flag_read_changes(cli, changes);
     if (exit == CLI_DONE)
         exit = send_changes(cli, changes, &answer);
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
     else if (exit == CLI_DONE)
         print_changes(cli, answer);
+    flag_note_superseded(cli, answer);
+    note_needs(cli, answer);
     json_decref(answer);
     json_decref(changes);
     return exit;
@@ -413,6 +435,8 @@ static const struct command flags_delete_row = {
 const struct command *const flags_rows[] = {&flags_list_row,
                                             &flags_watch_row,
                                             &flags_get_row,
+                                            &flags_release_row,
+                                            &flags_undo_row,
                                             &flags_set_row,
                                             &flags_define_row,
                                             &flags_import_row,

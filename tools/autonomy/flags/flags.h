@@ -13,6 +13,13 @@ struct json_t *flag_truth(const char *word);
  * @param purpose  completes "can't read ...: "  @return a new reference; NULL after the note */
 struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *purpose);
 
+/** Appends {key, value} for each KEY=VALUE of the command. */
+enum cli_exit flag_read_changes(struct cli *cli, struct json_t *changes);
+/** Says on stderr if the change has ended a staged one. */
+void flag_note_superseded(struct cli *cli, const struct json_t *answer);
+
+extern const struct command flags_release_row, flags_undo_row; /* flag_release.c */
+
 /* --- flag_files.c --- */
 
 /** Reads a file that holds an object. @param out  filled on CLI_DONE only */

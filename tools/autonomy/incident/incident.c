@@ -9,11 +9,13 @@
 #include "base/disk/file.h"
 #include "base/schema/schema.h"
 #include "fsm/trail/events.h"
+#include "tools/autonomy/attention/attention.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/flags/flags.h"
 
 /* Not fuzzed. Input: the manifest of a file that its user names; the readers have the targets archive, json and
  * text */
@@ -166,6 +168,20 @@ static void search_trail(struct cli *cli, json_t *attach)
     json_decref(found);
 }
 
+static void print_suspects(struct cli *cli)
+{
+    json_t *attention = flag_read_aside(cli, "/v1/attention", "what has changed"), *row;
+    size_t i;
+    json_array_foreach(json_object_get(attention, "items"), i, row)
+    {
+        if (json_object_get(row, "suspects") != NULL)
+            fprintf(cli->out, "%s %s\n", printable(cli, member_text(cli, row, "subject")),
+                    printable(cli, member_text(cli, row, "text")));
+        attention_print_suspects(cli, row, "  ");
+    }
+    json_decref(attention);
+}
+
 static enum cli_exit run_incident_open(struct cli *cli)
 {
     if (cli_client(cli) == NULL)
@@ -188,6 +204,8 @@ static enum cli_exit run_incident_open(struct cli *cli)
         fprintf(cli->out, "Attached: %s\n", printable(cli, attached));
     else
         fputs("Nothing is attached yet: autonomy incident attach plan/ID switch/NAME\n", cli->out);
+    if (!cli_on(cli, "no-search"))
+        print_suspects(cli);
     fprintf(cli->out, "See what is missing: autonomy incident check %s\n", id);
     json_decref(answer);
     return exit;

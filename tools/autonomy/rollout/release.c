@@ -176,7 +176,7 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     fprintf(cli->out, "%s %s %s, as plan %s:\n", self->about.name,
             cli_on(cli, "remove") ? "is removed from"
                                   : arena_printf(&cli->arena, "%s goes to", self->about.version),
-            self->scope == NULL ? "all hosts"
+            self->scope == NULL ? "all hosts that aren't pinned"
                                 : plan_target_text(cli, json_object_get(json_array_get(stages, 0), "target")),
             self->plan_id);
     json_array_foreach(stages, i, item) fprintf(cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"),
@@ -284,6 +284,10 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
     else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
         fprintf(cli->err, "To release it again, add --despite %s.\n",
                 strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
+    if (*outcome == '\0' && cli_typed(cli, "file"))
+        fputs("It keeps the settings that it was created with. To change them, undo it, and repeat this with "
+              "--despite withdrawn.\n",
+              cli->err);
     const bool may_be_needed = strcmp(member_text(cli, self->existing, "phase"), "rolled_back") != 0;
     if (may_be_needed && uploads_file(cli) && json_equal(url, json_object_get(self->artifact, "url")))
         (void)!upload_archive(cli, cli->positional[0],
@@ -321,18 +325,7 @@ static const struct flag with_release[] = {
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these; when absent, the hosts of earlier plans, or all"},
     {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier plans had"},
-    {.name = "prove",
-     .type = FLAG_DURATION,
-     .value = "DURATION",
-     .fallback = "5m",
-     .help = "how long each stage must stay healthy"},
-    {.name = "wait",
-     .type = FLAG_DURATION,
-     .optional = true,
-     .value = "[DURATION]",
-     .fallback = "24h",
-     .help =
-         "keep following while it waits for a person, hosts or its start time; exit with 11 after DURATION"},
+    RELEASE_TIME_ROWS,
     {.name = "file",
      .type = FLAG_PATH,
      .letter = 'f',

@@ -4,6 +4,18 @@
 #include "base/archive/artifact.h"
 #include "tools/autonomy/cli/cli.h"
 
+#define RELEASE_TIME_ROWS                                                                                    \
+    {.name = "prove",                                                                                        \
+     .type = FLAG_DURATION,                                                                                  \
+     .value = "DURATION",                                                                                    \
+     .fallback = "5m",                                                                                       \
+     .help = "how long each stage must stay healthy"},                                                       \
+    {                                                                                                        \
+        .name = "wait", .type = FLAG_DURATION, .optional = true, .value = "[DURATION]", .fallback = "24h",   \
+        .help = "keep following while it waits for a person, hosts or its start time; exit with 11 after "   \
+                "DURATION"                                                                                   \
+    }
+
 struct release_log {
     uint64_t line_hash, printed_ms; /* of the last line */
     uint32_t rows;                  /* of the block on the terminal */

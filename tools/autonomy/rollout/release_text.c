@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/rollout/release.h"
 
@@ -41,6 +42,10 @@ void release_print_prometheus(struct cli *cli, const json_t *found)
         fprintf(cli->out, "warning: no stage passes until Prometheus has counters for its hosts. Now: %s\n",
                 *member_text(cli, found, "failure") ? printable(cli, member_text(cli, found, "failure"))
                                                     : "it has none");
+    if (hosts > 0 && json_integer_value(json_object_get(found, "errors")) == 0)
+        fputs(
+            "warning: no request has failed, which is also how a wrong label value in `errors` would look\n",
+            cli->out);
     if (json_array_size(json_object_get(found, "unknown")) > 0)
         fprintf(cli->out, "warning: these values of host_label are no host's name: %s\n",
                 printable(cli, member_text(cli, found, "unknown")));
@@ -68,6 +73,25 @@ void release_log_progress(struct cli *cli, const json_t *plan, struct release_lo
     fprintf(cli->err, "%.8sZ %s\n", time + strcspn(time, "T") + 1, printable(cli, line));
 }
 
+static const char *say_done(struct cli *cli, const json_t *plan)
+{
+    if (json_object_get(plan, "flags") != NULL)
+        return "is stored for all hosts, after a trial";
+    return strcmp(member_text(cli, json_object_get(plan, "artifact"), "version"), HOST_NO_VERSION) == 0
+               ? "is done"
+               : "runs";
+}
+
+static const char *say_undo(struct cli *cli, const json_t *plan)
+{
+    const json_t *artifact = json_object_get(plan, "artifact");
+    const char *flag = json_string_value(json_array_get(json_object_get(plan, "flags"), 0));
+    return flag != NULL
+               ? arena_printf(&cli->arena, "flags undo %s", cli_quoted(cli, flag))
+               : arena_printf(&cli->arena, "rollout undo %s --version %s", member_text(cli, artifact, "name"),
+                              cli_quoted(cli, member_text(cli, artifact, "version")));
+}
+
 static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit exit)
 {
     const json_t *guard = json_object_get(plan, "guard");
@@ -77,9 +101,9 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
                             json_object_get(plan, "superseded_by") ? member_text(cli, plan, "superseded_by")
                                                                    : "a later release");
     if (exit == CLI_DONE)
-        return arena_printf(&cli->arena, "%s on %s of %s hosts; %s.%s",
-                            cli_on(cli, "remove") ? "is done" : "runs", member_text(cli, guard, "running"),
-                            member_text(cli, guard, "hosts"), member_text(cli, guard, "requests"),
+        return arena_printf(&cli->arena, "%s on %s of %s hosts; %s.%s", say_done(cli, plan),
+                            member_text(cli, guard, "running"), member_text(cli, guard, "hosts"),
+                            member_text(cli, guard, "requests"),
                             *hosts ? arena_printf(&cli->arena, " Left out so far: %s.", hosts) : "");
     if (exit == CLI_ROLLED_BACK)
         return arena_printf(&cli->arena, "%s.%s%s", member_text(cli, plan, "text"),
@@ -105,14 +129,11 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         return arena_printf(
             &cli->arena, "%s waits for an approval: `autonomy rollout gate approve %s %s --reason REASON`.",
             subject, member_text(cli, plan, "plan_id"), member_text(cli, plan, "current_stage_id"));
-    const json_t *artifact = json_object_get(plan, "artifact");
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
-    return arena_printf(
-        &cli->arena,
-        "%s waits: %s (%s). %s Take it back with `autonomy rollout undo %s --version %s --reason "
-        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
-        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
-        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
-        member_text(cli, artifact, "name"), member_text(cli, artifact, "version"),
-        member_text(cli, plan, "plan_id"));
+    return arena_printf(&cli->arena,
+                        "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "
+                        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
+                        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
+                        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
+                        say_undo(cli, plan), member_text(cli, plan, "plan_id"));
 }

@@ -59,7 +59,7 @@ static int tear_down(void **state)
 static void take(struct edge_flags *flags, const char *text, bool killed_only)
 {
     edge_flags_heard(flags);
-    edge_flags_take(flags, span_text(text), killed_only);
+    edge_flags_take(flags, span_text(text), killed_only, NULL);
 }
 
 static void assert_value(struct edge_flags *flags, const char *value)

@@ -1,143 +1,6 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
-#include "fsm/rollout/health/monitor_rule.h"
-#include "support/fleet_fixture.h"
-
-#include "fsm/attention/conditions.h"
-#include "fsm/flags/kill_switch.h"
-
-#define MINUTE_MS 60000u
-#define MANUAL    "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"manual\"}]}]"
-#define OPEN      "[{\"stage_id\": \"all\"}]"
-#define HEALTH                                                                                               \
-    "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"health\"}]}, {\"stage_id\": \"end\", \"gates\": "     \
-    "[{\"kind\": \"manual\"}]}]"
-#define GOOD "\"requests\": 1000"
-#define BAD  "\"errors\": 140, \"requests\": 1000"
-#define SICK "\"probe_failures\": 1, \"worst\": [\"e1: the probe failed\"]"
-
-static bool seen[CONDITION_COUNT];
-static struct attention_cluster cluster;
-static uint64_t holds_until_ms; /* of the last survey */
-static unsigned checks;
-
-static int set_up(void **state)
-{
-    fixture_set_up(state);
-    fixture_found(*state, LEVEL_3);
-    cluster = (struct attention_cluster){
-        .name = "n1",
-        .nodes = {{"n1", true, true, 0}, {"n2", true, true, 0}, {"n3", true, true, 0}},
-        .node_count = 3,
-        .has_majority = true,
-        .has_leader = true,
-        .takes_changes = true,
-        .leader_ms = FIXTURE_START_MS - HOUR_MS,
-        .stale_after_ms = MINUTE_MS};
-    return 0;
-}
-
-static const char *text_at(struct fixture *self, json_t *json, const char *path)
-{
-    const json_t *value = json_at(json, path);
-    if (json_is_string(value))
-        return fixture_copy(self, json_string_value(value));
-    char *dump = json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
-    const char *text = dump == NULL ? "missing" : fixture_copy(self, dump);
-    free(dump);
-    return text;
-}
-
-static json_t *attention_get(struct fixture *self)
-{
-    struct attention_time time = {self->log->wall_ms, UINT64_MAX};
-    struct attention_survey *survey = NULL;
-    struct error error = {0};
-    struct view *view = view_open(self->fsm);
-    if (attention_survey_new(view, &time, &survey, &error) != ERROR_OK)
-        fail_msg("%s", error.message);
-    view_close(view);
-    json_t *json = attention_json(survey, &cluster, time.now_ms);
-    attention_survey_free(survey);
-    holds_until_ms = time.holds_until_ms;
-    return json;
-}
-
-static const char *answer_at(struct fixture *self, const char *path)
-{
-    json_t *json = attention_get(self);
-    const char *text = text_at(self, json, path);
-    json_decref(json);
-    return text;
-}
-
-/* "rank: subject text | detail" */
-static const char *read_out(struct fixture *self, json_t *row)
-{
-    for (int i = 0; i < CONDITION_COUNT; i++)
-        seen[i] |= strcmp(condition_rule((enum condition)i)->name, text_at(self, row, "condition")) == 0;
-    return arena_printf(&self->arena, "%s: %s %s | %s", text_at(self, row, "rank"),
-                        text_at(self, row, "subject"), text_at(self, row, "text"),
-                        text_at(self, row, "detail"));
-}
-
-static const char *row_says(struct fixture *self, const char *id)
-{
-    json_t *json = attention_get(self), *row;
-    const char *text = "no row";
-    size_t i;
-    json_array_foreach(json_object_get(json, "items"), i, row)
-    {
-        if (strcmp(text_at(self, row, "id"), id) != 0)
-            continue;
-        assert_string_equal(text, "no row");
-        text = read_out(self, row);
-    }
-    json_decref(json);
-    return text;
-}
-
-static json_t *page_get(struct fixture *self, const char *plan_id)
-{
-    json_t *plan = plan_get(self, plan_id);
-    struct view *view = view_open(self->fsm);
-    attention_describe_plan(view, self->log->wall_ms, plan);
-    assert_int_equal(view_result(view, NULL), ERROR_OK);
-    view_close(view);
-    return plan;
-}
-
-static const char *page_at(struct fixture *self, const char *path)
-{
-    json_t *plan = page_get(self, "p");
-    const char *text = text_at(self, plan, path);
-    json_decref(plan);
-    return text;
-}
-
-/* Its page; the list has the same, or no row if the plan needs nobody. */
-static const char *plan_says(struct fixture *self, const char *plan_id)
-{
-    json_t *plan = page_get(self, plan_id);
-    const char *text = read_out(self, plan);
-    assert_string_equal(row_says(self, arena_printf(&self->arena, "rollout/%s", plan_id)),
-                        json_is_null(json_object_get(plan, "rank")) ? "no row" : text);
-    json_decref(plan);
-    return text;
-}
-
-static const char *alert_says(struct fixture *self, const char *type, const char *resource)
-{
-    const struct audit_record record = {.resource_type = type, .resource = resource};
-    struct view *view = view_open(self->fsm);
-    const char *text = attention_sentence(view, &record, self->log->wall_ms, &self->arena);
-    view_close(view);
-    return text == NULL ? "nothing" : text;
-}
-
-#define assert_plan(text)    assert_string_equal(plan_says(self, "p"), text)
-#define assert_row(id, text) assert_string_equal(row_says(self, id), text)
-#define assert_done(result)  assert_true(result_succeeded((result).code))
+#include "support/attention_fixture.h"
 
 /* --- plans with hosts --- */
 
@@ -493,6 +356,47 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     assert_row("hosts/changed", "no row");
 }
 
+static void twins_pins_freezes_and_old_agents_have_rows(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, LEVEL_4);
+    host_says(self, "x", "\"incarnation\": \"a\"");
+    host_says(self, "x", "\"incarnation\": \"b\"");
+    host_says(self, "x", "\"incarnation\": \"a\", \"is_twin\": true");
+    assert_non_null(strstr(row_says(self, "hosts/twins"), "harm: 1 of 1 host shares its name"));
+    publish(self, "p", "2", "1", "[{\"gates\": [{\"kind\": \"manual\"}]}]");
+    assert_done(run(self, "host.pin", "{\"host_id\": \"x\", \"artifact\": \"web\", \"reason\": \"fair\"}"));
+    assert_non_null(strstr(row_says(self, "hosts/pinned"), "(fair)"));
+    assert_done(run(self, "switch.define", "{\"name\": \"sale\", \"artifacts\": [\"web\"]}"));
+    assert_done(run(self, "switch.activate", "{\"name\": \"sale\", \"reason\": \"r\"}"));
+    assert_non_null(strstr(row_says(self, "switch/sale"), "freezes releases of web"));
+    assert_non_null(strstr(row_says(self, "rollout/p"), "is frozen"));
+    assert_row("hosts/old_agent", "no row");
+    assert_done(run(self, "flags.import",
+                    "{\"flags\": [{\"key\": \"f\", \"type\": \"bool\", \"safe\": false, \"definition\": {}, "
+                    "\"needs\": {\"web\": \">=2\"}}]}"));
+    assert_non_null(strstr(row_says(self, "hosts/old_agent"), "such as f,"));
+}
+
+static void change_is_a_suspect_only_if_enough_hosts_fail_soon_after(void **state)
+{
+    static const char crashes[] =
+        "\"artifacts\": [{\"name\": \"db\", \"restarts\": 3, \"restarts_since\": \"2026-01-01T00:%s:00Z\"}]";
+    struct fixture *self = *state;
+    char members[sizeof crashes], name[8];
+    fixture_raise(self, LEVEL_4);
+    assert_done(run(self, "flag.set", "{\"key\": \"PROMPT_MODE\", \"value\": \"full\"}"));
+    for (unsigned i = 0; i < 30; i++) {
+        snprintf(name, sizeof name, "h%u", i);
+        snprintf(members, sizeof members, crashes, i == 0 ? "05" : "15");
+        host_says(self, name, members);
+    }
+    assert_null(strstr(answer_at(self, "items.0"), "suspects"));
+    snprintf(members, sizeof members, crashes, "05");
+    host_says(self, "h1", members);
+    assert_string_equal(answer_at(self, "items.0.undo_flag"), "PROMPT_MODE");
+}
+
 /* --- kill switches, and the cluster --- */
 
 static void kill_switch_is_held_until_its_reset_is_approved(void **state)
@@ -765,6 +669,8 @@ int main(void)
         attention_test(unmeasured_monitor_waits_and_says_why),
         attention_test(monitor_that_cannot_decide_waits),
         attention_test(each_trouble_of_hosts_is_one_row),
+        attention_test(twins_pins_freezes_and_old_agents_have_rows),
+        attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),

@@ -1,0 +1,70 @@
+/* Plants the bugs of staged flags that mutants.c lists, and counts the files that nodes build. */
+#include "base/semver.h"
+#include "chaos/sim/mutants.h"
+#include "chaos/sim/whole/fleet.h"
+#include "chaos/sim/whole/wrap.h"
+#include "fsm/flags/staging.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "node/flags/evaluator.h"
+#include "node/flags/flag_text.h"
+#include "node/flags/host_flags.h"
+
+WRAP(flag_text_all, struct flag_text *, struct json_t *flags, const struct flag_snapshot *snapshot)
+{
+    fleet.files_built++;
+    return REAL(flag_text_all)(flags, snapshot);
+}
+
+WRAP(plan_flags_admits, bool, const struct plan *plan, const struct host *host)
+{
+    return mutant_is("all-canaries") || REAL(plan_flags_admits)(plan, host);
+}
+
+WRAP(staging_begin, void, struct apply *apply, const struct staged_change *change,
+     const struct staged_flags *flags)
+{
+    REAL(staging_begin)(apply, change, flags);
+    if (mutant_is("stored-early"))
+        staging_complete(apply, change->plan_id, "system", NULL);
+}
+
+WRAP(evaluator_file, enum error_code, struct evaluator *self, struct view *view, struct flag_text **out,
+     struct error *error)
+{
+    static struct flag_text *last;
+    if (!mutant_is("file-lags"))
+        return REAL(evaluator_file)(self, view, out, error);
+    if ((last == NULL || world_chance(20)) && REAL(evaluator_file)(self, view, &last, error) != ERROR_OK)
+        return error->code;
+    flag_text_hold(*out = last);
+    return ERROR_OK;
+}
+
+WRAP(staging_note_switch, void, struct apply *apply, const struct kill_switch *activated)
+{
+    if (!mutant_is("switch-survived"))
+        REAL(staging_note_switch)(apply, activated);
+}
+
+WRAP(staging_supersede, void, struct apply *apply, const char *key, const char *by)
+{
+    if (!mutant_is("fix-overwritten"))
+        REAL(staging_supersede)(apply, key, by);
+}
+
+WRAP(semver_meets, bool, const char *version, const char *need)
+{
+    return mutant_is("needs-ignored") || REAL(semver_meets)(version, need);
+}
+
+WRAP(host_flags_compile, struct flag_snapshot *, struct view *view, const struct flag_snapshot *all,
+     const char *host_id, const char *key)
+{
+    return mutant_is("host-ignored") ? NULL : REAL(host_flags_compile)(view, all, host_id, key);
+}
+
+WRAP(plan_flags_sweep_host, void, struct apply *apply, struct plan *plan, const char *host_id)
+{
+    if (!mutant_is("seats-stay"))
+        REAL(plan_flags_sweep_host)(apply, plan, host_id);
+}

@@ -1,0 +1,205 @@
+#include "fsm/attention/suspects.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "fsm/flags/flag_undo.h"
+#include "fsm/fleet/host.h"
+#include "fsm/fsm.h"
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+#include "fsm/trail/audit.h"
+
+#define HOSTS_MAX_SEEN 1000u
+#define RECORDS_MAX    64u /* of flags, and of restarts */
+#define SUSPECTS_MAX   (3 * RECORDS_MAX)
+#define NAMED_MAX      3u
+#define BEFORE_MS      600000u
+#define SKEW_MS        100u /* of a host's clock */
+#define PERCENT_MIN                                                                                          \
+    5u /* of the hosts that a change has reached; in a large fleet, some worker is always crashing */
+
+struct suspect {
+    const char *deed, *flag;
+    const char *plan_id,
+        *artifact; /* it has reached only hosts of this plan, or only these workers; NULL: all */
+    uint64_t at_ms, reached;
+    uint64_t hosts, gap_ms; /* that it explains, and how soon the first one failed */
+    uint64_t last_for;      /* hosts on which no other change came later */
+};
+
+struct suspects {
+    struct view *view;
+    struct arena *arena;
+    struct suspect all[SUSPECTS_MAX];
+    uint32_t count, records;
+    uint64_t unhealthy;
+    struct suspect *last; /* for the host that is being added, */
+    uint64_t last_ms;     /* and when it came there */
+};
+
+static const struct {
+    const char *event_name, *verb;
+} deeds[] = {{EVENT_FLAGS_SET, "set"},
+             {EVENT_FLAGS_UNSET, "unset"},
+             {EVENT_FLAGS_DEFINED, "defined"},
+             {EVENT_FLAGS_DELETED, "deleted"},
+             {EVENT_KILLSWITCH_ACTIVATED, "activated kill switch"},
+             {EVENT_KILLSWITCH_RESET, "reset kill switch"},
+             {EVENT_FLEET_RESTART_STARTED, "began to restart"}};
+
+/* --- changes --- */
+
+/* Without its texts. Its index is UINT64_MAX if there is none. */
+static struct flag_undo read_step(const struct suspects *self, const struct audit_record *record)
+{
+    struct flag_undo step;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool exists = version_same(record->resource_type, "flag") &&
+                        flag_undo_read(view_reader(self->view), record->resource, &one, &step);
+    arena_done(&one);
+    return (struct flag_undo){.index = exists ? step.index : UINT64_MAX,
+                              .is_undone = exists && (step.is_undone || step.is_hidden)};
+}
+
+static bool add_record(void *context, const struct audit_record *record)
+{
+    struct suspects *self = context;
+    const bool defines_switch =
+        strcmp(record->event_name, EVENT_FLAGS_DEFINED) == 0 && !version_same(record->resource_type, "flag");
+    for (size_t i = 0; i < sizeof deeds / sizeof deeds[0] && record->outcome == AUDIT_SUCCESS &&
+                       record->resource != NULL && !defines_switch;
+         i++) {
+        if (strcmp(deeds[i].event_name, record->event_name) != 0)
+            continue;
+        const struct flag_undo step = read_step(self, record);
+        if (step.index < record->index && !step.is_undone) /* it has only repeated an earlier change */
+            continue;
+        const char *resource = arena_printf(self->arena, "%s", record->resource);
+        self->all[self->count++] = (struct suspect){
+            .deed = arena_printf(self->arena, "%s %s %s", record->actor, deeds[i].verb, resource),
+            .flag = step.index == record->index && !step.is_undone ? resource : NULL,
+            .artifact = record->category != AUDIT_FLAGS ? resource : NULL,
+            .at_ms = record->timestamp};
+    }
+    return ++self->records < RECORDS_MAX;
+}
+
+static void read_records(struct suspects *self, struct audit_filter filter)
+{
+    struct error error = {0}; /* the view keeps it */
+    self->records = 0;
+    (void)!view_audit(self->view, &filter, false, 0, add_record, self, &error);
+}
+
+static struct suspect *find_plan(struct suspects *self, const char *plan_id)
+{
+    struct suspect *found = NULL;
+    struct arena one;
+    struct plan plan;
+    for (uint32_t i = 0; i < self->count; i++)
+        if (version_same(self->all[i].plan_id, plan_id))
+            return &self->all[i];
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (self->count < SUSPECTS_MAX && plan_read_alone(view_reader(self->view), plan_id, &one, &plan)) {
+        const bool is_flags = plan_stages_flags(&plan);
+        found = &self->all[self->count++];
+        *found = (struct suspect){.deed = arena_printf(self->arena, "plan %s changed %s", plan_id,
+                                                       is_flags ? plan.artifact.version : plan.artifact.name),
+                                  .flag = is_flags && !plan_phase_terminal(plan.phase)
+                                              ? arena_printf(self->arena, "%s", plan.flags.keys[0])
+                                              : NULL,
+                                  .plan_id = arena_printf(self->arena, "%s", plan_id),
+                                  .reached = guard_count_reached(&plan)};
+    }
+    arena_done(&one);
+    return found;
+}
+
+/* --- hosts --- */
+
+static bool is_shortly_before(uint64_t at_ms, uint64_t since_ms)
+{
+    return at_ms <= since_ms + SKEW_MS && since_ms <= at_ms + BEFORE_MS;
+}
+
+static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms, uint64_t since_ms)
+{
+    const uint64_t gap_ms = since_ms > at_ms ? since_ms - at_ms : 0;
+    if (suspect == NULL)
+        return;
+    if (suspect->hosts++ == 0 || gap_ms < suspect->gap_ms)
+        suspect->gap_ms = gap_ms;
+    if (self->last == NULL || at_ms > self->last_ms) {
+        self->last = suspect;
+        self->last_ms = at_ms;
+    }
+}
+
+struct suspects *suspects_new(struct view *view, struct arena *arena)
+{
+    struct suspects *self = arena_new(arena, sizeof *self);
+    self->view = view;
+    self->arena = arena;
+    return self;
+}
+
+void suspects_add_host(struct suspects *self, const struct host *host, const struct host_artifact *worker,
+                       uint64_t since_ms)
+{
+    if (self->unhealthy++ == 0) {
+        read_records(self, (struct audit_filter){.category = "flags"});
+        read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED});
+    }
+    if (self->unhealthy > HOSTS_MAX_SEEN)
+        return;
+    for (struct suspect *each = self->all; each < self->all + self->count; each++)
+        if (each->plan_id == NULL && is_shortly_before(each->at_ms, since_ms) &&
+            (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
+            blame(self, each, each->at_ms, since_ms);
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++) {
+        const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
+        if (row->plan_id != NULL && is_shortly_before(at_ms, since_ms))
+            blame(self, find_plan(self, row->plan_id), at_ms, since_ms);
+    }
+    if (self->last != NULL)
+        self->last->last_for++;
+    self->last = NULL;
+}
+
+/* --- in words --- */
+
+/* Not by how many hosts it explains: an older change explains all that a newer one does. */
+static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
+{
+    const uint64_t seen = self->unhealthy < HOSTS_MAX_SEEN ? self->unhealthy : HOSTS_MAX_SEEN;
+    struct suspect *best = NULL;
+    for (struct suspect *each = self->all; each < self->all + self->count; each++) {
+        const uint64_t reached = each->plan_id != NULL && each->reached < hosts ? each->reached : hosts;
+        if (each->hosts > 0 && each->hosts * self->unhealthy * 100 >= PERCENT_MIN * reached * seen &&
+            (best == NULL || each->last_for > best->last_for ||
+             (each->last_for == best->last_for && each->gap_ms < best->gap_ms)))
+            best = each;
+    }
+    return best;
+}
+
+struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
+{
+    struct suspicion out = {0};
+    struct suspect *next;
+    char gap[DURATION_TEXT_BYTES];
+    for (uint32_t i = 0; i < NAMED_MAX && (next = find_likeliest(self, hosts)) != NULL; i++) {
+        duration_format(next->gap_ms / 1000 + 1, gap);
+        out.text = arena_printf(self->arena, "%s%s %s after %s", i == 0 ? "It began" : out.text,
+                                i == 0 ? "" : ", and", gap, next->deed);
+        out.flag = i == 0 ? next->flag : out.flag;
+        next->hosts = 0;
+    }
+    out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;
+    return out;
+}

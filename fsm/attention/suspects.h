@@ -1,0 +1,20 @@
+/* Which changes came shortly before workers became unhealthy. It stores nothing, and never acts: a change may be someone's attempt at a fix. */
+#pragma once
+
+#include "fsm/view.h"
+
+struct host;
+struct host_artifact;
+struct suspects;
+
+struct suspicion {
+    const char *text; /* whole sentences; NULL: no change stands out */
+    const char *flag; /* whose undo would take the likeliest one back; NULL: none */
+};
+
+struct suspects *suspects_new(struct view *view, struct arena *arena);
+/** @param worker  its unhealthy one  @param since_ms  by the wall clock */
+void suspects_add_host(struct suspects *self, const struct host *host, const struct host_artifact *worker,
+                       uint64_t since_ms);
+/** @param hosts  that were looked at, healthy or not */
+struct suspicion suspects_name(struct suspects *self, uint64_t hosts);

@@ -1,0 +1,154 @@
+/* The ways in which a flag change is taken back: by flags.undo, by a kill switch, or by a later change. */
+#include <string.h>
+
+#include "base/schema/shape.h"
+#include "fsm/answers.h"
+#include "fsm/flags/flag_internal.h"
+#include "fsm/flags/flag_undo.h"
+#include "fsm/permissions.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/flag_release.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+static bool roll_back(struct apply *apply, struct plan *plan, const char *reason)
+{
+    struct plan_verdict verdict;
+    return plan_recover_with(
+        apply, plan,
+        &(struct plan_recover){.plan_id = plan->plan_id, .strategy = RECOVER_ROLLBACK, .reason = reason},
+        &verdict);
+}
+
+const char *flag_plans_end_marked(struct apply *apply)
+{
+    const struct staging staging = staging_read(apply_reader(apply), apply->arena);
+    const char *superseded = NULL;
+    apply->ends_staged_change = false;
+    for (size_t i = 0; i < staging.count; i++) {
+        const struct staged_change *change = &staging.changes[i];
+        struct plan plan;
+        if ((change->killed_by == NULL && change->superseded_by == NULL) ||
+            !plan_read(apply_reader(apply), change->plan_id, apply->arena, &plan))
+            continue;
+        plan.flags.was_killed = change->killed_by != NULL;
+        if (plan.flags.was_killed) {
+            (void)roll_back(apply, &plan,
+                            arena_printf(apply->arena, "kill switch %s was activated", change->killed_by));
+        } else {
+            plan_supersede(apply, &plan, change->superseded_by);
+            plan_save(apply, &plan);
+            superseded = plan.plan_id;
+        }
+    }
+    return superseded;
+}
+
+void flag_plans_follow_entry(struct apply *apply)
+{
+    const char *superseded = flag_plans_end_marked(apply);
+    if (superseded != NULL)
+        apply_answer_add(apply, "superseded_plan", superseded);
+}
+
+bool flag_plan_restore(struct apply *apply, const struct plan *plan, const struct plan_recover *request)
+{
+    struct flag_undo step;
+    if (request->policy == REVERT_KEEP) {
+        apply_refuse_with(
+            apply, RESULT_INVALID, "path", "policy",
+            "policy: hosts can't keep a flag change that is rolled back; pause the plan instead");
+        return false;
+    }
+    if (plan->phase != PLAN_COMPLETED || plan->flags.was_killed)
+        return true;
+    if (flag_undo_read(apply_reader(apply), plan->flags.keys[0], apply->arena, &step) &&
+        version_same(step.plan_id, plan->plan_id))
+        return flag_undo_restore(apply, &step, request->reason);
+    apply_refuse(
+        apply, RESULT_VERSION_MISMATCH,
+        "flag \"%s\" has changed since plan %s; set the values that you want with autonomy flags set",
+        plan->flags.keys[0], plan->plan_id);
+    return false;
+}
+
+/* --- flags.undo --- */
+
+/* A running change counts as a step of its plan. @return false: the last change is undone already, or there was none */
+static bool find_step(struct reader reader, const char *key, struct arena *arena, struct flag_undo *out)
+{
+    const struct staging staging = staging_read(reader, arena);
+    const struct staged_change *running = staging_find_flag(&staging, key);
+    if (running == NULL)
+        return flag_undo_read(reader, key, arena, out) && !out->is_undone && !out->is_hidden;
+    *out = (struct flag_undo){
+        .keys = running->keys, .key_count = running->key_count, .plan_id = running->plan_id};
+    return true;
+}
+
+size_t flag_undo_find_keys(struct reader reader, const char *key, struct arena *arena, const char ***keys)
+{
+    struct flag_undo step;
+    if (!find_step(reader, key, arena, &step))
+        return 0;
+    *keys = step.keys;
+    return step.key_count;
+}
+
+static const char *say_undone(struct apply *apply, const struct flag_undo *step)
+{
+    const char *text =
+        step->plan_id != NULL
+            ? arena_printf(apply->arena, "Plan %s is rolled back. All hosts get", step->plan_id)
+            : "Undone. All hosts get";
+    for (size_t i = 0; i < step->key_count; i++)
+        text = arena_printf(apply->arena, "%s%s %s", text, i > 0 ? "," : "", step->keys[i]);
+    return arena_printf(apply->arena, "%s as before that change.", text);
+}
+
+static void undo_flag(struct apply *apply, const void *body)
+{
+    const struct flag_remove *request = body;
+    struct flag flag;
+    struct flag_undo step;
+    struct plan plan;
+    if (!flag_find(apply, request->key, &flag) ||
+        !flag_check_version(apply, &flag, request->expected_version))
+        return;
+    if (strcmp(flag.key, FLAG_DISABLE_NEW) == 0) {
+        flag_refuse_reset(apply);
+        return;
+    }
+    const bool undoes = find_step(apply_reader(apply), request->key, apply->arena, &step);
+    if (undoes && (step.plan_id != NULL
+                       ? !plan_load(apply, step.plan_id, &plan) || !roll_back(apply, &plan, request->reason)
+                       : !flag_undo_restore(apply, &step, request->reason)))
+        return;
+    const char *message =
+        undoes ? say_undone(apply, &step)
+               : "Nothing was changed: its last change was taken back already, or none is on record.";
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 2);
+    value_bool(answer, "changed", undoes);
+    value_text(answer, "message", message);
+}
+
+static const struct field undone_fields[] = {SHAPE_YES_NO("changed"), SHAPE_TEXT("message"),
+                                             SHAPE_TEXT("superseded_plan", OR_LEFT_OUT)};
+static const struct schema undone_shape = SHAPE("flag undone", undone_fields);
+
+const struct command_type flags_undo_command = {
+    .number = 47,
+    .name = "flags.undo",
+    .level = LEVEL_4,
+    .schema = &flag_delete_schema,
+    .handler = undo_flag,
+    .answer = &undone_shape,
+    .permission = PERMISSION_WRITE_FLAGS,
+    .touches = TOUCHES_UNDONE_FLAGS,
+    .previews = PREVIEWS_FLAG_PLAINLY,
+    .safety = COMMAND_IDEMPOTENT,
+    .urgent = true,
+};

@@ -1,0 +1,57 @@
+/* What a plan makes of a host's record, above all which hosts take part in a flag plan. The command line links the rest of this folder. */
+#include "fsm/fleet/evidence.h"
+#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_target.h"
+
+bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size_t row)
+{
+    const struct host_artifact *worker = &host->artifacts[row];
+    const struct host_told change = {.readers = plan->flags.readers,
+                                     .reader_count = plan->flags.reader_count};
+    return worker->evidence.has_worker && worker->on != NULL &&
+           evidence_is_reader(&change, worker->told.name);
+}
+
+bool plan_flags_can_show(const struct plan *plan, const struct host *host)
+{
+    bool can_show = false;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        can_show |= plan_flags_is_reader(plan, host, i);
+    for (size_t i = 0; i < plan->flags.need_count; i++)
+        can_show &= host_meets_need(host, plan->flags.needs[i].artifact, plan->flags.needs[i].need);
+    return can_show && host_composes_flags(host);
+}
+
+bool plan_flags_admits(const struct plan *plan, const struct host *host)
+{
+    const struct candidate who = candidate_host(plan, host);
+    bool is_useful = plan->current > 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        is_useful |= plan_flags_is_reader(plan, host, i) &&
+                     plan_flags_lacks_canary(&plan->flags, host->artifacts[i].told.name);
+    return is_useful && (plan->current + 1 == plan->stage_count ||
+                         candidate_has_labels(&who, plan->flags.labels, plan->flags.label_count));
+}
+
+void plan_flags_add_canary(struct plan *plan, const struct host *host)
+{
+    struct plan_flags *self = &plan->flags;
+    struct plan_canary *all = arena_new(plan->arena, PLAN_CANARIES_MAX * sizeof *all);
+    for (size_t i = 0; i < self->canary_count; i++)
+        all[i] = self->canaries[i];
+    self->canaries = all;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (plan_flags_is_reader(plan, host, i) &&
+            plan_flags_lacks_canary(self, host->artifacts[i].told.name))
+            all[self->canary_count++] =
+                (struct plan_canary){arena_printf(plan->arena, "%s", host->artifacts[i].told.name),
+                                     arena_printf(plan->arena, "%s", host->host_id)};
+}
+
+struct candidate candidate_host(const struct plan *plan, const struct host *host)
+{
+    struct candidate who = candidate_node(plan, host->host_id, host->labels, host->label_count);
+    who.enrolled_ms = host->enrolled_ms;
+    who.shows_flags = plan_stages_flags(plan) && plan_flags_can_show(plan, host);
+    return who;
+}

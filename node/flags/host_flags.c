@@ -1,0 +1,162 @@
+#include "node/flags/host_flags.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "base/evaluation/compose.h"
+#include "base/evaluation/flag_file.h"
+#include "base/evaluation/snapshot.h"
+#include "base/schema/json_text.h"
+#include "fsm/flags/staging.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/fsm.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+#include "node/flags/definition.h"
+
+#define ARENA_BYTES (64u * 1024u * 1024u)
+
+/* --- staged changes --- */
+
+static json_t *write_definitions(struct view *view, const char *plan_id, struct arena *arena)
+{
+    const struct staged_flags staged = staging_read_flags(view_reader(view), plan_id, arena);
+    json_t *flags = json_array(), *definitions = json_object();
+    struct bytes text;
+    for (size_t i = 0; i < staged.count; i++)
+        json_array_append_new(flags, flag_json(&(struct flag_evaluation){.flag = staged.flags[i]}, 0));
+    definitions_in_force(flags, NULL);
+    for (size_t i = 0; i < staged.count; i++)
+        json_object_set(definitions, staged.flags[i].key,
+                        json_object_get(json_array_get(flags, i), "definition"));
+    bytes_init(&text, 0);
+    json_t *json = json_text(definitions, JSON_COMPACT, &text)
+                       ? json_stringn((const char *)text.data, text.length)
+                       : NULL;
+    bytes_done(&text);
+    json_decref(definitions);
+    json_decref(flags);
+    return json;
+}
+
+static json_t *describe_change(const struct plan *plan, const struct host_artifact *row)
+{
+    json_t *readers = json_array();
+    for (size_t i = 0; i < plan->flags.reader_count; i++)
+        json_array_append_new(readers, json_string(plan->flags.readers[i]));
+    return json_pack("{s:s, s:s, s:s, s:o, s:b}", "name", plan->artifact.name, "version",
+                     plan->artifact.version, "offer_id", row->offer_id, "readers", readers, "is_canary",
+                     plan->current == 0);
+}
+
+struct json_t *host_flags_list_staged(struct view *view, const char *host_id, const char *const *had,
+                                      size_t had_count)
+{
+    const struct reader reader = view_reader(view);
+    json_t *list = json_array();
+    struct arena arena;
+    struct host host;
+    struct plan plan;
+    arena_init(&arena, ARENA_BYTES);
+    const struct staging staging = staging_read(reader, &arena);
+    const bool is_known = staging.count > 0 && host_read(reader, host_id, &arena, &host);
+    for (size_t i = 0;
+         is_known && i < staging.count && plan_read_alone(reader, staging.changes[i].plan_id, &arena, &plan);
+         i++) {
+        const struct host_artifact *row = host_artifact(&host, plan.artifact.name);
+        bool has_it = false;
+        for (size_t j = 0; j < had_count; j++)
+            has_it |= strcmp(had[j], plan.artifact.name) == 0;
+        if (row == NULL || row->offer_id == NULL ||
+            !(has_it || row->on != NULL || (row->version != NULL && plan_is_offering(&plan))))
+            continue;
+        json_t *change = describe_change(&plan, row);
+        if (!has_it)
+            json_object_set_new(change, "flags", write_definitions(view, plan.plan_id, &arena));
+        json_array_append_new(list, change);
+    }
+    arena_done(&arena);
+    return list;
+}
+
+/* --- for programs that ask a node --- */
+
+static json_t *list_versions(struct view *view, const char *host_id)
+{
+    json_t *versions = json_object();
+    struct arena arena;
+    struct host host;
+    arena_init(&arena, ARENA_BYTES);
+    const bool is_known = host_read(view_reader(view), host_id, &arena, &host) && host_composes_flags(&host);
+    for (size_t i = 0; is_known && i < host.artifact_count; i++) {
+        const struct host_artifact *row = &host.artifacts[i];
+        json_object_set_new(
+            versions, row->told.name,
+            json_pack("[s?, s*]", host_version_on(row), evidence_is_switching(row) ? row->version : NULL));
+    }
+    arena_done(&arena);
+    return versions;
+}
+
+struct selection {
+    struct view *view;
+    const char *only;
+    json_t *flags;
+};
+
+static void select_flag(void *context, const char *key)
+{
+    const struct selection *self = context;
+    struct error error = {0};
+    json_t *flag = NULL;
+    if ((self->only == NULL || strcmp(self->only, key) == 0) &&
+        view_flag(self->view, key, &flag, &error) == ERROR_OK)
+        json_array_append_new(self->flags, flag);
+}
+
+/* Those that are staged, or have needs, as the shared file has them. */
+static json_t *select_flags(struct view *view, const struct flag_snapshot *all, const char *key)
+{
+    struct selection selection = {view, key, json_array()};
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    const struct staging staging = staging_read(view_reader(view), &arena);
+    for (size_t i = 0; i < staging.count; i++)
+        for (size_t j = 0; j < staging.changes[i].key_count; j++)
+            select_flag(&selection, staging.changes[i].keys[j]);
+    arena_done(&arena);
+    flag_snapshot_each_with_needs(all, select_flag, &selection);
+    definitions_in_force(selection.flags, all);
+    json_t *file = json_array_size(selection.flags) > 0 ? definitions_file(selection.flags) : NULL;
+    json_decref(selection.flags);
+    return file;
+}
+
+struct flag_snapshot *host_flags_compile(struct view *view, const struct flag_snapshot *all,
+                                         const char *host_id, const char *key)
+{
+    json_t *shared = select_flags(view, all, key);
+    if (shared == NULL)
+        return NULL;
+    const struct host_flags host = {host_flags_list_staged(view, host_id, NULL, 0),
+                                    list_versions(view, host_id)};
+    json_t *file = flag_file_compose(shared, host);
+    struct flag_snapshot *own = file != NULL ? flag_file_compile(file) : NULL;
+    json_decref(file);
+    json_decref(host.staged);
+    json_decref(host.versions);
+    json_decref(shared);
+    return own;
+}
+
+uint64_t host_flags_stamp(struct view *view, const char *host_id)
+{
+    json_t *both =
+        json_pack("[o, o]", host_flags_list_staged(view, host_id, NULL, 0), list_versions(view, host_id));
+    struct bytes text;
+    bytes_init(&text, 0);
+    const uint64_t stamp = json_text(both, JSON_COMPACT, &text) ? span_hash(bytes_span(&text)) : 0;
+    bytes_done(&text);
+    json_decref(both);
+    return stamp;
+}

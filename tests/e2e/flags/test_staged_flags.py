@@ -1,0 +1,224 @@
+"""`flags release`, `flags undo` and `needs`, with real agents and workers."""
+import json
+import random
+import time
+
+from edge import Archive, Host, edgectl, text_of
+from harness import Cluster, cli, cli_env, main, wait_for
+from network import free_port
+from released import last_released
+from agent.test_edge_fleet import enrol, fleet
+from flags.test_flags import Programs
+from rollout.test_release import describe, run, set_limits, versions
+
+MODE = {"variants": {name: name for name in ("old", "new", "bad", "off")}, "defaultVariant": "old", "safe": "off"}
+READ = 'jq -r .flags.mode.defaultVariant "$EDGED_DATA/../../../flags.json"'
+
+
+def write_flags(cluster, **flags):
+    path = cluster.folder / "definitions.json"
+    path.write_text(json.dumps({"flags": flags}))
+    return path
+
+
+def define(cluster, code=0, **more):
+    return run(cluster, "flags", "import", write_flags(cluster, mode={**MODE, **more}, other=MODE), code=code)
+
+
+def install(cluster, name="shop", version="1", stage="all:100%", script="exec sleep 600"):
+    archive = Archive(cluster.folder, {"name": name, "version": version, "worker": {"command": ["sh", "-c", script]}})
+    run(cluster, "rollout", "plan", "create", "--artifact-file", archive.path, "--stage", f"{stage}:health:healthy=1s", "--publish", "--wait")
+    return archive
+
+
+def values(hosts, key="mode"):
+    return [json.loads(text_of(host.state / "flags.json") or "{}").get("flags", {}).get(key, {}).get("defaultVariant") for host in hosts]
+
+
+def expect(hosts, *wanted, key="mode"):
+    wait_for(f"{key} to be {wanted}", lambda: sorted(map(str, values(hosts, key))) == sorted(wanted))
+
+
+def stored(cluster, key="mode"):
+    return cluster.wait_leader().ask("GET", f"/v1/flags/{key}").json()
+
+
+def begin(cluster, *words):
+    """A change that stays on its canaries. @return its plan"""
+    run(cluster, "flags", "release", *words, "--wait", "1s", code=11)
+    return stored(cluster)["staged_by"]
+
+
+def ask_node(cluster, host):
+    return cluster.nodes[0].ask("POST", "/ofrep/v1/evaluate/flags/mode", {}, {"Autonomy-Host": host}).json()["value"]
+
+
+def test_bad_value_stops_at_its_canary_and_a_direct_one_is_named():
+    with fleet(3, nodes=1) as (cluster, hosts):
+        define(cluster)
+        assert "flags set" in run(cluster, "flags", "release", "mode=new", code=1), "no host has a reader"
+        install(cluster, script=f'while [ "$({READ})" != bad ]; do sleep 0.5; done; touch "$EDGED_DATA/harmed"; exit 1')
+        assert "no program asked an agent" in run(cluster, "flags", "release", "mode=new", "--prove", "1s")
+        assert "like that already" in run(cluster, "flags", "release", "mode=new")
+        assert "exited 3 times" in run(cluster, "flags", "release", "mode=bad", code=8)
+        assert values(hosts) == ["new"] * 3 and stored(cluster)["value"] == "new"
+        assert sum((host.artifact("shop") / "data/harmed").exists() for host in hosts) == 1
+        assert "--despite withdrawn" in run(cluster, "flags", "release", "mode=bad", code=1)
+        assert "Nothing was changed" in run(cluster, "flags", "undo", "mode"), "a late responder doesn't undo the good change"
+        for _ in range(2):
+            run(cluster, "flags", "set", "mode=bad")
+        wait_for("the suspect", lambda: "next: autonomy flags undo mode" in cli(cli_env(cluster), "attention", check=False).stdout)
+        run(cluster, "flags", "undo", "mode")
+        expect(hosts, "new", "new", "new")
+
+
+def test_each_reader_gets_a_canary_and_it_is_no_artifact():
+    with fleet(3, nodes=1) as (cluster, hosts):
+        define(cluster)
+        install(cluster, stage="all:nodes=web-0,web-1")
+        install(cluster, "mail", stage="all:nodes=web-2")
+        assert "runs typo" in run(cluster, "flags", "release", "mode=new", "--readers", "shop,typo", code=1)
+        assert "canary   2 hosts" in run(cluster, "flags", "release", "mode=new", "--dry-run")
+        plan = begin(cluster, "mode=new")
+        expect(hosts, "new", "new", "old")
+        assert begin(cluster, "mode=new") == plan and values(hosts)[2] == "new"
+        assert [ask_node(cluster, name) for name in ("web-0", "web-1", "web-2", "nobody")] == [*values(hosts), "old"]
+        for path in "/v1/hosts", "/v1/hosts/web-2", "/v1/artifacts", "/v1/attention", "/metrics":
+            assert b"staged-flags" not in cluster.nodes[0].ask("GET", path).body, path
+        assert f"ended plan {plan}" in run(cluster, "flags", "release", "mode=new", "other=new", "--readers", "mail", "--prove", "1s")
+        expect(hosts, "new", "new", "new", key="other")
+        run(cluster, "flags", "undo", "other")
+        expect(hosts, "old", "old", "old")
+
+
+def test_other_changes_win_and_a_lone_canary_drops_its_change():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        define(cluster)
+        install(cluster)
+        plan = begin(cluster, "-f", write_flags(cluster, mode={**MODE, "defaultVariant": "new"}, other={**MODE, "defaultVariant": "new"}))
+        expect(hosts, "new")
+        cluster.nodes[0].kill()
+        set_limits(hosts[0], canary_seconds=300)
+        assert hosts[0].ask("/ofrep/v1/evaluate/flags/mode", {})[1]["value"] == "new", "it survives a restart without the cluster"
+        set_limits(hosts[0], canary_seconds=1)
+        expect(hosts, "old")
+        cluster.nodes[0].start()
+        expect(hosts, "new")
+        assert f"ended plan {plan}" in run(cluster, "flags", "set", "other=off")
+        expect(hosts, "old")
+        plan = begin(cluster, "mode=new")
+        expect(hosts, "new")
+        run(cluster, "kill-switch", "activate", "DISABLE_NEW")
+        assert describe(cluster, plan)["phase"] == "rolled_back"
+        expect(hosts, "off")
+        assert "hides flag" in run(cluster, "flags", "release", "mode=new", "--despite", "DISABLE_NEW", code=1)
+
+
+def test_undo_and_staged_only():
+    with Cluster(1) as cluster:
+        define(cluster)
+        run(cluster, "flags", "set", "mode=new", "other=new")
+        run(cluster, "flags", "set", "other=bad")
+        assert "has changed since" in run(cluster, "flags", "undo", "mode", code=1)
+        for _ in range(2):
+            run(cluster, "flags", "undo", "other")
+            assert stored(cluster, "other")["value"] == "new" == stored(cluster)["value"]
+        define(cluster, staged_only=True)
+        for words in ("set", "mode=bad"), ("unset", "mode"), ("delete", "mode", "--yes"):
+            assert "staged_only" in run(cluster, "flags", *words, code=1)
+        define(cluster, defaultVariant="bad", code=1)
+        assert "safe value" in run(cluster, "flags", "release", "-f", write_flags(cluster, mode={**MODE, "safe": "bad"}), code=1)
+        run(cluster, "flags", "set", "mode=off")
+        define(cluster)
+        assert "one comparison" in define(cluster, needs={"shop": "2.x"}, code=1)
+        define(cluster, needs={"shop": ">=2"})
+        exported = cli(cli_env(cluster), "flags", "export").stdout
+        assert json.loads(exported)["flags"]["mode"]["defaultVariant"] == "off", "a reader that knows no needs stays safe"
+        assert "2 flags unchanged" in cli(cli_env(cluster), "flags", "import", "-", stdin=exported).stderr
+
+
+def test_old_code_never_sees_a_flag_that_needs_new_code():
+    chance = random.Random(1)
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        define(cluster, needs={"shop": ">=2"})
+        expect([host], "off")
+        one = install(cluster, script=f'while :; do {READ} >>"$EDGED_DATA/seen"; sleep 0.1; done')
+        assert "web-0" in run(cluster, "flags", "set", "mode=new")
+        two = install(cluster, version="2")
+        expect([host], "new")
+        assert [ask_node(cluster, "web-0"), ask_node(cluster, "")] == ["new", "off"]
+        assert "also turns mode off on 1 host" in run(cluster, "rollout", "undo", "shop", "--dry-run")
+        for archive in (one, two) * 4:
+            run(cluster, "rollout", "plan", "create", "--artifact-file", archive.path, "--publish")
+            time.sleep(chance.uniform(0, 0.4))
+            host.kill()
+            host.start()
+            wait_for("the version", lambda: versions([host], "shop") == [archive.about["version"]])
+            host.wait_well("shop")
+            expect([host], "new" if archive is two else "off")
+        cluster.nodes[0].kill()
+        edgectl(host, "revert", "shop")
+        assert values([host]) == ["off"] and set(text_of(host.artifact("shop") / "data/seen").split()) == {"off"}
+        cluster.nodes[0].start()
+
+
+def test_stream_that_names_a_host_hears_of_its_change():
+    def fetch_after_notice():
+        notice = json.loads(next(line for line in stream if b"refetchEvaluation" in line).partition(b":")[2])
+        answer = node.ask("POST", f"/ofrep/v1/evaluate/flags?flagConfigEtag={notice['etag']}", {}, {"Autonomy-Host": "web-0"}).json()
+        assert "host=web-0" in str(answer["eventStreams"])
+        return next(flag["value"] for flag in answer["flags"] if flag["key"] == "mode")
+    with fleet(1, nodes=1) as (cluster, _):
+        define(cluster)
+        install(cluster)
+        node = cluster.nodes[0]
+        connection = node.connect()
+        connection.request("GET", "/ofrep/v1/events?host=web-0", headers=node.headers())
+        stream = connection.getresponse()
+        begin(cluster, "mode=new")
+        wait_for("the change", lambda: fetch_after_notice() == "new")
+        run(cluster, "flags", "undo", "mode")
+        wait_for("its rollback", lambda: fetch_after_notice() == "old")
+        connection.close()
+
+
+def test_official_client_gets_the_staged_value():
+    port = free_port()
+    with Cluster(1, secure=False) as cluster, Host([cluster.nodes[0].url], flags={"listen": f"127.0.0.1:{port}"}) as host:
+        define(cluster)
+        expect([host], "old")
+        install(cluster)
+        begin(cluster, "mode=new")
+        expect([host], "new")
+        programs, node = Programs(cluster), cluster.nodes[0].url
+        with programs.process:
+            for url, name, value in (f"http://127.0.0.1:{port}", None, "new"), (node, "web-1", "new"), (node, None, "old"):
+                programs.do("server", url, None, name)
+                assert programs.do("get", "server", "string", "mode", "", {"targetingKey": "u"})["value"] == value
+
+
+def test_fleet_with_older_agents():
+    with fleet(1, nodes=1) as (cluster, (new,)):
+        older = [Host([cluster.nodes[0].url], name=f"v{release}", **enrol(cluster, f"v{release}")) for release in ("0.2.0", "0.3.0")]
+        with older[0], older[1]:
+            for host, release in zip(older, ("0.2.0", "0.3.0")):
+                host.stop()
+                host.start(program=last_released("edged", release))
+            hosts = [new, *older]
+            define(cluster)
+            expect(hosts, "old", "old", "old")
+            install(cluster)
+            assert "2 of them because of an older agent" in run(cluster, "flags", "release", "mode=new", "--prove", "1s")
+            expect(hosts, "new", "new", "new")
+            begin(cluster, "mode=bad")
+            wait_for("the canary", lambda: values(hosts) == ["bad", "new", "new"])
+            run(cluster, "flags", "undo", "mode")
+            define(cluster, needs={"shop": ">=1"})
+            wait_for("the safe value on older agents", lambda: values(hosts) == ["new", "off", "off"])
+            assert "older than 0.4.0" in cli(cli_env(cluster), "attention", check=False).stdout
+            run(cluster, "kill-switch", "activate", "DISABLE_NEW")
+            expect(hosts, "off", "off", "off", key="other")
+
+
+if __name__ == "__main__":
+    main(globals())

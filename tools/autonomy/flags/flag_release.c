@@ -1,0 +1,153 @@
+/* `autonomy flags release` and `flags undo`. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/document/document.h"
+#include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
+#include "tools/autonomy/flags/flags.h"
+#include "tools/autonomy/rollout/plan_text.h"
+#include "tools/autonomy/rollout/release.h"
+
+static enum cli_exit read_change(struct cli *cli, json_t *body)
+{
+    const char *path = cli_value(cli, "file"), *labels = cli_value(cli, "labels"), *why = NULL;
+    struct document file;
+    if ((path != NULL) == (cli->positional_count > 0))
+        return cli_fail(cli, CLI_USAGE, "give either KEY=VALUE, or -f FILE with definitions");
+    if (labels != NULL)
+        json_object_set_new(body, "labels", plan_labels_parse(cli, labels, &why));
+    if (why != NULL)
+        return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,...; \"%s\" %s", labels, why);
+    if (path == NULL) {
+        json_object_set_new(body, "changes", json_array());
+        return flag_read_changes(cli, json_object_get(body, "changes"));
+    }
+    const enum cli_exit exit = flag_file_load(cli, path, &file);
+    if (exit != CLI_DONE)
+        return exit;
+    flag_file_keep_texts(&file);
+    json_object_set(body, "file", file.json);
+    document_done(&file);
+    return CLI_DONE;
+}
+
+/* @param answer  of the command, or of its dry run */
+static void print_start(struct cli *cli, const json_t *trial, const json_t *answer)
+{
+    const char *outcome = member_text(cli, answer, "outcome"), *plan_id = member_text(cli, answer, "plan_id");
+    size_t i;
+    json_t *item;
+    flag_note_superseded(cli, answer);
+    if (strcmp(outcome, "unchanged") == 0)
+        fputs("The stored flags are like that already, so nothing is released.\n", cli->out);
+    else if (strcmp(outcome, "runs") == 0)
+        fprintf(cli->out, "Plan %s has this change already, and keeps its own options.\n", plan_id);
+    if (strcmp(outcome, "starts") != 0)
+        return;
+    fprintf(cli->out, "The change goes out in stages%s%s:\n", *plan_id ? ", as plan " : "", plan_id);
+    json_array_foreach(json_object_get(trial, "stages"), i, item) fprintf(
+        cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"), member_text(cli, item, "covers"));
+    json_array_foreach(json_object_get(trial, "notes"), i, item)
+        fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
+    fputs(answer == trial ? "Nothing was changed.\n" : "Ctrl-C stops following it. The release continues.\n",
+          cli->out);
+}
+
+static json_t *split_if_given(struct cli *cli, const char *name)
+{
+    return cli_typed(cli, name) ? cli_split(cli_value(cli, name)) : NULL;
+}
+
+static enum cli_exit run_flags_release(struct cli *cli)
+{
+    json_t *trial = NULL, *started = NULL;
+    json_t *body = json_pack("{s:s, s:o*, s:{s:I, s:o*}}", "reason", cli_value(cli, "reason"), "readers",
+                             split_if_given(cli, "readers"), "guard", "prove_seconds",
+                             (json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000), "despite",
+                             split_if_given(cli, "despite"));
+    enum cli_exit exit = read_change(cli, body);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", "/v1/flag-releases?dry_run=true", body, &trial);
+    if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
+        exit = cli_call(cli, "POST", "/v1/flag-releases", body, &started);
+    const char *plan_id = arena_printf(&cli->arena, "%s", member_text(cli, started, "plan_id"));
+    if (exit == CLI_DONE && !cli->json)
+        print_start(cli, trial, started != NULL ? started : trial);
+    else if (exit == CLI_DONE && *plan_id == '\0')
+        json_print(cli, started != NULL ? started : trial);
+    json_decref(started);
+    json_decref(trial);
+    json_decref(body);
+    return exit == CLI_DONE && *plan_id != '\0' ? wait_for_release(cli, plan_id) : exit;
+}
+
+static const struct flag with_flags_release[] = {
+    REASON_ROW(true),
+    {.name = "file",
+     .type = FLAG_PATH,
+     .letter = 'f',
+     .value = "FILE",
+     .help = "new definitions of existing flags, as for flags import"},
+    {.name = "readers",
+     .type = FLAG_WORD,
+     .value = "ARTIFACT,...",
+     .help = "the workers that judge it, besides those in `needs`; all by default"},
+    {.name = "labels",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "where the early stages take their hosts from; in the end, all hosts get it"},
+    RELEASE_TIME_ROWS,
+    {.name = "despite",
+     .type = FLAG_WORD,
+     .value = "FINDING,...",
+     .help = "override withdrawn, or the freeze of this name"},
+    DRY_RUN_ROW,
+    {0}};
+
+const struct command flags_release_row = {
+    .path = "flags release",
+    .summary = "Change flags in stages; a bad value stops at its canaries",
+    .run = run_flags_release,
+    .sets = {with_flags_release, with_server_write, with_output_text},
+    .positional = "[KEY=VALUE...]",
+    .names = NAMES_CHANGES,
+    .positional_max = CLI_POSITIONALS_MAX,
+    .detail = "Stages and exit codes are those of `autonomy release`. The stored flags change only when the "
+              "plan completes. Any other change of one of them ends the plan, and so does a kill switch.",
+    .example = "autonomy flags release new-checkout=on --reason \"Pay on one page\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take an hour"},
+};
+
+static enum cli_exit run_flags_undo(struct cli *cli)
+{
+    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    const enum cli_exit exit = cli_call(
+        cli, "POST", arena_printf(&cli->arena, "/v1/flags/%s/undo", cli_escape(cli, cli->positional[0])),
+        body, &answer);
+    json_decref(body);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, answer);
+    fprintf(cli->out, "%s\n", printable(cli, member_text(cli, answer, "message")));
+    flag_note_superseded(cli, answer);
+    json_decref(answer);
+    return CLI_DONE;
+}
+
+const struct command flags_undo_row = {
+    .path = "flags undo",
+    .summary = "Take back a flag's last change, on all hosts at once",
+    .run = run_flags_undo,
+    .sets = {with_reason_must, with_server_write, with_output_text},
+    .positional = "KEY",
+    .names = NAMES_FLAGS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "It rolls back the flag's running plan, or else restores all flags of the last change. A "
+              "second undo changes nothing.",
+    .example = "autonomy flags undo new-checkout --reason \"payments fail\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "flags set says which value is meant"},
+};

@@ -31,10 +31,11 @@ struct edge_flags {
     json_t *file; /* the shared one, with kill switches and a lost lease applied; NULL: there is none */
     struct host_flags host;
     json_t *unconfirmed,
-        *outdated;     /* artifacts, as keys: known only from the last run; switched while the disk failed */
-    uint64_t drop_ms;  /* when changes go for which this host is a canary; UINT64_MAX: never */
-    uint64_t until_ms; /* the end of the lease; UINT64_MAX: it has passed, and that was looked at */
-    uint64_t noted_ms; /* when somebody was heard, as far as the disk knows: it is the file's time */
+        *outdated;      /* artifacts, as keys: known only from the last run; switched while the disk failed */
+    uint64_t staged_ms; /* when the newest staged change came; 0: before the start */
+    uint64_t drop_ms;   /* when changes go for which this host is a canary; UINT64_MAX: never */
+    uint64_t until_ms;  /* the end of the lease; UINT64_MAX: it has passed, and that was looked at */
+    uint64_t noted_ms;  /* when somebody was heard, as far as the disk knows: it is the file's time */
     char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES]; /* see edge_flags_tags() */
     uint64_t write_ms; /* when the file is tried again; 0: the disk has it */
 
@@ -155,6 +156,7 @@ static bool take_staged(struct edge_flags *self, json_t *staged)
     json_array_foreach(staged, i, change)
     {
         const char *name = text_of(change, "name"), *flags = text_of(change, "flags");
+        self->staged_ms = *flags && self->unread != NULL ? clock_now_ms(&self->clock) : self->staged_ms;
         json_object_set_new(unread, name,
                             *flags ? json_loads(flags, 0, NULL)
                                    : json_incref(json_object_get(self->unread, name)));
@@ -277,6 +279,14 @@ void edge_flags_forget_last_run(struct edge_flags *self)
     if (json_object_size(self->unconfirmed) > 0)
         keep(self, (struct span){0});
     pthread_mutex_unlock(&self->changing);
+}
+
+bool edge_flags_were_staged_since(struct edge_flags *self, uint64_t since_ms)
+{
+    pthread_mutex_lock(&self->changing);
+    const bool were_staged = self->staged_ms > since_ms;
+    pthread_mutex_unlock(&self->changing);
+    return were_staged;
 }
 
 bool edge_flags_are_outdated(struct edge_flags *self, const char *artifact)

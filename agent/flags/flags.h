@@ -53,6 +53,8 @@ void edge_flags_note_versions(struct edge_flags *self, const char *artifact, con
                               const char *next);
 /** All artifacts have done that. Until then, the versions of the last run count for the others. */
 void edge_flags_forget_last_run(struct edge_flags *self);
+/** Has a staged change come since then, by the steady clock? */
+bool edge_flags_were_staged_since(struct edge_flags *self, uint64_t since_ms);
 /** Could flags.json not be written when this artifact switched? */
 bool edge_flags_are_outdated(struct edge_flags *self, const char *artifact);
 

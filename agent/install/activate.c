@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/flags/flags.h"
 #include "agent/install/current.h"
 #include "agent/install/fetch.h"
 #include "agent/install/hooks.h"
@@ -675,6 +676,10 @@ void activate_watch(struct unit *self)
     struct error error = {0};
     activate_look(self);
     const struct keeper_status *status = &self->report.worker; /* written by this thread only */
+    if (journal->on_trial && edge_flags_were_staged_since(self->owner.flags, self->up_ms)) {
+        journal->on_trial = false; /* the flag may be to blame now, so the plans decide */
+        (void)unit_record(self);
+    }
     if (journal->on_trial)
         end_trial(self, status);
     if (status->exits < EXITS_UNWELL || !journal->on_trial ||

@@ -8,6 +8,7 @@
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "fsm/trail/audit.h"
@@ -25,9 +26,9 @@ struct suspect {
     const char *deed, *flag;
     const char *plan_id,
         *artifact; /* it has reached only hosts of this plan, or only these workers; NULL: all */
-    uint64_t at_ms, reached;
-    uint64_t hosts, gap_ms; /* that it explains, and how soon the first one failed */
-    uint64_t last_for;      /* hosts on which no other change came later */
+    uint64_t at_ms, ended_ms, reached; /* 0: it lasts, and has reached all */
+    uint64_t hosts, gap_ms;            /* that it explains, and how soon the first one failed */
+    uint64_t last_for;                 /* hosts on which no other change came later */
 };
 
 struct suspects {
@@ -80,7 +81,8 @@ static bool add_record(void *context, const struct audit_record *record)
             continue;
         const char *resource = arena_printf(self->arena, "%s", record->resource);
         self->all[self->count++] = (struct suspect){
-            .deed = arena_printf(self->arena, "%s %s %s", record->actor, deeds[i].verb, resource),
+            .deed = arena_printf(self->arena, "%s %s %s", record->actor,
+                                 version_same(record->action, "undo") ? "undid" : deeds[i].verb, resource),
             .flag = step.index == record->index && !step.is_undone ? resource : NULL,
             .artifact = record->category != AUDIT_FLAGS ? resource : NULL,
             .at_ms = record->timestamp};
@@ -88,11 +90,12 @@ static bool add_record(void *context, const struct audit_record *record)
     return ++self->records < RECORDS_MAX;
 }
 
-static void read_records(struct suspects *self, struct audit_filter filter)
+static void read_records(struct suspects *self, struct audit_filter filter,
+                         bool (*add)(void *context, const struct audit_record *record))
 {
     struct error error = {0}; /* the view keeps it */
     self->records = 0;
-    (void)!view_audit(self->view, &filter, false, 0, add_record, self, &error);
+    (void)!view_audit(self->view, &filter, false, 0, add, self, &error);
 }
 
 static struct suspect *find_plan(struct suspects *self, const char *plan_id)
@@ -113,10 +116,19 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
                                               ? arena_printf(self->arena, "%s", plan.flags.keys[0])
                                               : NULL,
                                   .plan_id = arena_printf(self->arena, "%s", plan_id),
-                                  .reached = guard_count_reached(&plan)};
+                                  .ended_ms = is_flags && !plan.guard.has_completed ? plan.ended_ms : 0,
+                                  .at_ms = plan.created_ms,
+                                  .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
     }
     arena_done(&one);
     return found;
+}
+
+/* A flag plan that was taken back has left no rows. */
+static bool add_flag_plan(void *context, const struct audit_record *record)
+{
+    struct suspects *self = context;
+    return find_plan(self, record->resource) != NULL && ++self->records < STAGED_CHANGES_MAX;
 }
 
 /* --- hosts --- */
@@ -151,13 +163,15 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
                        uint64_t since_ms)
 {
     if (self->unhealthy++ == 0) {
-        read_records(self, (struct audit_filter){.category = "flags"});
-        read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED});
+        read_records(self, (struct audit_filter){.category = "flags"}, add_record);
+        read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED}, add_record);
+        read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_flag_plan);
     }
     if (self->unhealthy > HOSTS_MAX_SEEN)
         return;
     for (struct suspect *each = self->all; each < self->all + self->count; each++)
-        if (each->plan_id == NULL && is_shortly_before(each->at_ms, since_ms) &&
+        if ((each->plan_id == NULL || since_ms <= each->ended_ms) &&
+            is_shortly_before(each->at_ms, since_ms) &&
             (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
             blame(self, each, each->at_ms, since_ms);
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
@@ -179,7 +193,7 @@ static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
     const uint64_t seen = self->unhealthy < HOSTS_MAX_SEEN ? self->unhealthy : HOSTS_MAX_SEEN;
     struct suspect *best = NULL;
     for (struct suspect *each = self->all; each < self->all + self->count; each++) {
-        const uint64_t reached = each->plan_id != NULL && each->reached < hosts ? each->reached : hosts;
+        const uint64_t reached = each->reached != 0 && each->reached < hosts ? each->reached : hosts;
         if (each->hosts > 0 && each->hosts * self->unhealthy * 100 >= PERCENT_MIN * reached * seen &&
             (best == NULL || each->last_for > best->last_for ||
              (each->last_for == best->last_for && each->gap_ms < best->gap_ms)))

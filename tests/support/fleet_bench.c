@@ -10,6 +10,7 @@
 
 #include "fsm/attention/attention.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
@@ -94,6 +95,7 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
     bool is_new = false;
     *out = (struct host_report){.host_id = host_id,
                                 .seen = self->guarded ? self->index : 0,
+                                .agent_version = "0.4.0",
                                 .labels = host.labels,
                                 .label_count = host.label_count,
                                 .artifacts = arena_new(&self->arena, HOST_ROWS_MAX * sizeof *out->artifacts)};
@@ -106,6 +108,7 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
             told.offer_id = row->offer_id;
             is_new = true;
         }
+        told.worker.runs = self->guarded && strcmp(told.name, "everywhere") == 0;
         out->artifacts[out->artifact_count++] = told;
         is_new |= row->evidence.asked != 0;
     }
@@ -226,13 +229,13 @@ static void finish(struct bench *self, uint32_t first, uint32_t step)
 }
 
 /* Does the leader's part for the monitor. @return false: the plan has ended */
-static bool check_release(struct bench *self)
+static bool check_release(struct bench *self, const char *plan_id)
 {
     struct monitor_task *task = arena_new(&self->arena, MONITOR_TASKS_MAX * sizeof *task);
     struct view *view = view_open(self->fixture->fsm);
     struct plan plan;
     const bool is_watched = view_monitor_tasks(view, "", &self->arena, task) > 0;
-    CHECK(plan_read(view_reader(view), "guarded", &self->arena, &plan) && !plan_is_withdrawn(&plan),
+    CHECK(plan_read(view_reader(view), plan_id, &self->arena, &plan) && !plan_is_withdrawn(&plan),
           "the release has failed");
     view_close(view);
     if (is_watched && task->watch == 0)
@@ -244,18 +247,12 @@ static bool check_release(struct bench *self)
     return plan.phase == PLAN_ACTIVE;
 }
 
-static void release_guarded(struct bench *self)
+static void follow_release(struct bench *self, const char *plan_id, const char *what)
 {
     const uint64_t no_stalls = 0;
     uint64_t reports = 0;
-    apply_one(self, "rollout.create",
-              &(struct plan_create){.plan_id = "guarded",
-                                    .artifact = {.name = "everywhere", .version = "guarded"},
-                                    .stages = &(struct plan_stage_spec){0},
-                                    .stage_count = 1,
-                                    .publish = true,
-                                    .guard.prove_seconds = 30});
-    while (check_release(self)) {
+
+    while (check_release(self, plan_id)) {
         for (uint32_t i = 0; i < 200; i++) {
             self->fixture->log->wall_ms += 25;
             if (next_deadline(self->fixture) <= self->fixture->log->wall_ms &&
@@ -264,8 +261,55 @@ static void release_guarded(struct bench *self)
         }
         reports += hosts_answer(self, 0, 1);
     }
-    stage_end(self, arena_printf(&self->arena, "a guarded release, %.1f reports a host",
-                                 (double)reports / self->hosts));
+    ticks(self, 1000000);
+    stage_end(self,
+              arena_printf(&self->arena, "%s, %.1f reports a host", what, (double)reports / self->hosts));
+}
+
+static bool count_record(void *count, const struct audit_record *record)
+{
+    (void)record;
+    ++*(uint64_t *)count;
+    return true;
+}
+
+static uint64_t count_flag_records(struct bench *self)
+{
+    struct error error = {0};
+    uint64_t count = 0;
+    struct view *view = view_open(self->fixture->fsm);
+    CHECK(view_audit(view, &(struct audit_filter){.category = "flags"}, false, 0, count_record, &count,
+                     &error) == ERROR_OK,
+          "%s", error.message);
+    view_close(view);
+    return count;
+}
+
+static void release_guarded(struct bench *self)
+{
+    char plan_id[NAME_ROOM];
+    apply_one(self, "rollout.create",
+              &(struct plan_create){.plan_id = "guarded",
+                                    .artifact = {.name = "everywhere", .version = "guarded"},
+                                    .stages = &(struct plan_stage_spec){0},
+                                    .stage_count = 1,
+                                    .publish = true,
+                                    .guard.prove_seconds = 30});
+    follow_release(self, "guarded", "a guarded release");
+    for (uint32_t i = 0; i < FLAGS_MAX; i++)
+        apply_one(self, "flag.define",
+                  &(struct flag_define){
+                      .key = name(self, "f", i), .type = FLAG_INTEGER, .fallback = span_text("\x01")});
+    stage_end(self, "4,096 flags are defined");
+    apply_one(
+        self, "flags.release",
+        &(struct flags_release){.changes = &(struct flag_change){.key = "f0", .value = span_text("\x02")},
+                                .change_count = 1,
+                                .guard.prove_seconds = 30,
+                                .reason = "bench"});
+    snprintf(plan_id, sizeof plan_id, "flags-%" PRIu64, self->index);
+    follow_release(self, plan_id, "a staged flag");
+    CHECK(count_flag_records(self) == FLAGS_MAX + 1, "each such record makes the nodes build a file");
 }
 
 /* --- what a console asks --- */

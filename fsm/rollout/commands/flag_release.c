@@ -187,8 +187,8 @@ static bool check_hosts(struct apply *apply, struct reader reader, const struct 
         return true;
     const char *missing = plan_flags_find_missing(&search.plan);
     apply_refuse(apply, RESULT_INVALID,
-                 "no host%s can show this change: it takes an agent of 0.4.0 or newer that runs %s%s. To "
-                 "change it everywhere at once, use autonomy flags set or import",
+                 "no host%s runs %s%s, with an agent of 0.4.0 or newer. Check the names with autonomy fleet "
+                 "list. If no host is meant to, flags set changes it everywhere at once",
                  plan->flags.label_count > 0 ? " with these labels" : "",
                  missing != NULL ? missing : "a worker or a probe",
                  plan->flags.need_count > 0 ? ", in the versions that the flags need" : "");

@@ -16,7 +16,10 @@ static void delete_seat(struct apply *apply, struct plan *plan, struct plan_node
     plan_proof_stop(apply, plan, node);
     if (!plan->guard.has_completed) {
         plan_node_expose(apply, plan, node, false);
-        plan_node_count(apply, plan, node, node->ran ? NODE_REVERTED : NODE_SUPERSEDED);
+        plan_node_count(apply, plan, node,
+                        node->has_failed ? NODE_FAILED
+                        : node->ran      ? NODE_REVERTED
+                                         : NODE_SUPERSEDED);
     }
     if (!plan_phase_terminal(plan->phase)) { /* the host was removed */
         plan_node_restage(apply, plan, node, PLAN_STAGE_NONE);

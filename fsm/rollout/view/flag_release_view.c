@@ -2,9 +2,11 @@
 
 #include <inttypes.h>
 #include <jansson.h>
+#include <string.h>
 
 #include "base/schema/shape.h"
 #include "fsm/apply.h"
+#include "fsm/flags/flag_internal.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
@@ -123,23 +125,57 @@ static void note_readers(const struct census *census, json_t *notes)
                                                     "errors in a quiet one; --readers narrows them."
                                                   : ""));
     if (census->taking_part < census->hosts)
+        json_array_append_new(notes, json_sprintf("%" PRIu64 " of %" PRIu64
+                                                  " hosts can't show it, and take part in no stage.",
+                                                  census->hosts - census->taking_part, census->hosts));
+    if (census->old_agents > 0)
         json_array_append_new(
-            notes, json_sprintf("%" PRIu64 " of %" PRIu64 " hosts can't show it, %" PRIu64
-                                " of them because of an older agent, and take part in no stage.",
-                                census->hosts - census->taking_part, census->hosts, census->old_agents));
+            notes, json_sprintf("The agent is too old on %" PRIu64 " of them.", census->old_agents));
     json_array_append_new(
         notes,
         json_string("Programs that ask a node without naming their host get it all at once, at the end."));
 }
 
-static json_t *trial_json(struct view *view, struct flag_release *release, struct arena *arena)
+/* What happens to one flag of the request, and what a person might not expect. */
+static void note_flag(struct apply *apply, struct view *view, const struct flags_release *request,
+                      const struct flag_release *release, const char *key, json_t *notes)
 {
+    const struct staging staging = staging_read(view_reader(view), apply->arena);
+    const struct staged_change *running = staging_find_flag(&staging, key);
+    const struct flag *after = NULL;
+    struct flag now;
+    if (!flag_read(view_reader(view), key, apply->arena, &now))
+        return;
+    for (size_t i = 0; i < release->changed.count; i++)
+        after = strcmp(release->changed.flags[i].key, key) == 0 ? &release->changed.flags[i] : after;
+    const char *value = flag_value_describe(apply, now.value.bytes > 0 ? now.value : now.fallback);
+    if (after != NULL && request->change_count > 0)
+        json_array_append_new(notes, json_sprintf("%s goes from %s to %s, for every context.", key, value,
+                                                  flag_value_describe(apply, after->value)));
+    else if (after != NULL)
+        json_array_append_new(notes, json_sprintf("%s gets a new definition, whose default is %s.", key,
+                                                  flag_value_describe(apply, after->fallback)));
+    if (request->flag_count > 0 && now.value.bytes > 0)
+        json_array_append_new(notes, json_sprintf("warning: %s was set to %s. %s", key, value,
+                                                  after != NULL ? "This drops that value."
+                                                                : "That stays, and hides its definition."));
+    if (running != NULL)
+        json_array_append_new(
+            notes, json_sprintf("warning: this ends plan %s, which is changing %s.", running->plan_id, key));
+}
+
+static json_t *trial_json(struct apply *apply, struct view *view, const struct flags_release *request,
+                          struct flag_release *release)
+{
+    struct arena *arena = apply->arena;
     struct census census = {.view = view,
                             .arena = arena,
                             .flags = release->changed,
                             .plan = &release->plan,
                             .readers = json_object()};
     json_t *stages = json_array(), *notes = json_array();
+    for (size_t i = 0; release->outcome != FLAG_RELEASE_RUNS && flag_release_key(request, i) != NULL; i++)
+        note_flag(apply, view, request, release, flag_release_key(request, i), notes);
     if (release->outcome == FLAG_RELEASE_STARTS) {
         json_array_append_new(notes, count_hosts(&census));
         note_readers(&census, notes);
@@ -170,9 +206,9 @@ enum error_code view_flag_release_trial(struct view *self, const struct flags_re
                           .credential = "",
                           .request_id = "",
                           .body = refusal->body};
-    arena_init(&arena, APPLY_PART_BYTES);
+    arena_init(&arena, 4 * APPLY_PART_BYTES);
     json_t *json = flag_release_prepare(&apply, view_reader(self), request, &release)
-                       ? trial_json(self, &release, &arena)
+                       ? trial_json(&apply, self, request, &release)
                        : NULL;
     refusal->code = apply.code;
     refusal->body = apply.body;

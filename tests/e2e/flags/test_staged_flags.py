@@ -57,12 +57,16 @@ def test_bad_value_stops_at_its_canary_and_a_direct_one_is_named():
     with fleet(3, nodes=1) as (cluster, hosts):
         define(cluster)
         assert "flags set" in run(cluster, "flags", "release", "mode=new", code=1), "no host has a reader"
+        install(cluster, version="0")
         install(cluster, script=f'while [ "$({READ})" != bad ]; do sleep 0.5; done; touch "$EDGED_DATA/harmed"; exit 1')
         assert "no program asked an agent" in run(cluster, "flags", "release", "mode=new", "--prove", "1s")
         assert "like that already" in run(cluster, "flags", "release", "mode=new")
         assert "exited 3 times" in run(cluster, "flags", "release", "mode=bad", code=8)
         assert values(hosts) == ["new"] * 3 and stored(cluster)["value"] == "new"
         assert sum((host.artifact("shop") / "data/harmed").exists() for host in hosts) == 1
+        assert versions(hosts, "shop") == ["1"] * 3, "the agent has blamed the code"
+        wait_for("the plan as a suspect", lambda: "changed flag mode" in cli(cli_env(cluster), "attention", check=False).stdout)
+        assert "hides its definition" in run(cluster, "flags", "release", "-f", write_flags(cluster, mode=MODE))
         assert "--despite withdrawn" in run(cluster, "flags", "release", "mode=bad", code=1)
         assert "Nothing was changed" in run(cluster, "flags", "undo", "mode"), "a late responder doesn't undo the good change"
         for _ in range(2):
@@ -208,7 +212,7 @@ def test_fleet_with_older_agents():
             define(cluster)
             expect(hosts, "old", "old", "old")
             install(cluster)
-            assert "2 of them because of an older agent" in run(cluster, "flags", "release", "mode=new", "--prove", "1s")
+            assert "too old on 2 of them" in run(cluster, "flags", "release", "mode=new", "--prove", "1s")
             expect(hosts, "new", "new", "new")
             begin(cluster, "mode=bad")
             wait_for("the canary", lambda: values(hosts) == ["bad", "new", "new"])

@@ -42,8 +42,7 @@ def form_cluster(laptop, nodes):
                     "https://n1.example.net:7101; systemctl start autonomyd")
     shell(first, f"autonomy wait settled --nodes {','.join(node.name for node in nodes)}")
     write_files(laptop, {"token": shell(first, "autonomyd admin-token")})
-    urls = ",".join(f"https://{node.name}.example.net:7101" for node in nodes)
-    shell(laptop, f"autonomy login --operator you@example.com {urls} --pin {pin} <token")
+    shell(laptop, f"autonomy login --operator you@example.com https://n1.example.net:7101 --pin {pin} <token")
 
 
 @contextlib.contextmanager

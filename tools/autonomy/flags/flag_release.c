@@ -23,6 +23,7 @@ static enum cli_exit read_change(struct cli *cli, json_t *body)
     if (why != NULL)
         return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,...; \"%s\" %s", labels, why);
     if (path == NULL) {
+        flag_join_words(cli);
         json_object_set_new(body, "changes", json_array());
         return flag_read_changes(cli, json_object_get(body, "changes"));
     }
@@ -46,15 +47,16 @@ static void print_start(struct cli *cli, const json_t *trial, const json_t *answ
         fputs("The stored flags are like that already, so nothing is released.\n", cli->out);
     else if (strcmp(outcome, "runs") == 0)
         fprintf(cli->out, "Plan %s has this change already, and keeps its own options.\n", plan_id);
-    if (strcmp(outcome, "starts") != 0)
-        return;
-    fprintf(cli->out, "The change goes out in stages%s%s:\n", *plan_id ? ", as plan " : "", plan_id);
+    else
+        fprintf(cli->out, "The change goes out in stages%s%s:\n", *plan_id ? ", as plan " : "", plan_id);
     json_array_foreach(json_object_get(trial, "stages"), i, item) fprintf(
         cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"), member_text(cli, item, "covers"));
     json_array_foreach(json_object_get(trial, "notes"), i, item)
         fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
-    fputs(answer == trial ? "Nothing was changed.\n" : "Ctrl-C stops following it. The release continues.\n",
-          cli->out);
+    if (answer == trial || *plan_id)
+        fputs(answer == trial ? "Nothing was changed.\n"
+                              : "Ctrl-C stops following it. The release continues.\n",
+              cli->out);
 }
 
 static json_t *split_if_given(struct cli *cli, const char *name)

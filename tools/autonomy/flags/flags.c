@@ -254,14 +254,19 @@ static bool words_are_adjacent(const struct cli *cli)
     return false;
 }
 
-static enum cli_exit run_flags_set(struct cli *cli)
+void flag_join_words(struct cli *cli)
 {
-    json_t *changes = json_array(), *answer = NULL;
     if (cli->positional_count == 2 && words_are_adjacent(cli) && !strchr(cli->positional[0], '=') &&
         !strchr(cli->positional[1], '=')) { /* KEY VALUE */
         cli->positional[0] = arena_printf(&cli->arena, "%s=%s", cli->positional[0], cli->positional[1]);
         cli->positional_count = 1;
     }
+}
+
+static enum cli_exit run_flags_set(struct cli *cli)
+{
+    json_t *changes = json_array(), *answer = NULL;
+    flag_join_words(cli);
     if (cli_typed(cli, "expected-version") && cli->positional_count > 1) {
         json_decref(changes);
         return cli_fail(cli, CLI_USAGE, "--expected-version goes with one flag, not with %u",

@@ -13,6 +13,8 @@ struct json_t *flag_truth(const char *word);
  * @param purpose  completes "can't read ...: "  @return a new reference; NULL after the note */
 struct json_t *flag_read_aside(struct cli *cli, const char *path, const char *purpose);
 
+/** Makes KEY=VALUE of a lone KEY VALUE. */
+void flag_join_words(struct cli *cli);
 /** Appends {key, value} for each KEY=VALUE of the command. */
 enum cli_exit flag_read_changes(struct cli *cli, struct json_t *changes);
 /** Says on stderr if the change has ended a staged one. */

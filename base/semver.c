@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-/* Fuzzed by: targeting */
-
 #define VERSION_BYTES_MAX 256u
 
 static bool is_digit(char character)

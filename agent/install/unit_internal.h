@@ -15,10 +15,10 @@ enum wish { WISH_HERE, WISH_CONTROL_PLANE, WISHES };
 
 struct unit {
     struct unit_owner owner;
+    pthread_t thread;
     char name[NAME_BYTES_MAX + 1];
     char folder[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES], journal_path[PATH_TEXT_BYTES];
     char archives[PATH_TEXT_BYTES], seals[PATH_TEXT_BYTES];
-    pthread_t thread;
     int wake_fd; /* written with each `wake`, for rest_until_due(); -1: there was no descriptor, and it never rests */
 
     pthread_mutex_t lock; /* of these: */
@@ -43,10 +43,10 @@ struct unit {
     struct journal journal;
     bool recorded; /* as it is */
     bool unswept; /* there may be downloads that nobody goes on with, or what an agent left that was killed */
+    char loaded[SHA256_TEXT_BYTES]; /* the version that `artifact` describes; "": none, and it is empty */
     struct keepers keepers;
-    struct arena arena;             /* of `artifact` */
-    struct artifact artifact;       /* of the version whose worker is looked at */
-    char loaded[SHA256_TEXT_BYTES]; /* that version; "": none, and `artifact` is empty */
+    struct arena arena;       /* of `artifact` */
+    struct artifact artifact; /* of the version whose worker is looked at */
     uint64_t opened_ms, probe_at_ms, look_at_ms, apply_at_ms, drift_at_ms;
     uint64_t up_ms;           /* when `now` had come up, by the steady clock; 0: before the agent's start */
     uint64_t changed_last_ms; /* when files were last found changed, since 1970; 0: not since the start */

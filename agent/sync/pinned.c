@@ -5,8 +5,6 @@
 #include "base/disk/file.h"
 #include "base/logger.h"
 
-/* Fuzzed by: edge */
-
 static void keep_authority(const struct pinned *pinned, struct span certificate)
 {
     struct error error = {0};

@@ -12,7 +12,6 @@ static const struct field undo_fields[] = {
     ROW(flag_undo, is_undone, FIELD_BOOL),
     ROW(flag_undo, is_hidden, FIELD_BOOL),
 };
-/* Not fuzzed as "undo step": a flag record, which is, and a few names */
 static const struct schema undo_schema = SCHEMA("undo step", struct flag_undo, undo_fields);
 
 static struct store_key undo_key(const char *key)

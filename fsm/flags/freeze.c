@@ -14,7 +14,6 @@ static const struct field freezes_fields[] = {
     ROW(freezes, plans_wait, FIELD_BOOL),
     ROW(freezes, woken, FIELD_NAME),
 };
-/* Not fuzzed as "freezes": only this file writes it, and it holds nothing but names */
 static const struct schema freezes_schema = SCHEMA("freezes", struct freezes, freezes_fields);
 
 static struct store_key freezes_key(void)

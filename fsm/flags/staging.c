@@ -6,6 +6,8 @@
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
 
+/* Not fuzzed. Input: a digest that this file has computed */
+
 static const struct field change_fields[] = {
     ROW(staged_change, plan_id, FIELD_NAME, .required = true),
     ROW(staged_change, keys, FIELD_TEXTS, .count_offset = offsetof(struct staged_change, key_count),
@@ -14,21 +16,18 @@ static const struct field change_fields[] = {
     ROW(staged_change, superseded_by, FIELD_TEXT, .max = REASON_BYTES_MAX),
     ROW(staged_change, killed_by, FIELD_NAME),
 };
-/* Not fuzzed as "staged change": only this file writes it */
 static const struct schema change_schema = SCHEMA("staged change", struct staged_change, change_fields);
 
 static const struct field staging_fields[] = {
     ROW(staging, changes, FIELD_LIST, .count_offset = offsetof(struct staging, count),
         .schema = &change_schema, .max = STAGED_CHANGES_MAX),
 };
-/* Not fuzzed as "staged changes": only this file writes it */
 static const struct schema staging_schema = SCHEMA("staged changes", struct staging, staging_fields);
 
 static const struct field flags_fields[] = {
     ROW(staged_flags, flags, FIELD_LIST, .count_offset = offsetof(struct staged_flags, count),
         .schema = &flag_schema, .max = FLAG_CHANGES_MAX),
 };
-/* Not fuzzed as "staged flags": a list of flag records, which are */
 static const struct schema flags_schema = SCHEMA("staged flags", struct staged_flags, flags_fields);
 
 /* --- records --- */
@@ -150,7 +149,7 @@ void staging_drop(struct apply *apply, const char *plan_id)
     struct staging self = staging_read(apply_reader(apply), apply->arena);
     struct staged_change *change = staging_find_plan(&self, plan_id);
     const struct store_key key = make_key("staged/", plan_id);
-    if (change == NULL)
+    if (self.count == 0 || change == NULL)
         return;
     *change = self.changes[--self.count];
     write_staging(apply, &self);

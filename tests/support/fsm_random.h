@@ -255,7 +255,7 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a.d[1] % 12);
         return "host.remove";
     }
-    if (a.d[0] % 32 == 31) {
+    if (r->level >= 4 && a.d[0] % 32 == 31) {
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"}",
                  a.d[1] % 12);
         return PICK(a.d[2], "host.pin", "host.unpin");
@@ -397,7 +397,7 @@ FIXTURE_FN const char *random_removal(struct fsm_random *r, char *json, size_t b
     snprintf(json, bytes, "{\"key\": \"%s\", \"reason\": \"r\"%s}",
              PICK(a.d[1], "f0", "f1", "f2", "f3", "f3", "PROMPT_MODE", "DISABLE_NEW"),
              PICK(a.d[2], "", "", "", ", \"expected_version\": 2"));
-    return PICK(a.d[3], "flag.unset", "flag.delete", "flags.undo");
+    return r->level >= 4 && a.d[3] % 3 == 2 ? "flags.undo" : PICK(a.d[3], "flag.unset", "flag.delete");
 }
 
 FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t bytes)
@@ -433,8 +433,8 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
                  "{\"changes\": [{\"key\": \"f%u\", \"value\": %u}, {\"key\": \"%s\", \"value\": %u}], "
                  "\"reason\": \"r\"%s}",
                  flag, (a.d[1] % 50), PICK(a.d[0], "f0", "f1", "nothing"), (a.d[2] % 50),
-                 a.d[1] % 3 == 0 ? ", \"guard\": {\"prove_seconds\": 1}" : "");
-        return a.d[1] % 3 == 0 ? "flags.release" : "flags.set";
+                 r->level >= 4 && a.d[1] % 3 == 0 ? ", \"guard\": {\"prove_seconds\": 1}" : "");
+        return r->level >= 4 && a.d[1] % 3 == 0 ? "flags.release" : "flags.set";
     case 4:
         snprintf(json, bytes, "{\"name\": \"k%u\", \"flags\": [\"f0\", \"f%u\"]}", (a.d[0] % 3), flag);
         return "switch.define";

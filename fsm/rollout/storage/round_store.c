@@ -9,7 +9,6 @@ static const struct field round_fields[] = {
     ROW(round, begins_anew, FIELD_BOOL), ROW(round, raised_ms, FIELD_TIME), ROW(round, first, FIELD_U64),
     ROW(round, end, FIELD_U64),
 };
-/* Not fuzzed as "round of an artifact": what the state machine keeps for itself; test_plan_fleet.c reads it */
 static const struct schema round_schema = SCHEMA("round of an artifact", struct round, round_fields);
 
 static const struct field waiting_fields[] = {
@@ -25,7 +24,6 @@ static const struct field agenda_fields[] = {
     ROW(round_agenda, first, FIELD_U64),
     ROW(round_agenda, end, FIELD_U64),
 };
-/* Not fuzzed as "hosts to be compared": what the state machine keeps for itself; test_plan_fleet.c reads it */
 static const struct schema agenda_schema = SCHEMA("hosts to be compared", struct round_agenda, agenda_fields);
 
 struct store_key round_key(const char *artifact)

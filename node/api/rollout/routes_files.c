@@ -15,8 +15,6 @@
 #include "node/http/problem.h"
 #include "node/http/server_internal.h"
 
-/* Fuzzed by: route */
-
 #define BYTES_TYPE "application/octet-stream"
 #define CHUNKS_MAX 64u /* in memory, on their way to clients */
 
@@ -104,10 +102,10 @@ static void look_for_copy(struct request *request)
     else if (files_append(files, &question->id, question->total_bytes, 0, (struct span){0}, &state, &error) !=
              ERROR_OK)
         problem_error(request, &error);
+    else if (state.is_stored)
+        answer_state(request, state, (struct file_job){0});
     else
-        answer_state(request, state,
-                     state.is_stored ? (struct file_job){0}
-                                     : file_jobs_ask(files_jobs(files), &question->id, false));
+        answer_state(request, state, file_jobs_ask(files_jobs(files), &question->id, false));
 }
 
 static void find_copy(struct request *request)
@@ -172,14 +170,17 @@ static void download_chunk(struct request *request)
 }
 
 const struct route files_routes[] = {
+    /* Not fuzzed as "PUT /v1/artifacts/{artifact}/files/{sha256}": needs a file store; see test_uploads.py */
     ACT("PUT", "/v1/artifacts/{artifact}/files/{sha256}", upload_chunk, .prepare = read_question,
         .permission = PERMISSION_WRITE_PLANS, .query = "bytes offset", .takes = BYTES_TYPE,
         .id = "upload_file",
         .about = "Stores one chunk of an archive; with an empty body, says how far it is.",
         ANSWERS(&upload_shape)),
+    /* Not fuzzed as "GET /v1/artifacts/{artifact}/files/{sha256}": needs a file store; see test_uploads.py */
     ACT("GET", "/v1/artifacts/{artifact}/files/{sha256}", download_chunk, .prepare = read_question,
         .permission = PERMISSION_REPORT, .query = "offset", .content = BYTES_TYPE, .id = "download_file",
         .about = "One chunk of an uploaded archive; empty at its end."),
+    /* Not fuzzed as "POST /v1/internal/files/{artifact}/{sha256}": needs a file store; see test_uploads.py */
     ACT("POST", "/v1/internal/files/{artifact}/{sha256}", find_copy, .prepare = read_question,
         .query = "bytes", .id = "find_file",
         .about = "Between nodes: how much of an archive is here; with `bytes`, the rest is fetched.",

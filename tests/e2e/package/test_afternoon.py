@@ -101,7 +101,8 @@ def check_restarted_service(laptop, hosts, name, port):
 
 def start_docker(host):
     """This machine is a container itself, without a registry."""
-    write_files(host, {"/etc/docker/daemon.json": json.dumps({"storage-driver": "vfs", "iptables": False, "bridge": "none", "ip-forward": False})})
+    settings = {"storage-driver": "vfs", "iptables": False, "bridge": "none", "ip-forward": False}
+    write_files(host, {"/etc/docker/daemon.json": json.dumps(settings)})
     shell(host, "systemctl reset-failed; systemctl restart docker; mkdir -p image/bin image/tmp; cp /bin/busybox image/bin")
     for version in "v1", "v2":
         command = json.dumps(["/bin/busybox", "sh", "-c", serve(version, 8082)])

@@ -20,7 +20,8 @@ def pack_service(host, version, before="true", apply="true", **more):
     note = 'cd "$EDGED_DATA"; echo "$0 $EDGED_FROM>$EDGED_TO $EDGED_DIRECTION" >>calls; : >serving'
     return Archive(host.folder, {"name": "rules", "version": version, "before": ["sh", "-ec", f"{note}; {before}", "before"],
                                  "apply": ["sh", "-ec", f'{note}; {apply}; printf %s "$EDGED_TO" >serving', "apply"],
-                                 "probe": {"command": ["sh", "-c", f"grep -qx {version} {host.artifact('rules')}/data/serving"], "every": "100ms"},
+                                 "probe": {"command": ["sh", "-c", f"grep -qx {version} {host.artifact('rules')}/data/serving"],
+                                           "every": "100ms"},
                                  **more})
 
 

@@ -20,7 +20,8 @@ ARGUMENTS = {"errors": "--error-rate 60", "exits": "--exit-after 700", "no start
 
 def pack(folder, version, fault):
     script = f'touch "$EDGED_DATA/{version}"; exec bin/worker --port ${{PORT}} --name web {ARGUMENTS.get(fault, "")}'
-    worker = {"command": ["/bin/sh", "-c", script], "start_within": "10s", "probe": {"http": "http://127.0.0.1:${PORT}/health", "every": "200ms"},
+    worker = {"command": ["/bin/sh", "-c", script], "start_within": "10s",
+              "probe": {"http": "http://127.0.0.1:${PORT}/health", "every": "200ms"},
               "metrics": {"url": "http://127.0.0.1:${PORT}/metrics", "errors": "web_errors_total", "requests": "web_requests_total"}}
     check = ["/bin/sh", "-c", f'touch "$EDGED_DATA/{version}"; exit {int(fault == "check")}']
     return Archive(folder, {"name": "web", "version": version, "worker": worker, "check": check})

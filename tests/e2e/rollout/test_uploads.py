@@ -110,7 +110,7 @@ def test_upload_that_was_cut_off_continues():
         assert node.ask("PUT", route, content[:1000]).json()["received"] == 1000
         release(cluster, archive)
         assert versions(hosts) == ["1"]
-        for path in "/v1/artifacts/rules/files/..?bytes=1", f"/v1/artifacts/rules/files/{'0' * 64}", f"/v1/artifacts/rules/files/{'0' * 64}?bytes=1":
+        for path in (f"/v1/artifacts/rules/files/{name}" for name in ("..?bytes=1", "0" * 64, "0" * 64 + "?bytes=1")):
             assert node.ask("PUT", path, b"xy").status in (400, 404, 422), path
 
 

@@ -89,11 +89,11 @@ static json_t *play_all(const struct monitor_settings *settings, const struct tr
                         uint64_t watches)
 {
     static const char *const names[ENDS] = {"rolled back", "passed", "left to a person"};
-    struct ends ends[ENDS] = {0};
+    struct ends ends[ENDS];
     json_t *list = json_array();
     uint64_t seed = 1;
     for (int i = 0; i < ENDS; i++)
-        ends[i].took_ms = memory_new(watches * sizeof(uint64_t));
+        ends[i] = (struct ends){.took_ms = memory_new(watches * sizeof(uint64_t))};
     for (uint64_t i = 0; i < watches; i++) {
         const struct played played =
             settings == NULL ? release_odds_play(traffic, &seed) : play(settings, traffic, &seed);

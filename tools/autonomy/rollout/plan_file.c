@@ -5,8 +5,6 @@
 #include "fsm/rollout/record/plan.h"
 #include "tools/autonomy/cli/hints.h"
 
-/* Fuzzed by: cli */
-
 enum cli_exit plan_file_read(struct cli *cli, struct document *file)
 {
     const char *path = cli_value(cli, "file");

@@ -82,9 +82,10 @@ static void mistakes_are_named(void **state)
         {"{\"flags\": [{\"variants\": {\"a\": 1}}]}", "flags.: a key begins with a letter or digit, and has "
                                                       "up to 128 letters, digits, spaces and . _ - : /"},
         {ONE(", \"defaultVariant\": \"of\""), "flags.f: defaultVariant: there is no variant \"of\""},
-        {ONE(", \"defaultvariant\": \"on\""), "flags.f: defaultvariant: unknown member; a flag has state, "
-                                              "variants, defaultVariant, targeting, metadata, safe, "
-                                              "on_lease_loss, description, owner and tags"},
+        {ONE(", \"defaultvariant\": \"on\""),
+         "flags.f: defaultvariant: unknown member; a flag has state, "
+         "variants, defaultVariant, targeting, metadata, safe, "
+         "needs, staged_only, on_lease_loss, description, owner and tags"},
         {ONE(", \"on_lease_loss\": \"off\""), "flags.f: on_lease_loss: it is hold or safe"},
         {ONE(", \"state\": \"off\""), "flags.f: state: it is ENABLED or DISABLED"},
         {ONE(", \"safe\": \"of\""), "flags.f: safe: it is neither a variant's name nor true or false"},

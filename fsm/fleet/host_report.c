@@ -240,9 +240,9 @@ struct noted { /* in the hosts' reports of one entry */
 };
 
 /* Nothing else of its report counts. */
-static void note_twin(struct apply *apply, struct host *host)
+static void note_twin(struct apply *apply, struct host *host, const struct host_report *report)
 {
-    host->twin_ms = apply->time_ms;
+    machine_take_twin(apply, host, report);
     for (size_t i = 0; i < host->artifact_count; i++)
         host->artifacts[i].evidence.healthy_ms = 0;
     host_write(apply, host);
@@ -257,7 +257,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         host = (struct host){.host_id = report->host_id,
                              .enrolled_ms = apply->level < LEVEL_3 ? apply->time_ms : host_moment(apply)};
     if (machine_is_replaced(&host, report) && report->is_twin)
-        note_twin(apply, &host);
+        note_twin(apply, &host, report);
     if (machine_is_replaced(&host, report) || report->is_twin)
         return;
     const bool is_other_machine = machine_take_report(apply, &host, report);

@@ -7,12 +7,18 @@
 #define RECORD_MS    60000u /* between two records of a twin */
 #define TWIN_GONE_MS 180000u
 
+static size_t count_replacements(const struct host *host, const struct host_report *report)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < host->former_count; i++)
+        count += host_text_same(host->former[i], report->incarnation);
+    return count;
+}
+
 bool machine_is_replaced(const struct host *host, const struct host_report *report)
 {
-    for (size_t i = 0; i < host->former_count && host->silent_ms == 0; i++)
-        if (host_text_same(host->former[i], report->incarnation))
-            return !host_text_same(host->incarnation, report->incarnation);
-    return false;
+    return host->silent_ms == 0 && count_replacements(host, report) > 0 &&
+           !host_text_same(host->incarnation, report->incarnation);
 }
 
 static bool has_twin_gone(const struct host *host, uint64_t now_ms)
@@ -25,7 +31,7 @@ bool machine_needs_report(const struct host *host, const struct host_report *rep
     if (now_ms < host->restarted_ms + SETTLE_MS)
         return false;
     if (machine_is_replaced(host, report))
-        return now_ms >= host->twin_ms + RECORD_MS;
+        return count_replacements(host, report) == 1 || now_ms >= host->twin_ms + RECORD_MS;
     return has_twin_gone(host, now_ms) ||
            (text_given(report->incarnation) && !host_text_same(host->incarnation, report->incarnation));
 }
@@ -39,6 +45,15 @@ static void note_restart(struct apply *apply, struct host *host)
         former[i] = host->former[i - 1];
     host->former = former;
     host->restarted_ms = apply->time_ms;
+}
+
+void machine_take_twin(struct apply *apply, struct host *host, const struct host_report *report)
+{
+    host->twin_ms = apply->time_ms;
+    if (count_replacements(host, report) > 1 || !text_given(host->incarnation))
+        return;
+    note_restart(apply, host);
+    host->incarnation = report->incarnation;
 }
 
 bool machine_take_report(struct apply *apply, struct host *host, const struct host_report *report)

@@ -11,3 +11,6 @@ bool machine_is_replaced(const struct host *host, const struct host_report *repo
 bool machine_needs_report(const struct host *host, const struct host_report *report, uint64_t now_ms);
 /** For a report that isn't from a replaced incarnation. @return whether its plans must look at the host again */
 bool machine_take_report(struct apply *apply, struct host *host, const struct host_report *report);
+/** A replaced agent has asked again. The first time it gets its name back, because what replaced it may have been the
+ * delayed report of a dead agent. */
+void machine_take_twin(struct apply *apply, struct host *host, const struct host_report *report);

@@ -88,7 +88,9 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
 {
     const struct host_told nothing = {0};
     struct plan_wish wish = {0};
-    if (row->on != NULL && host_text_same(row->on, row->version))
+    /* A row that was written before level 3 has no `on`. */
+    const char *on = row->on == NULL && reader_meta(reader)->level >= LEVEL_3 ? row->told.version : row->on;
+    if (text_given(on) && host_text_same(on, row->version))
         return false; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host->host_id, row, arena, &wish))

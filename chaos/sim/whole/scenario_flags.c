@@ -112,8 +112,12 @@ void play_staged_flag(void)
 {
     set_up(3);
     EACH_HOST (host) {
-        host->programs[PROGRAM_APP] =
-            (struct sim_program){.version = "1.0", .unhealthy = true, .started_ms = world.now_ms};
+        host->programs[PROGRAM_APP] = (struct sim_program){.version = "1.0", .started_ms = world.now_ms};
+        agent_report(host);
+    }
+    world_run(5 * SECOND_MS);
+    EACH_HOST (host) {
+        host->programs[PROGRAM_APP].unhealthy = true;
         agent_report(host);
     }
     world_run(5 * SECOND_MS);

@@ -404,7 +404,9 @@ def request_naming(host: str, api: Json, path: str, operation: Json) -> tuple[st
     def names_host(name: str) -> bool:
         return re.fullmatch(r"(.*_)?(host|node)(_id|_name)?", name) is not None
 
-    values = {"plan_id": "pay", "artifact": "pay", "stage_id": "all", "key": "PROMPT_MODE", "credential": f"host:{host}"}
+    values = {"plan_id": "pay", "artifact": "pay", "stage_id": "all", "key": "PROMPT_MODE", "credential": f"host:{host}",
+              "sha256": "ab" * 32}
+    values |= {"artifact": "never-offered"} if operation["operationId"] == "download_file" else {}
     path = re.sub(r"{(\w+)}", lambda found: values.get(found[1], host), path)
     query = [f"{one['name']}={host}" for one in map(resolve, operation["parameters"]) if one["in"] == "query" and names_host(one["name"])]
     schema = resolve(operation.get("requestBody", {}).get("content", {}).get("application/json", {}).get("schema", {}))

@@ -590,6 +590,31 @@ def use_proofs(judge, security):
     ask("POST", "/v1/authority", {"reason": "r"}, 200)
 
 
+def use_files(judge):
+    content = b"an archive"
+    digest = hashlib.sha256(content).hexdigest()
+    path = f"/v1/artifacts/shop/files/{digest}"
+    judge.ask("PUT", f"{path}?bytes={len(content)}", content, 200, {"Content-Type": "application/octet-stream"})
+    assert judge.until("GET", path, None, 200).body == content
+    judge.ask("POST", f"/v1/internal/files/shop/{digest}", status=200)
+
+
+def use_staged_flags_and_pins(judge):
+    ask, reason = judge.ask, {"reason": "r"}
+    sample = {"process": "p", "seq": 1, "version": "1", "probe_ok": True}
+    report = {"agent_version": "0.4.0", "incarnation": "a", "artifacts": [{"name": "shop", "version": "1", "sample": sample}]}
+    answer = ask("POST", "/v1/hosts/edge-1/sync", report, 200).json()
+    ask("POST", "/v1/hosts/edge-1/sync", {**report, "seen": {name: answer[name] for name in ("cluster_id", "generation", "index")}}, 200)
+    ask("PUT", "/v1/flags/limit/definition", {"type": "integer", "default": 1, "safe": 0, **reason}, 201)
+    change = {"changes": [{"key": "limit", "value": 2}], "guard": {"prove_seconds": 600}, **reason}
+    judge.until("POST", "/v1/flag-releases?dry_run=true", change, 200)
+    assert ask("POST", "/v1/flag-releases", change).status < 300
+    ask("GET", "/v1/flags/limit/hosts", status=200)
+    ask("POST", "/v1/flags/limit/undo", reason, 200)
+    ask("PUT", "/v1/hosts/edge-1/pins/shop", reason, 200)
+    ask("DELETE", "/v1/hosts/edge-1/pins/shop", reason, 200)
+
+
 def test_validators_accept_the_document():
     with Cluster(1) as cluster:
         document = document_of(cluster.wait_leader())
@@ -623,9 +648,15 @@ def test_answers_and_refusals_are_as_the_document_says():
         use_proofs(judge, cluster.security)
         bodies += check_spoiled_bodies(judge, True)
         seen |= judge.seen
+    with Cluster(1, secure=False) as cluster:
+        judge = Judge(cluster.wait_leader(), document)
+        use_files(judge)
+        use_staged_flags_and_pins(judge)
+        seen |= judge.seen
     done = {name for name, status in seen if status < 300}
     missing = {o["operationId"] for _, _, o in document.operations} - done - {  # for nodes only
         "forward_change", "forward_changes", "rejoin_node", "get_authority", "offer_authority"}
+    missing -= {"try_prometheus"}  # test_release_prometheus.py has a Prometheus, and checks that answer
     assert not missing, f"never seen to succeed: {missing}"
     print(f"{len(seen)} kinds of answers of {len(done)} operations, {bodies} spoiled bodies, {arguments} spoiled arguments")
 

@@ -10,6 +10,7 @@ import threading
 from examples import example_files
 from harness import main, wait_for
 from network import free_port
+from openapi import Document
 from agent.test_edge_fleet import fleet
 from api.test_prometheus import program
 from rollout.test_release import describe, pack_rules, release, run, versions
@@ -64,6 +65,13 @@ def expect_unmeasured(cluster, host, version, plan, why):
     run(cluster, "rollout", "undo", "rules", "--version", version, "--yes", "--wait")
 
 
+def check_trial_against_openapi(node):
+    counters = {"errors": 'http_requests_total{code="500"}', "requests": "http_requests_total", "host_label": "instance"}
+    answer = node.ask("POST", "/v1/prometheus/trial", counters)
+    assert answer.status == 200, answer
+    Document(node.ask("GET", "/openapi.json").body).check_answer("POST", "/v1/prometheus/trial", answer)
+
+
 def test_errors_roll_back_and_silence_never_passes():
     def dry_run(plan):
         return release(cluster, pack_rules(host, "next"), *write_plan(cluster, plan), "--dry-run")
@@ -75,6 +83,7 @@ def test_errors_roll_back_and_silence_never_passes():
         with fleet(1, nodes=1, extra=settings) as (cluster, (host,)):
             with prometheus(pathlib.Path(folder), port, host):
                 wait_for("the first scrapes", lambda: "counters for 1 host (web-0)" in dry_run(PLAN))
+                check_trial_against_openapi(cluster.nodes[0])
                 assert "doesn't know the metric" in dry_run(PLAN.replace("code=", "status="))
                 assert "no host's name: shop" in dry_run(PLAN.replace("instance", "job"))
                 release(cluster, pack_rules(host, "good"), *write_plan(cluster, PLAN), "--wait", prove="5s")

@@ -47,7 +47,7 @@ const struct rooms rooms = {
                .break_glass_holds = break_glass_holds,
                .find_affected = roles_find_affected,
                .covers_attachment = touch_covers_attachment},
-    .flags = {.key_is = flag_key_is},
+    .flags = {.key_is = flag_key_is, .is_switch_key = flag_is_switch_key},
     .fleet = {.key_is = host_key_is, .count = host_count},
     .preview = {.token = preview_token},
     .rollout = {.count = plan_count, .end_staged_changes = flag_plans_follow_entry},

@@ -45,6 +45,7 @@ struct rooms {
     } access;
     struct {
         bool (*key_is)(struct span key); /* of a flag or a kill switch */
+        bool (*is_switch_key)(struct span key);
     } flags;
     struct {
         bool (*key_is)(struct span key); /* of a host */

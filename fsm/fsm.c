@@ -45,6 +45,7 @@ struct fsm {
     uint32_t record_count;
     struct bytes hosts; /* touched by the last group */
     bool flags;         /* it has written one, or a kill switch */
+    bool switches;      /* it has written a kill switch */
     bool access;        /* see struct fsm_records */
     _Atomic uint64_t *applying, nowhere;
 };
@@ -182,6 +183,7 @@ struct fsm_records fsm_records(const struct fsm *self)
                                 .hosts = (const uint64_t *)(const void *)self->hosts.data,
                                 .host_count = (uint32_t)(self->hosts.length / sizeof(uint64_t)),
                                 .flags = self->flags,
+                                .switches = self->switches,
                                 .access = self->access};
 }
 
@@ -487,6 +489,7 @@ static void records_gather(struct fsm *self, struct span ops)
             note_host(self, op.key, 1);
         note_access(self, rooms.access.find_affected(&op));
         self->flags = self->flags || rooms.flags.key_is(op.key);
+        self->switches = self->switches || rooms.flags.is_switch_key(op.key);
         if (!op.put || !store_key_is_record(op.key))
             continue;
         put_u32(head, (uint32_t)op.value.bytes);
@@ -501,7 +504,7 @@ static void records_clear(struct fsm *self)
     bytes_clear(&self->records);
     bytes_clear(&self->hosts);
     self->record_count = 0;
-    self->flags = self->access = false;
+    self->flags = self->switches = self->access = false;
 }
 
 static enum error_code entry_apply(struct fsm *self, const struct entry *entry, struct result *out,

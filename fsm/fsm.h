@@ -101,8 +101,9 @@ struct fsm_records {
     uint32_t count;
     const uint64_t *hosts; /* span_hash() of the id of each host whose record or access has changed */
     uint32_t host_count;
-    bool flags;  /* a flag or a kill switch was written */
-    bool access; /* a name that is no host's may have lost its access */
+    bool flags;    /* a flag or a kill switch was written */
+    bool switches; /* a kill switch was */
+    bool access;   /* a name that is no host's may have lost its access */
 };
 struct fsm_records fsm_records(const struct fsm *self);
 enum error_code fsm_flush(struct fsm *self, struct error *error) MUST_USE;

@@ -33,7 +33,8 @@
 #define CONNECT_MS       5000u
 #define VISIT_MS         3000u /* to another node; meanwhile nothing is heard from the home node */
 #define CONNECTION_S     600L  /* a new one shows who the authority is by now */
-#define AFTER_MIN_MS     50u   /* between two requests, whatever the answer says */
+#define AFTER_MIN_MS     50u   /* between two requests on average, whatever the answers say */
+#define BURST_REQUESTS   4u    /* may follow each other at once */
 #define BACKOFF_MIN_MS   1000u
 #define BACKOFF_MAX_MS   30000u
 #define FIRST_LOOK_MS    5000u /* for the workers that ran before this start */
@@ -51,6 +52,8 @@ struct sync {
     uint64_t seq, failures; /* in a row */
     struct node_choice choice;
     uint64_t pause_ms;      /* that the home node asked for last */
+    uint64_t pause_ends_ms; /* until then, the node holds the next request unless a kill switch comes */
+    uint64_t paced_ms;      /* when the next request would start if there were no bursts */
     struct contact contact; /* the exchange under way */
     bool in_touch;          /* the last request was answered: the next one may wait */
     struct host_token token;
@@ -160,6 +163,14 @@ static uint32_t wait_s(const struct sync *self)
     return sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
 }
 
+/** Only one request carries the pause, so whatever makes the agent ask again also ends it. */
+static const char *take_pause_argument(struct sync *self)
+{
+    const uint64_t now_ms = clock_monotonic_ms(), ends_ms = self->pause_ends_ms;
+    self->pause_ends_ms = 0;
+    return ends_ms > now_ms ? arena_printf(&self->arena, "&pause=%ums", (unsigned)(ends_ms - now_ms)) : "";
+}
+
 /** A request that got no answer. */
 static void note_failure(struct contact *contact, CURLcode result, struct error *error)
 {
@@ -191,8 +202,8 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     if (shows_token(self))
         http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
     struct http_call call = {
-        .url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us", base, self->settings->name,
-                            wait_s(self)),
+        .url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us%s", base, self->settings->name,
+                            wait_s(self), take_pause_argument(self)),
         .agent = "edged/" AUTONOMY_VERSION,
         .headers = headers,
         .body = bytes_span(&body),
@@ -423,6 +434,22 @@ static void take_answer(struct sync *self, uint64_t changes)
     self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
 }
 
+/** Spends the pause at the node if that can hold a request, so that a kill switch arrives meanwhile. */
+static void begin_pause(struct sync *self, uint64_t changes)
+{
+    const uint64_t now_ms = clock_monotonic_ms(), burst_ends_ms = now_ms + BURST_REQUESTS * AFTER_MIN_MS;
+    if (self->answer.node_level < LEVEL_4 || self->answer.hold || self->pause_ms > WAIT_S * 1000) {
+        pause_for(self, self->pause_ms, changes);
+        return;
+    }
+    if (self->paced_ms >= burst_ends_ms)
+        pause_for(self, AFTER_MIN_MS, changes);
+    if (agent_changes(self->agent) != changes)
+        return;
+    self->paced_ms = (self->paced_ms > now_ms ? self->paced_ms : now_ms) + AFTER_MIN_MS;
+    self->pause_ends_ms = now_ms + self->pause_ms;
+}
+
 static void turn(struct sync *self)
 {
     struct error error = {0};
@@ -446,7 +473,10 @@ static void turn(struct sync *self)
         node_choice_note_failure(&self->choice);
     else
         take_answer(self, changes);
-    pause_for(self, node_choice_is_visit(&self->choice) ? AFTER_MIN_MS : self->pause_ms, changes);
+    if (node_choice_is_visit(&self->choice))
+        pause_for(self, AFTER_MIN_MS, changes);
+    else
+        begin_pause(self, changes);
 }
 
 static void ignore(void *context, const struct unit_report *report)

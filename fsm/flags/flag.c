@@ -161,9 +161,15 @@ static struct store_key flag_key(const char *key)
     return store_key1('f', span_text(key));
 }
 
+bool flag_is_switch_key(struct span key)
+{
+    return key.bytes > 1 && strchr("kK", *(const char *)key.data) != NULL;
+}
+
 bool flag_key_is(struct span key)
 {
-    return (key.bytes > 1 && strchr("fkK", *(const char *)key.data) != NULL) || staging_key_is(key);
+    return (key.bytes > 1 && *(const char *)key.data == 'f') || flag_is_switch_key(key) ||
+           staging_key_is(key);
 }
 
 /* The switch of that name is where its value lives. */

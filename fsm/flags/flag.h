@@ -122,6 +122,7 @@ enum flag_imported flag_import_compare(struct reader reader, const struct flag_d
 
 /** Of a flag or a kill switch. */
 bool flag_key_is(struct span key);
+bool flag_is_switch_key(struct span key);
 
 extern const struct schema flag_schema, flag_change_schema, flag_imported_schema, flag_define_schema,
     flags_import_schema, flag_set_schema, flags_set_schema, flag_unset_schema, flag_delete_schema,

@@ -37,7 +37,7 @@ struct heard {
     uint64_t heard_ms, noted_ms, touched_index; /* by this node, and by any */
     char agent[HOST_AGENT_BYTES], former_agent[HOST_AGENT_BYTES];
     uint64_t number;     /* of its newest request */
-    struct link waiting; /* in hosts.waiting, while `call` waits */
+    struct link waiting; /* in hosts.waiting or hosts.paused, while `call` waits */
     struct service_call call;
     struct link reporting; /* in hosts.reporting */
     uint8_t *report;       /* packed, and not in the log yet; NULL: none */
@@ -54,10 +54,11 @@ struct hosts {
     struct service *service;
     struct monitors *monitors;
     struct heard *buckets[BUCKETS];
-    struct link waiting, reporting;
+    struct link waiting, paused, reporting;
     uint64_t transfer_index; /* of a state that came whole */
     uint64_t unknown_index;  /* the newest that touched a host which isn't here */
     uint64_t flags_index;    /* the newest that touched flags */
+    uint64_t switches_index; /* ... and kill switches */
     struct local_switches *local_switches;
     uint64_t switches_version; /* of them */
     uint64_t flags_change;     /* counts both */
@@ -120,24 +121,26 @@ static void end_wait(struct hosts *self, struct heard *host)
     end_wait_with(self, host, ERROR_OK, "");
 }
 
-/* Whoever waits looks again, and gets them. */
-static void flags_changed(struct hosts *self)
+static void end_waits(struct hosts *self, struct link *list)
 {
-    self->switches_version = local_switches_version(self->local_switches);
-    self->flags_change++;
-    hosts_answer_all(self);
+    while (!link_is_empty(list))
+        end_wait(self, OF_LINK(list->next, waiting));
 }
 
 static void look_at_switches(struct hosts *self)
 {
-    if (local_switches_version(self->local_switches) != self->switches_version)
-        flags_changed(self);
+    const uint64_t version = local_switches_version(self->local_switches);
+    if (version == self->switches_version)
+        return;
+    self->switches_version = version;
+    self->flags_change++;
+    hosts_answer_all(self);
 }
 
 /* HTTP checks a request's token whenever its wait ends. */
-static void wake_shared_tokens(struct hosts *self)
+static void wake_shared_tokens(struct hosts *self, struct link *list)
 {
-    for (struct link *link = self->waiting.next; link != &self->waiting;) {
+    for (struct link *link = list->next; link != list;) {
         struct heard *host = OF_LINK(link, waiting);
         link = link->next;
         if (host->call.shares_token)
@@ -152,12 +155,19 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
         self->transfer_index = index;
     if (records == NULL || records->flags) {
         self->flags_index = index;
-        flags_changed(self);
+        self->flags_change++;
+        end_waits(self, &self->waiting);
+    }
+    if (records == NULL || records->switches) {
+        self->switches_index = index;
+        end_waits(self, &self->paused);
     }
     if (records == NULL)
         return;
-    if (records->access)
-        wake_shared_tokens(self);
+    if (records->access) {
+        wake_shared_tokens(self, &self->waiting);
+        wake_shared_tokens(self, &self->paused);
+    }
     for (uint32_t i = 0; i < records->host_count; i++) {
         struct heard *host = find(self, records->hosts[i], NULL);
         if (host == NULL) {
@@ -171,8 +181,8 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
 
 void hosts_answer_all(struct hosts *self)
 {
-    while (!link_is_empty(&self->waiting))
-        end_wait(self, OF_LINK(self->waiting.next, waiting));
+    end_waits(self, &self->waiting);
+    end_waits(self, &self->paused);
 }
 
 /* --- telling the log --- */
@@ -373,13 +383,15 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     else if (host->report != NULL && !host->sent) /* it is again what its record says */
         report_drop(host);
     host->call = *call;
-    link_append(&self->waiting, &host->waiting);
-    const bool news = self->flags_index > call->index || self->switches_version != call->switches;
+    link_append(call->is_paused ? &self->paused : &self->waiting, &host->waiting);
+    const bool has_new_switch =
+        self->switches_index > call->index || self->switches_version != call->switches;
+    const bool news = self->flags_index > call->index || has_new_switch;
     host->wants_flags = call->flags != SYNC_FLAGS_UNWANTED;
     if (call->flags == SYNC_FLAGS_HAD && !news)
         host->flags_change = self->flags_change;
-    if (host->touched_index > call->index || self->transfer_index > call->index || news ||
-        call->deadline_ms <= now_ms || self->service->stopping)
+    if (host->touched_index > call->index || self->transfer_index > call->index ||
+        (call->is_paused ? has_new_switch : news) || call->deadline_ms <= now_ms || self->service->stopping)
         end_wait(self, host);
     else if (call->deadline_ms < self->first_deadline_ms)
         self->first_deadline_ms = call->deadline_ms;
@@ -517,12 +529,10 @@ void hosts_test_reach_run(struct operation *operation)
 
 /* --- life --- */
 
-static void expire_waits(struct hosts *self, uint64_t now_ms)
+static void expire_waits(struct hosts *self, struct link *list, uint64_t now_ms)
 {
-    self->expired_ms = now_ms;
-    self->first_deadline_ms = UINT64_MAX;
-    struct link *link = self->waiting.next;
-    while (link != &self->waiting) {
+    struct link *link = list->next;
+    while (link != list) {
         struct heard *host = OF_LINK(link, waiting);
         link = link->next;
         if (host->call.deadline_ms <= now_ms)
@@ -540,8 +550,12 @@ void hosts_turn(struct hosts *self)
     if (ready && !self->ready) /* now hosts get all flags, and not only killed ones */
         hosts_answer_all(self);
     self->ready = ready;
-    if (now_ms >= self->first_deadline_ms && now_ms >= self->expired_ms + EXPIRE_AGAIN_MS)
-        expire_waits(self, now_ms);
+    if (now_ms >= self->first_deadline_ms && now_ms >= self->expired_ms + EXPIRE_AGAIN_MS) {
+        self->expired_ms = now_ms;
+        self->first_deadline_ms = UINT64_MAX;
+        expire_waits(self, &self->waiting, now_ms);
+        expire_waits(self, &self->paused, now_ms);
+    }
     send_reports(self);
 }
 
@@ -555,6 +569,7 @@ struct hosts *hosts_open(struct service *service, struct monitors *monitors,
     self->switches_version = local_switches_version(local_switches);
     self->flags_change = 1;
     link_init(&self->waiting);
+    link_init(&self->paused);
     link_init(&self->reporting);
     return self;
 }
@@ -563,7 +578,7 @@ void hosts_close(struct hosts *self)
 {
     if (self == NULL)
         return;
-    CHECK(link_is_empty(&self->waiting), "a host still waits");
+    CHECK(link_is_empty(&self->waiting) && link_is_empty(&self->paused), "a host still waits");
     for (uint32_t i = 0; i < BUCKETS; i++)
         while (self->buckets[i] != NULL) {
             struct heard *host = self->buckets[i];

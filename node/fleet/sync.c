@@ -36,8 +36,8 @@ struct host_sync {
     bool takes_staged;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
-    struct service_status *node; /* as of the last look */
-    uint64_t began_ms, until_ms;
+    const struct service_status *node; /* only during a look: it is too large to keep for each waiting host */
+    uint64_t began_ms, until_ms, pause_ends_ms;
     bool is_adopted;          /* this cluster has taken over the hosts of the one that it has seen */
     enum host_sync_step step; /* whose outcome comes next */
     bool is_heard, is_asked;  /* the leader, since it last waited */
@@ -161,22 +161,23 @@ static const char *named_twice(const struct host_report *report)
 }
 
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,
-                                struct error *error)
+                                uint64_t pause_ms, struct error *error)
 {
+    struct service_status node;
     fit_report(&self->report, desk->arena);
     const char *twice = named_twice(&self->report);
     if (twice != NULL)
         return error_set(error, ERROR_INVALID, "artifacts: \"%s\" is there twice", twice);
     self->desk = *desk;
-    self->node = arena_new(desk->arena, sizeof *self->node);
-    service_status(desk->service, self->node);
-    const char *own = self->node->consensus.cluster_id, *seen = self->seen.cluster_id;
+    service_status(desk->service, &node);
+    const char *own = node.consensus.cluster_id, *seen = self->seen.cluster_id;
     if (own[0] != '\0' && name_valid(seen) && strcmp(seen, own) != 0)
         self->report.followed = seen;
-    else if (name_valid(seen) && self->seen.generation == self->node->consensus.generation)
+    else if (name_valid(seen) && self->seen.generation == node.consensus.generation)
         self->report.seen = self->seen.index;
     self->began_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
+    self->pause_ends_ms = self->began_ms + pause_ms;
     schema_pack(&host_report_schema, &self->report, desk->packed);
     return ERROR_OK;
 }
@@ -202,7 +203,11 @@ struct sync_next sync_next(const struct sync_facts *facts)
     const bool is_due =
         facts->is_held || flags >= SYNC_FLAGS_KILLED || (facts->has_orders && !facts->differs);
     struct sync_next next = {.step = HOST_SYNC_ANSWER, .flags = flags};
-    if (!facts->is_heard) { /* whatever it gets: who is there, and what it says */
+    if (facts->is_pausing && flags != SYNC_FLAGS_KILLED) {
+        next.step = HOST_SYNC_HEAR;
+        next.waits = true;
+        next.pauses = is_due || facts->has_news || facts->time_is_up;
+    } else if (!facts->is_heard) { /* whatever it gets: who is there, and what it says */
         next.step = HOST_SYNC_HEAR;
         next.waits = !is_due;
     } else if ((facts->is_held || facts->has_news) && !facts->is_asked && !facts->is_left_behind) {
@@ -344,6 +349,7 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
                                .has_news = orders->news,
                                .differs = orders->differs,
                                .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
+                               .is_pausing = service_now_ms(service) < self->pause_ends_ms,
                                .wants_flags = self->flags != NULL,
                                .all_flags_known = self->file != NULL,
                                .has_all_flags = self->flags != NULL && self->file != NULL &&
@@ -395,7 +401,8 @@ static void keep_readable(json_t *offers, struct arena *arena)
 static int sync_after_ms(const char *hold, bool has_offers, enum sync_flags flags)
 {
     uint32_t spread = 0;
-    random_bytes(&spread, sizeof spread);
+    if (hold != NULL)
+        random_bytes(&spread, sizeof spread);
     return hold != NULL              ? HOLD_MS + (int)(spread % HOLD_MS)
            : has_offers              ? OFFER_AFTER_MS
            : flags == SYNC_FLAGS_ALL ? FLAGS_AFTER_MS
@@ -483,7 +490,6 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     }
     if (orders.sample_ms != 0 && self->began_ms + orders.sample_ms < self->until_ms)
         self->until_ms = self->began_ms + orders.sample_ms;
-    service_status(service, self->node);
     struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
     weigh_staged(self, &facts);
     const struct sync_next next = sync_next(&facts);
@@ -498,7 +504,10 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .flags = next.flags == SYNC_FLAGS_HAD && self->flags_unwritten ? SYNC_FLAGS_LACKING : next.flags,
             .switches = self->switches,
             .test_switch = find_confirmed_test(self),
-            .deadline_ms = next.waits ? wait_ends_ms(self) : 0};
+            .is_paused = next.pauses,
+            .deadline_ms = next.pauses  ? self->pause_ends_ms
+                           : next.waits ? wait_ends_ms(self)
+                                        : 0};
     if (next.step == HOST_SYNC_ANSWER)
         answer(self, &next, hold, &orders, out);
     else
@@ -518,11 +527,16 @@ enum host_sync_step host_sync_advance(struct host_sync *self, const struct outco
                 : arena_printf(self->desk.arena, "nobody confirms that this node is up to date: %s",
                                outcome->message);
     } else if (self->is_heard && outcome->error == ERROR_TIMEOUT) {
-        self->until_ms = 0; /* a newer request waits: this one gets what there is */
+        self->until_ms = self->pause_ends_ms = 0; /* a newer request waits: this one gets what there is */
     } else if (self->is_heard && outcome->error != ERROR_OK) {
         (void)error_set(&out->error, outcome->error, "%s", outcome->message);
         out->code = outcome->error == ERROR_CONFLICT ? "host_name_taken" : NULL;
         return HOST_SYNC_REFUSE;
     }
-    return self->step = look(self, out);
+    struct service_status node;
+    service_status(self->desk.service, &node);
+    self->node = &node;
+    self->step = look(self, out);
+    self->node = NULL;
+    return self->step;
 }

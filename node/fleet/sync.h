@@ -5,6 +5,9 @@
  * again. A version is only handed out for activation after the leader has confirmed that this node is up to date: a
  * node that was cut off would else bring back what was rolled back meanwhile.
  *
+ * A host pauses after each answer, which bounds what a fleet costs. It spends that pause here, in its next request, so that a
+ * kill switch reaches it meanwhile.
+ *
  * A stale node says so in its answers, and keeps no host waiting for long, so that the host can look for a current node.
  *
  * Threads: HTTP's, by host_sync_begin() and host_sync_advance() of node/requests/service.h. */
@@ -24,6 +27,7 @@ struct sync_facts {
     bool has_orders, has_news; /* there is something to do; and it needs the leader's word */
     bool differs;              /* the record has yet to say what the host says: then its orders may be old */
     bool time_is_up;
+    bool is_pausing; /* the last answer's sync_after_ms hasn't passed yet */
     /* Of flags: */
     bool wants_flags, has_all_flags, lacks_killed; /* the host */
     bool follows;                                  /* it is this cluster's */
@@ -40,7 +44,8 @@ enum sync_flags {
 };
 struct sync_next {
     enum host_sync_step step;
-    bool waits; /* to be heard: until something may have changed; else the request is back at once */
+    bool waits;  /* to be heard: until something may have changed; else the request is back at once */
+    bool pauses; /* it waits only for a kill switch, or for the end of its pause */
     enum { SYNC_ORDERS_ALL, SYNC_ORDERS_REVERTS, SYNC_ORDERS_NONE } orders; /* of an answer */
     enum sync_flags flags;
 };

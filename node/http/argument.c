@@ -102,6 +102,12 @@ static const struct argument arguments[] = {
     {.name = "flagConfigLastModified", .type = ARGUMENT_TEXT, .help = "likewise"},
 
     /* of one route */
+    {.name = "pause",
+     .path = "/v1/hosts/{host_id}/sync",
+     .type = ARGUMENT_DURATION,
+     .max = TIMEOUT_MAX_MS,
+     .otherwise = "0s",
+     .help = "what is left of sync_after_ms: for this long, only a kill switch is answered"},
     {.name = "wait",
      .path = "/v1/hosts/{host_id}/sync",
      .type = ARGUMENT_DURATION,

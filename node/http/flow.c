@@ -233,9 +233,9 @@ uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms)
 
 uint64_t flow_age_ms(struct request *request)
 {
-    struct service_status *node = arena_new(&request->arena, sizeof(*node));
-    service_status(request->service, node);
-    return flow_age_of(node, service_now_ms(request->service));
+    struct service_status node;
+    service_status(request->service, &node);
+    return flow_age_of(&node, service_now_ms(request->service));
 }
 
 static void add_age(struct request *request)

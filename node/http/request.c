@@ -58,6 +58,14 @@ void request_free(struct request *self)
     free(self);
 }
 
+void request_drop_body(struct request *self)
+{
+    json_decref(self->json);
+    self->json = NULL;
+    bytes_done(&self->body);
+    bytes_init(&self->body, 0);
+}
+
 void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES])
 {
     uint8_t random[REQUEST_ID_RANDOM_BYTES];
@@ -385,10 +393,10 @@ static void add_headers(struct request *self, struct MHD_Response *response)
 {
     struct answer *answer = &self->answer;
     if (!self->stranger && (answer->index == 0 || answer->term == 0)) {
-        struct service_status *node = arena_new(&self->arena, sizeof(*node));
-        service_status(self->service, node);
-        answer->index = answer->index != 0 ? answer->index : node->consensus.applied_index;
-        answer->term = answer->term != 0 ? answer->term : node->consensus.term;
+        struct service_status node; /* large, so not in the arena, which a stream keeps */
+        service_status(self->service, &node);
+        answer->index = answer->index != 0 ? answer->index : node.consensus.applied_index;
+        answer->term = answer->term != 0 ? answer->term : node.consensus.term;
     }
     if (answer->content_type != NULL)
         MHD_add_response_header(response, "Content-Type", answer->content_type);

@@ -128,6 +128,8 @@ struct request {
 struct request *request_new(struct http_server *server, struct service *service,
                             struct MHD_Connection *connection, const char *method);
 void request_free(struct request *self);
+/** Frees the body and its JSON, before a long wait. What body_take() made of them stays. */
+void request_drop_body(struct request *self);
 
 /** An id of the node's own, which is remembered for as long as a retry makes sense. */
 void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES]);

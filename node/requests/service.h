@@ -48,6 +48,7 @@ struct service_call {
     bool differs;            /* of service_hear(): the host's record says something else */
     bool is_twin;            /* likewise: it is refused; see fsm/fleet/machine.h */
     bool shares_token;       /* likewise: the agent's token isn't that of a host */
+    bool is_paused;          /* likewise: a kill switch ends its wait, but a changed flag doesn't */
     uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
     uint32_t flags;    /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
     uint64_t switches; /* ... and of this version of the switches that hold here alone */
@@ -89,8 +90,9 @@ struct host_sync_desk {
     struct arena *arena;
     struct bytes *packed; /* the host's report */
 };
+/** @param pause_ms  for this long, only a kill switch is answered */
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,
-                                struct error *error) MUST_USE;
+                                uint64_t pause_ms, struct error *error) MUST_USE;
 
 enum host_sync_step {
     HOST_SYNC_HEAR,    /* pass `call` to service_hear(), and come back with its outcome */

@@ -16,6 +16,7 @@
 struct fleet fleet;
 
 static void ask_node(void *context);
+static void pause_at_node(void *context);
 
 static void take_flags(struct sim_host *host, const char *text, bool killed_only)
 {
@@ -80,17 +81,20 @@ static void on_answer(void *context, const struct client_answer *answer)
         take_answer(host, json);
     else
         node_choice_note_failure(&host->choice);
+    const bool is_visit = node_choice_is_visit(&host->choice);
+    const bool is_older_agent = (host - fleet.hosts) % 4 == 3;
+    if (answer->status == 200 && member_text(json, "hold")[0] == '\0' && !is_visit && !is_older_agent)
+        alarm_set(&host->pause, 1, pause_at_node, host);
+    else
+        alarm_set(&host->pause, is_visit ? PAUSE_MIN_MS : host->pause_ms, ask_node, host);
     json_decref(json);
-    alarm_set(&host->pause, node_choice_is_visit(&host->choice) ? PAUSE_MIN_MS : host->pause_ms, ask_node,
-              host);
 }
 
-static void ask_node(void *context)
+static void send_sync(struct sim_host *host, uint64_t pause_ms)
 {
-    struct sim_host *host = context;
     const bool is_visit = node_choice_is_visit(&host->choice);
     const uint32_t wait_s = !host->in_touch || is_visit ? 0 : host->has_offers ? OFFERED_WAIT_S : WAIT_S;
-    char path[64];
+    char path[96];
     json_t *body = programs_describe(host);
     if (fleet.composes_flags)
         agent_flags_report(host, body);
@@ -98,7 +102,8 @@ static void ask_node(void *context)
                                            json_sprintf("%" PRIu64, host->incarnation), "seq",
                                            (json_int_t)++host->seq, "seen", host->seen, "flags",
                                            host->flags_tag, "flags_seen", host->killed_tag));
-    snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us", host->name, wait_s);
+    snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%" PRIu64 "ms", host->name, wait_s,
+             pause_ms);
     host->is_offline = false;
     host->asked_index = reference_index();
     host->call =
@@ -109,6 +114,17 @@ static void ask_node(void *context)
                                                                .done = on_answer,
                                                                .context = host});
     json_decref(body);
+}
+
+static void ask_node(void *context)
+{
+    send_sync(context, 0);
+}
+
+static void pause_at_node(void *context)
+{
+    struct sim_host *host = context;
+    send_sync(host, host->pause_ms);
 }
 
 static void ask_again_in(struct sim_host *host, uint64_t ms)

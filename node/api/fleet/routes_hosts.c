@@ -92,13 +92,15 @@ static void host_sync(struct request *request)
                                         .arena = &request->arena,
                                         .packed = &request->command};
     struct error error = {0};
-    uint64_t wait_ms = 0;
+    uint64_t wait_ms = 0, pause_ms = 0;
     struct host_sync *sync = body_take(request, &host_sync_schema);
     if (sync == NULL)
         return;
     request->parsed = sync;
+    request_drop_body(request);
     if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK ||
-        host_sync_begin(sync, &desk, wait_ms, &error) != ERROR_OK)
+        query_duration(request, "pause", &pause_ms, &error) != ERROR_OK ||
+        host_sync_begin(sync, &desk, wait_ms, pause_ms, &error) != ERROR_OK)
         problem_error(request, &error);
     else
         sync_advance(request);
@@ -186,7 +188,7 @@ const struct route hosts_routes[] = {
     CHANGE("POST", "/v1/restarts/{artifact}/resume", &fleet_restart_resume_command, .id = "resume_restart",
            .about = "Resumes a stopped restart with the hosts that haven't had their turn.",
            EXAMPLE("{\"reason\": \"web-3 is mended\"}")),
-    ACT("POST", "/v1/hosts/{host_id}/sync", host_sync, .permission = PERMISSION_REPORT, .query = "wait",
+    ACT("POST", "/v1/hosts/{host_id}/sync", host_sync, .permission = PERMISSION_REPORT, .query = "wait pause",
         .id = "sync_host", .about = "An agent reports everything its host has, and gets the changes to make.",
         .body = &host_sync_schema, ANSWERS(&host_orders_shape),
         EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "

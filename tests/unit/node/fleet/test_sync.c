@@ -45,6 +45,16 @@ static const struct {
      {ANSWER(REVERTS)}},
     {"but doesn't make the host spin", {HEARD, .is_left_behind = true}, {WAITS}},
 
+    {"an idle host waits as usual during its pause", {HEARD, .is_pausing = true}, {WAITS}},
+    {"an offer waits for the pause's end", {HEARD, NEWS, .is_pausing = true}, {WAITS, .pauses = true}},
+    {"so does a shorter wait", {HEARD, .time_is_up = true, .is_pausing = true}, {WAITS, .pauses = true}},
+    {"so do changed flags",
+     {FLAGS, .node_is_fresh = true, .is_pausing = true},
+     {WAITS, .pauses = true, .flags = SYNC_FLAGS_ALL}},
+    {"a kill switch doesn't",
+     {HEARD, .wants_flags = true, .node_is_fresh = true, .is_pausing = true},
+     {ANSWER(ALL), .flags = SYNC_FLAGS_KILLED}},
+
     {"flags that it has are no news", {FLAGS, .has_all_flags = true}, {WAITS, .flags = SYNC_FLAGS_HAD}},
     {"all flags", {FLAGS, .node_is_fresh = true}, {ANSWER(ALL), .flags = SYNC_FLAGS_ALL}},
     {"what is killed goes ahead",
@@ -68,7 +78,7 @@ static void next_step_follows_from_the_facts(void **state)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct sync_next next = sync_next(&rows[i].facts), *wanted = &rows[i].next;
         if (next.step != wanted->step || next.waits != wanted->waits || next.orders != wanted->orders ||
-            next.flags != wanted->flags)
+            next.flags != wanted->flags || next.pauses != wanted->pauses)
             fail_msg("%s: step %d, waits %d, orders %d, flags %d", rows[i].about, (int)next.step, next.waits,
                      (int)next.orders, (int)next.flags);
     }

@@ -10,7 +10,7 @@
 #include "base/check.h"
 
 #define ALIGNMENT       16u
-#define BLOCK_BYTES_MIN 4096u
+#define BLOCK_BYTES_MIN 992u /* with its header, small enough for glibc's cache of each thread */
 #define BLOCK_BYTES_MAX                                                                                      \
     262144u /* later blocks double up to this, so that many small pieces need few blocks */
 

@@ -17,7 +17,7 @@ void batch_begin(struct batch *self)
 
 bool batch_add(struct batch *self, size_t bytes)
 {
-    const uint32_t count_max = self->count_max > 0 ? self->count_max : HOST_REPORTS_MAX;
+    const uint32_t count_max = self->count_max > 0 ? self->count_max : BATCH_HOSTS_MAX;
     if (self->count == count_max || (self->count > 0 && self->bytes + bytes > HOST_REPORT_BYTES_MAX))
         return false;
     self->count++;
@@ -29,7 +29,7 @@ enum batch_end batch_end(struct batch *self, const struct outcome *outcome)
 {
     const bool is_taken = outcome->error == ERROR_OK && result_succeeded(outcome->code);
     if (is_taken) {
-        self->count_max = self->count_max < HOST_REPORTS_MAX / 2 ? self->count_max * 2 : 0;
+        self->count_max = self->count_max < BATCH_HOSTS_MAX / 2 ? self->count_max * 2 : 0;
         return BATCH_TAKEN;
     }
     if (outcome->error == ERROR_OK ? result_status(outcome->code) == 503

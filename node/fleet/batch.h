@@ -6,10 +6,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define BATCH_HOSTS_MAX                                                                                      \
+    250u /* a report takes about 0.1 ms to apply, and other changes wait behind the command */
+
 struct outcome;
 
 struct batch {
-    uint32_t count, count_max; /* 0: as many as a command may have */
+    uint32_t count, count_max; /* 0: BATCH_HOSTS_MAX */
     size_t bytes;
 };
 enum batch_end {

@@ -51,7 +51,7 @@
 #define HEADER_TIMEOUT_DEFAULT_S    10u
 #define WRITE_TIMEOUT_DEFAULT_MS    5000u
 #define IDLE_TIMEOUT_DEFAULT_S      60u
-#define CONNECTION_MEMORY_BYTES     (32u * 1024u) /* request line, headers, what is read and written at once */
+#define HEADER_BYTES_DEFAULT        (32u * 1024u) /* request line, headers, what is read and written at once */
 #define THAW_LOOK_MS                5u
 #define LIBRARY_EVENTS_MAX          128 /* that libmicrohttpd asks epoll for at once */
 #define DESCRIPTORS_RESERVED                                                                                 \
@@ -508,6 +508,7 @@ static void fill_in(struct http_options *options)
         {&options->connections_max, CONNECTIONS_DEFAULT},
         {&options->connections_per_address_max, CONNECTIONS_ADDRESS_DEFAULT},
         {&options->body_bytes_max, BODY_BYTES_DEFAULT},
+        {&options->header_bytes_max, HEADER_BYTES_DEFAULT},
         {&options->header_timeout_s, HEADER_TIMEOUT_DEFAULT_S},
         {&options->idle_timeout_s, IDLE_TIMEOUT_DEFAULT_S},
     };
@@ -598,7 +599,7 @@ static void open_door(struct door *door)
         mode | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG, 0, NULL,
         NULL, handle, self, MHD_OPTION_EXTERNAL_LOGGER, log_line, self, MHD_OPTION_NOTIFY_COMPLETED,
         on_completed, self, MHD_OPTION_NOTIFY_CONNECTION, on_connection, door, MHD_OPTION_CONNECTION_LIMIT,
-        UINT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY_BYTES,
+        UINT_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)options->header_bytes_max,
         MHD_OPTION_URI_LOG_CALLBACK, on_request_line, self, MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, self,
         MHD_OPTION_STRICT_FOR_CLIENT, 0, MHD_OPTION_ARRAY, more, MHD_OPTION_END);
     CHECK(door->daemon != NULL, "libmicrohttpd did not start: errno %d", errno);

@@ -30,8 +30,9 @@ struct bench {
     struct arena arena;
     double total_ms, longest_ms; /* of the entries since stage_begin() */
     uint32_t entries;
-    bool guarded; /* the level is 4, and hosts answer questions */
-    bool watched; /* new plans have a monitor */
+    const char *longest; /* the command that took longest_ms */
+    bool guarded;        /* the level is 4, and hosts answer questions */
+    bool watched;        /* new plans have a monitor */
 };
 
 static double processor_ms(void)
@@ -57,6 +58,7 @@ static void apply_one(struct bench *self, const char *name, const void *body)
     const double took = processor_ms() - began;
     CHECK(result_succeeded(result.code), "%s: %s", name, fixture_json_text(result.body));
     self->total_ms += took;
+    self->longest = took > self->longest_ms ? name : self->longest;
     self->longest_ms = took > self->longest_ms ? took : self->longest_ms;
     self->entries++;
     bytes_done(&encoded);
@@ -72,8 +74,9 @@ static void stage_end(struct bench *self, const char *what)
 {
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);
-    printf("%-44s %7u entries  longest %8.1f ms  all %9.0f ms  memory %5ld MB\n", what, self->entries,
-           self->longest_ms, self->total_ms, usage.ru_maxrss / 1024);
+    printf("%-44s %7u entries  longest %8.1f ms  all %9.0f ms  memory %5ld MB  (%s)\n", what, self->entries,
+           self->longest_ms, self->total_ms, usage.ru_maxrss / 1024,
+           self->entries > 0 ? self->longest : "none");
     fflush(stdout);
     stage_begin(self);
 }

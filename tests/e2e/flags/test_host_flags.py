@@ -6,9 +6,10 @@ import os
 import socket
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from edge import Host, edgectl, steady
+from edge import ControlPlane, Host, edgectl, steady
 from harness import PEOPLE, Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import enrol
@@ -100,6 +101,36 @@ def test_host_answers_as_a_node_does() -> None:
             local.sendall(head.encode() + body)
             assert b'"good evening"' in b"".join(iter(lambda: local.recv(65536), b""))
         assert "flags" in edgectl(programs.host, "doctor")
+
+
+def test_only_a_kill_switch_ends_a_pause() -> None:
+    with Cluster(1, secure=False) as cluster, ThreadPoolExecutor() as pool:
+        node = cluster.nodes[0]
+        define(cluster, FILE)
+
+        def sync(pause: str) -> Any:
+            return node.ask("POST", f"/v1/hosts/web-1/sync?pause={pause}", {"flags": "", "flags_seen": ""}).json()
+        paused = pool.submit(sync, "60s")
+        wait_for("the host on record", lambda: node.look("/v1/hosts/web-1"))
+        set_flag(cluster, "greeting", "good evening")
+        cluster.wait_equal()
+        cli(cli_env(cluster), "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors")
+        assert paused.result()["flags_killed_only"] and "new-checkout" in paused.result()["flags"]
+        assert cluster.client().change("POST", "/v1/kill-switches/DISABLE_NEW/reset", RESET).status == 200
+        assert "good evening" in sync("200ms")["flags"], "what was held comes at the pause's end"
+
+
+def test_agent_pauses_at_the_node_and_never_spins() -> None:
+    """This node ignores the pause, so only the agent's own limit of 20 requests a second is left."""
+    class HastyPlane(ControlPlane):
+        def answer(self, path: str, report: dict[str, Any]) -> dict[str, Any]:
+            self.paths.append(path)
+            return {"cluster_id": self.cluster_id, "generation": 1, "index": 1, "offers": [], "node_level": 4, "sync_after_ms": 20000}
+
+    began = time.monotonic()
+    with contextlib.closing(HastyPlane()) as plane, Host([plane.url]):
+        wait_for("requests with a pause", lambda: sum("&pause=" in path for path in plane.paths) > 30)
+        assert len(plane.paths) < 10 + 20 * (time.monotonic() - began)
 
 
 def test_local_kill_switch_reaches_hosts_without_a_quorum() -> None:

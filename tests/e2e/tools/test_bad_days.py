@@ -1,87 +1,22 @@
 """Slow disks and narrow links, beside etcd in the same run. Both have three nodes with default timeouts, and the same client and faults."""
-import base64
 import contextlib
-import http.client
-import itertools
-import json
 import os
 import pathlib
 import signal
 import statistics
 import subprocess
-import tempfile
 import time
 
-from harness import Cluster, in_parallel, main, wait_for
-from network import free_port
-from relay import Link
-from tools.test_bench import need_etcd
+from harness import in_parallel, main, wait_for
+from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 
 SLOW_SYNCS = ["strace", "-f", "-qq", "-e", "trace=fsync,fdatasync", "-e", "status=none", "-e", "signal=none",
               "-e", "inject=fsync,fdatasync:delay_enter=400ms", "-p"]  # etcd makes its system calls itself, so nothing can be preloaded
-NUMBERS = itertools.count()
-
-
-def ask(port, method, path, body=None, timeout_s=10):
-    """The answer, or None unless the request succeeded."""
-    with contextlib.suppress(OSError, http.client.HTTPException), \
-            contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)) as connection:
-        connection.request(method, path, None if body is None else json.dumps(body),
-                           {"Content-Type": "application/json", "X-Autonomy-Operator": "tester@example.com"})
-        answer = connection.getresponse()
-        return json.load(answer) if answer.status < 300 else None
-
-
-class Autonomy:
-    def __init__(self, stack):
-        cluster = Cluster(3, "election_timeout_ms: 300\n", secure=False)
-        self.links = [Link(node.wire_port) for node in cluster.nodes]
-        for node, link in zip(cluster.nodes, self.links):
-            node.config.write_text(node.config.read_text().replace("wire:\n", f"wire:\n  advertise: 127.0.0.1:{link.port}\n"))
-        self.pids = {node.port: node.process.pid for node in stack.enter_context(cluster).nodes}
-
-    def leads(self, port):
-        return ask(port, "GET", "/v1/health/write-ready")
-
-    def write(self, port, key, value):
-        return ask(port, "PUT", f"/v1/flags/{key}/definition", {"type": "string", "default": value, "safe": "", "reason": "load"})
-
-
-class Etcd:
-    def __init__(self, stack):
-        need_etcd()
-        folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.links, self.pids = [Link(free_port()) for _ in range(3)], {}
-        members = ",".join(f"e{i}=http://127.0.0.1:{link.port}" for i, link in enumerate(self.links))
-        for i, link in enumerate(self.links):
-            url = f"http://127.0.0.1:{(port := free_port())}"
-            process = stack.enter_context(subprocess.Popen(
-                ["etcd", "--name", f"e{i}", "--data-dir", folder / str(i), "--listen-client-urls", url, "--advertise-client-urls", url,
-                 "--listen-peer-urls", f"http://127.0.0.1:{link.to}", "--initial-advertise-peer-urls", f"http://127.0.0.1:{link.port}",
-                 "--initial-cluster", members], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-            stack.callback(process.kill)
-            self.pids[port] = process.pid
-
-    def leads(self, port):
-        status = ask(port, "POST", "/v3/maintenance/status", {})
-        return status and status.get("leader") == status["header"]["member_id"]
-
-    def write(self, port, key, value):
-        body = {"key": base64.b64encode(key.encode()).decode(), "value": base64.b64encode(value.encode()).decode()}
-        return ask(port, "POST", "/v3/kv/put", body)
-
-
-def find_leader(system):
-    return wait_for("a leader", lambda: next(filter(system.leads, system.pids), None))
-
-
-def commit_once(system):
-    wait_for("a change", lambda: system.write(find_leader(system), "key", str(next(NUMBERS))))
 
 
 def seconds_to_resume(kind):
     with contextlib.ExitStack() as stack:
-        system = kind(stack)
+        system = kind(stack, linked=True)
         commit_once(system)
         for pid in system.pids.values():
             stack.callback(stack.enter_context(subprocess.Popen([*SLOW_SYNCS, str(pid)])).terminate)
@@ -96,7 +31,7 @@ def seconds_to_resume(kind):
 
 def changes_a_second(kind):
     with contextlib.ExitStack() as stack:
-        system = kind(stack)
+        system = kind(stack, linked=True)
         commit_once(system)
         for link in system.links:
             link.rate, link.late = 2_500_000, 0.04

@@ -24,13 +24,13 @@ static void batch_fits_into_a_command(void **state)
     size_t bytes = 0;
     (void)state;
     batch_begin(&batch);
-    while (batch_add(&batch, 130))
-        bytes += 130;
-    assert_in_range(bytes, HOST_REPORT_BYTES_MAX - 130, HOST_REPORT_BYTES_MAX);
+    while (batch_add(&batch, 1300))
+        bytes += 1300;
+    assert_in_range(bytes, HOST_REPORT_BYTES_MAX - 1300, HOST_REPORT_BYTES_MAX);
     batch_begin(&batch);
     while (batch_add(&batch, 1))
         ;
-    assert_int_equal(batch.count, HOST_REPORTS_MAX);
+    assert_int_equal(batch.count, BATCH_HOSTS_MAX);
     batch_begin(&batch);
     assert_true(batch_add(&batch, 2 * HOST_REPORT_BYTES_MAX)); /* alone it is told why not */
     assert_false(batch_add(&batch, 1));

@@ -1,0 +1,135 @@
+"""The speeds that users feel, each beside a reference in the same run. `tools/bench race NAME` runs test_NAME."""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from edge import Host, text_of
+from harness import BIN, main, wait_for
+from released import last_released
+from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
+from watchers import Hosts, Streams, Watches, activate_switch, define_switch
+
+TURNS = 5
+WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
+ROOMY = "  connections: 18000\n  connections_per_address: 0\n"
+
+
+def take_turns(unit, **sides):
+    """Prints and returns the median of each side."""
+    turns = [[measure() for measure in sides.values()] for _ in range(TURNS)]
+    for name, values in zip(sides, zip(*turns)):
+        print(f"# {name.replace('_', ' ')}: {statistics.median(values):.1f} {unit}; turns: {[round(value, 1) for value in values]}")
+    return [statistics.median(values) for values in zip(*turns)]
+
+
+def test_switch():
+    """Until the last of 20 agents has the safe value in its file."""
+    def wait_for_files(text):
+        deadline = time.monotonic() + 60
+        for host in hosts:
+            while text not in text_of(host.state / "flags.json"):
+                assert time.monotonic() < deadline, f"a host never got {text}"
+                time.sleep(0.001)
+
+    def time_switch_ms(rest_s):
+        name = f"stop{next(NUMBERS):03}"
+        define_switch(port, name)
+        wait_for_files(name)
+        time.sleep(rest_s)
+        began = time.monotonic()
+        activate_switch(port, name)
+        wait_for_files(f'"killSwitch":"{name}"')
+        return (time.monotonic() - began) * 1000
+
+    with contextlib.ExitStack() as stack:
+        system = Autonomy(stack)
+        port = find_leader(system)
+        hosts = [stack.enter_context(Host([system.cluster.nodes[i % 3].url], name=f"web-{i}")) for i in range(20)]
+        calm, busy = take_turns("ms", calm=lambda: time_switch_ms(1.5), just_after_a_flag_change=lambda: time_switch_ms(0))
+        assert busy < 3 * calm
+
+
+def resident_kb(system):
+    return sum(int(re.search(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in system.pids.values())
+
+
+def time_watchers_ms(label, start, kind):
+    """The sides don't take turns, because one process may not have enough files for all of them."""
+    with contextlib.ExitStack() as stack:
+        system = start(stack)
+        commit_once(system)
+        if kind is Hosts:  # their records aren't memory of a connection
+            Hosts.enrol(system, WATCHERS)
+        before_kb = resident_kb(system)
+        watchers = kind(stack, system, WATCHERS)
+        took_ms, = take_turns("ms", **{label: lambda: watchers.time_change_ms(f"stop{next(NUMBERS):03}")})
+        watchers.prepare("last")
+        print(f"# {label}: {(resident_kb(system) - before_kb) / WATCHERS:.1f} KiB for each of {WATCHERS}")
+        return took_ms
+
+
+def test_watchers():
+    theirs = time_watchers_ms("etcd's watches", Etcd, Watches)
+    for header_bytes in "32KiB", "4KiB":
+        def start(stack, size=header_bytes):
+            return Autonomy(stack, api=f"{ROOMY}  header_bytes: {size}\n")
+        for kind in Hosts, Streams:
+            assert time_watchers_ms(f"{kind.__name__.lower()}, {header_bytes} for headers", start, kind) < 1.5 * theirs
+
+
+def changes_a_second(system, at_leader):
+    for link in system.links:
+        link.late = 0
+    leader = find_leader(system)
+    port = leader if at_leader else next(port for port in system.pids if port != leader)
+    with subprocess.Popen([BIN / "autonomy_bench", "--url", f"http://127.0.0.1:{port}", "--workload", system.workload, "--connections", "256",
+                           "--warmup", "1500ms", "--duration", "3s", "--output", "json"], stdout=subprocess.PIPE) as load:
+        time.sleep(0.7)  # it first makes its flags one by one, which only takes longer with the delay
+        for link in system.links:
+            link.late = 0.04
+        return json.load(load.stdout)["ops_per_s"]
+
+
+def test_follower():
+    """256 clients, with 80 ms between the nodes. Through a follower a change takes two round trips instead of one."""
+    with contextlib.ExitStack() as stack:
+        ours, theirs = Autonomy(stack, linked=True), Etcd(stack, linked=True)
+        leader, follower, _ = take_turns("changes a second", at_the_leader=lambda: changes_a_second(ours, True),
+                                         through_a_follower=lambda: changes_a_second(ours, False),
+                                         through_a_follower_of_etcd=lambda: changes_a_second(theirs, False))
+        assert follower > 0.45 * leader
+
+
+def handover_gap_ms(system):
+    """The longest time without an acknowledged change, for a client of the leader that hands over."""
+    commit_once(system)
+    leader = find_leader(system)
+    time.sleep(1)  # each side starts from rest
+    with ThreadPoolExecutor() as pool:
+        times = [time.monotonic()]
+        handover = pool.submit(system.hand_over, leader, next(port for port in system.pids if port != leader))
+        while len(times) < 20 or not handover.done():
+            assert time.monotonic() < times[-1] + 60, "changes never resumed"
+            if system.write(leader, "key", str(next(NUMBERS))):
+                times.append(time.monotonic())
+        assert handover.result() is not None
+    wait_for("another leader", lambda: find_leader(system) != leader)
+    return max(later - earlier for earlier, later in zip(times, times[1:])) * 1000
+
+
+def test_handover():
+    with contextlib.ExitStack() as stack:
+        now, old, theirs = Autonomy(stack), Autonomy(stack, program=last_released(version="0.2.0")), Etcd(stack)
+        gap, old_gap, _ = take_turns("ms", **{"this build": lambda: handover_gap_ms(now), "0.2.0": lambda: handover_gap_ms(old),
+                                              "etcd": lambda: handover_gap_ms(theirs)})
+        assert gap < 3 * old_gap
+
+
+if __name__ == "__main__":
+    main(globals())

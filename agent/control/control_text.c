@@ -288,7 +288,7 @@ struct doctor {
 };
 
 static void __attribute__((format(printf, 5, 6)))
-check(struct doctor *self, const char *name, bool ok, const char *mend, const char *format, ...)
+check(struct doctor *self, const char *name, bool ok, const char *fix, const char *format, ...)
 {
     char detail[1024];
     va_list arguments;
@@ -298,20 +298,20 @@ check(struct doctor *self, const char *name, bool ok, const char *mend, const ch
     self->healthy = self->healthy && ok;
     (void)json_array_append_new(self->checks,
                                 json_pack("{s:s, s:b, s:s, s:o}", "name", name, "ok", ok, "detail", detail,
-                                          "mend", ok ? json_null() : json_string(mend)));
+                                          "mend", ok ? json_null() : json_string(fix)));
 }
 
 static void check_after_stop(struct doctor *self, const struct unit_report *report)
 {
-    char name[NAME_BYTES_MAX + 16], mend[NAME_BYTES_MAX + 80];
+    char name[NAME_BYTES_MAX + 16], fix[NAME_BYTES_MAX + 80];
     struct after_stop after_stop;
     read_after_stop(self->settings, report->name, &after_stop);
     if (!after_stop.failure[0] || !report->worker.sha256[0])
         return;
     snprintf(name, sizeof name, "after_stop of %s", report->name);
-    snprintf(mend, sizeof mend, "read worker/log in its folder; `edgectl restart %s` runs it again",
+    snprintf(fix, sizeof fix, "read worker/log in its folder; `edgectl restart %s` runs it again",
              report->name);
-    check(self, name, false, mend, "its last run failed: %s", after_stop.failure);
+    check(self, name, false, fix, "its last run failed: %s", after_stop.failure);
 }
 
 static void check_metrics(struct doctor *self, const struct unit_report *report)
@@ -332,7 +332,7 @@ static void check_metrics(struct doctor *self, const struct unit_report *report)
 static void check_artifact(void *context, const struct unit_report *report)
 {
     struct doctor *self = context;
-    char name[NAME_BYTES_MAX + 16], mend[NAME_BYTES_MAX + 80];
+    char name[NAME_BYTES_MAX + 16], fix[NAME_BYTES_MAX + 80];
     snprintf(name, sizeof name, "artifact %s", report->name);
     if (report->doing != UNIT_RESTING)
         check(self, name, true, "", "it is %s", unit_doing_names[report->doing]);
@@ -341,16 +341,16 @@ static void check_artifact(void *context, const struct unit_report *report)
               report->detail);
     else {
         if (report->unreadable)
-            snprintf(mend, sizeof mend,
+            snprintf(fix, sizeof fix,
                      "fix the file that it names, or put its files back: edgectl doctor --repair");
         else
-            snprintf(mend, sizeof mend, "edgectl revert %s, or read worker/log in its folder", report->name);
+            snprintf(fix, sizeof fix, "edgectl revert %s, or read worker/log in its folder", report->name);
         if (report->well && report->worker.restarts > 0)
-            check(self, name, false, mend,
+            check(self, name, false, fix,
                   "%s runs now, and keeps ending: %" PRIu32 " times, the last time with %s",
                   report->now.version, report->worker.restarts, report->worker.last);
         else
-            check(self, name, report->well, mend, "%s %s%s%s", report->now.version,
+            check(self, name, report->well, fix, "%s %s%s%s", report->now.version,
                   report->well ? "runs" : "isn't well", report->why[0] ? ": " : "", report->why);
     }
     check_metrics(self, report);
@@ -385,7 +385,8 @@ static void check_disk(struct doctor *self, const struct edge_settings *settings
 }
 
 /** @return what mends the way to the control plane */
-static void mend_contact(const struct edge_settings *settings, const struct contact *contact, char out[512])
+static void suggest_contact_fix(const struct edge_settings *settings, const struct contact *contact,
+                                char out[512])
 {
     static const char *const texts[] = {
         [CONTACT_GOOD] = "check `urls`, `token_file` and `ca_file` in edged.yaml, and the network",
@@ -408,30 +409,30 @@ static void mend_contact(const struct edge_settings *settings, const struct cont
 static void check_contact(struct doctor *self, struct agent *agent)
 {
     struct contact contact;
-    char mend[512];
+    char fix[512];
     agent_contact(agent, &contact);
-    mend_contact(agent_settings(agent), &contact, mend);
+    suggest_contact_fix(agent_settings(agent), &contact, fix);
     if (agent_settings(agent)->url_count == 0)
         check(self, "control plane", true, "", "none: this host does what edgectl says");
     else
         check(self, "control plane",
               contact.fault == CONTACT_GOOD &&
                   (contact.answered || clock_utc_ms() < contact.answered_ms + SILENT_MS),
-              mend, "%s%s%s", contact.url[0] ? contact.url : "it hasn't answered yet",
+              fix, "%s%s%s", contact.url[0] ? contact.url : "it hasn't answered yet",
               contact.note[0] ? ": " : "", contact.note);
 }
 
 static void check_token(struct doctor *self, struct agent *agent)
 {
     struct renewal_report renewal;
-    char until[TIME_TEXT_BYTES], mend[512];
+    char until[TIME_TEXT_BYTES], fix[512];
     agent_renewal(agent, &renewal);
     if (!renewal.failure[0])
         return;
     time_format(renewal.ends_ms, until);
-    mend_contact(agent_settings(agent), &(struct contact){.fault = CONTACT_TOKEN}, mend);
-    check(self, "token", false, mend, "it is good until %s, and the agent keeps trying to renew it: %s",
-          until, renewal.failure);
+    suggest_contact_fix(agent_settings(agent), &(struct contact){.fault = CONTACT_TOKEN}, fix);
+    check(self, "token", false, fix, "it is good until %s, and the agent keeps trying to renew it: %s", until,
+          renewal.failure);
 }
 
 static void check_flags(struct doctor *self, struct agent *agent)

@@ -33,6 +33,7 @@ struct question {
     struct bootstrap_check *founding;
     const char *url;
     enum reply reply;
+    char why[ERROR_MESSAGE_BYTES]; /* of REPLY_NONE */
 };
 
 struct bootstrap_check {
@@ -104,11 +105,17 @@ static void tell(struct bootstrap_check *self, const char *missing)
     if (now < self->tell_ms)
         return;
     self->tell_ms = now + TELL_AGAIN_MS;
-    log_warn(
-        "join", "waiting to create a cluster until these nodes have said that they belong to none",
-        "waits_for=\"%s\" go_on=\"start them; if they are gone for good, or not there yet: autonomyd --found "
-        "--config FILE\"",
-        missing);
+    for (uint32_t i = 0; i < self->count; i++) {
+        char quoted[2 * ERROR_MESSAGE_BYTES];
+        if (self->questions[i].reply == REPLY_NONE)
+            log_warn("join", "no status from this node", "url=%s why=%s", self->questions[i].url,
+                     logger_quote(self->questions[i].why, quoted, sizeof quoted));
+    }
+    log_warn("join", "waiting to create a cluster until these nodes have said that they belong to none",
+             "waits_for=\"%s\" go_on=\"start them, or fix the errors above; if they are gone for good, or "
+             "not there yet: autonomyd --found "
+             "--config FILE\"",
+             missing);
 }
 
 static void end_round(struct bootstrap_check *self)
@@ -131,6 +138,11 @@ static void on_status(void *context, uint32_t place, const struct canvass_answer
     struct bootstrap_check *self = context;
     struct question *question = &self->questions[place];
     question->reply = answer->is_ok && answer->json ? read_status(question, answer->json) : REPLY_NONE;
+    if (answer->http->error != ERROR_OK)
+        (void)text_print(question->why, sizeof question->why, "%s", answer->why);
+    else
+        snprintf(question->why, sizeof question->why, "the answer (HTTP %u) isn't a node's status",
+                 (unsigned)answer->http->status);
     if (question->reply == REPLY_GOES_FIRST)
         log_info("join", "another node creates the cluster: asking to join it", "url=%s", question->url);
     if (question->reply == REPLY_GOES_FIRST || question->reply == REPLY_CLUSTER)
@@ -148,8 +160,10 @@ static void ask(struct bootstrap_check *self, uint32_t place)
     const struct client_request request = {
         .base = question->url, .path = "/v1/ha/status", .timeout_ms = BOOTSTRAP_CHECK_ROUND_MS};
     question->reply = REPLY_NONE;
-    if (canvass_ask(&self->canvass, self->service->client, place, &request, &error) != ERROR_OK)
-        log_warn("join", "can't ask this node", "url=%s error=\"%s\"", question->url, error.message);
+    if (canvass_ask(&self->canvass, self->service->client, place, &request, &error) == ERROR_OK)
+        return;
+    (void)text_print(question->why, sizeof question->why, "%s", error.message);
+    log_warn("join", "can't ask this node", "url=%s error=\"%s\"", question->url, error.message);
 }
 
 void bootstrap_check_turn(struct bootstrap_check *self)

@@ -1,4 +1,5 @@
 """Who makes a cluster, and who doesn't: first nodes with empty folders, alone, together, or before the others."""
+import re
 import shutil
 import subprocess
 
@@ -53,6 +54,7 @@ def test_somebody_confirms_that_there_is_no_cluster() -> None:
         first.start()
         wait_for("the first node to ask", lambda: founds(first))
         wait_for("its log to name whom it waits for", lambda: cluster.nodes[1].url in first.log())
+        assert re.search(rf'no status from this node.* url={cluster.nodes[1].url} why=".*connect', first.log()), first.log()
         told = subprocess.run([str(BIN / "autonomyd"), "--found", "--config", str(first.config)], capture_output=True, text=True, check=False)
         assert told.returncode == 0 and "confirmed" in told.stdout, told
         wait_for("its cluster", lambda: first.status() and first.status()["write_ready"])

@@ -22,6 +22,7 @@
 
 struct loss {
     uint64_t number, lost_ms, restored_ms; /* restored_ms 0: it lasts */
+    bool is_in_drill;                      /* so the other nodes have probably kept their majority */
 };
 
 struct quorum {
@@ -74,9 +75,10 @@ static void file_write(struct quorum *self)
     json_t *losses = json_array();
     for (uint32_t i = 0; i < self->count; i++)
         json_array_append_new(losses,
-                              json_pack("{s:I, s:I, s:I}", "number", (json_int_t)self->losses[i].number,
+                              json_pack("{s:I, s:I, s:I, s:b}", "number", (json_int_t)self->losses[i].number,
                                         "lost_ms", (json_int_t)self->losses[i].lost_ms, "restored_ms",
-                                        (json_int_t)self->losses[i].restored_ms));
+                                        (json_int_t)self->losses[i].restored_ms, "in_drill",
+                                        self->losses[i].is_in_drill));
     json_t *json = json_pack("{s:I, s:I, s:o}", "incarnation", (json_int_t)self->incarnation, "number",
                              (json_int_t)self->number, "losses", losses);
     struct write_job *write = memory_zero(1, sizeof *write);
@@ -117,8 +119,9 @@ static void file_read(struct quorum *self)
     json_array_foreach(json_object_get(json, "losses"), i, row)
     {
         if (self->count < LOSSES_MAX)
-            self->losses[self->count++] = (struct loss){json_u64(row, "number"), json_u64(row, "lost_ms"),
-                                                        json_u64(row, "restored_ms")};
+            self->losses[self->count++] =
+                (struct loss){json_u64(row, "number"), json_u64(row, "lost_ms"), json_u64(row, "restored_ms"),
+                              json_is_true(json_object_get(row, "in_drill"))};
     }
     json_decref(json);
 }
@@ -172,12 +175,14 @@ static void report(struct quorum *self, const struct loss *loss)
     snprintf(item->request_id, sizeof item->request_id, "quorum/%" PRIu64 "/%" PRIu64 "/%" PRIu64,
              service->now.node_id, self->incarnation, loss->number);
     snprintf(item->principal, sizeof item->principal, "%s", SYSTEM_PRINCIPAL);
+    /* events.def chooses the record's sentence by this word. */
+    const char *reason = loss->is_in_drill ? "drill" : "no contact with a majority of voters";
     const struct quorum_report body = {.node_id = service->now.node_id,
                                        .incarnation = self->incarnation,
                                        .number = loss->number,
                                        .lost_ms = loss->lost_ms,
                                        .restored_ms = loss->restored_ms,
-                                       .reason = "no contact with a majority of voters"};
+                                       .reason = reason};
     item->done = on_reported;
     item->context = self;
     outbox_put(self->outbox, item, OWN_COMMAND(quorum_report_command, body));
@@ -237,7 +242,8 @@ static void lost(struct quorum *self, uint64_t wall_ms)
     log_warn("quorum", "lost", "term=%" PRIu64 " why=\"%s\"", service->now.term, service->quorum.missing);
     if (self->count == LOSSES_MAX)
         loss_drop(self, self->losses[0].number);
-    self->losses[self->count++] = (struct loss){.number = ++self->number, .lost_ms = wall_ms};
+    self->losses[self->count++] =
+        (struct loss){.number = ++self->number, .lost_ms = wall_ms, .is_in_drill = service->is_in_drill};
     file_write(self);
 }
 

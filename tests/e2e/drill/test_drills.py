@@ -105,6 +105,8 @@ def test_operator_kill_switch_and_second_failure_each_stop_a_drill():
         assert "drill 1 is running" in drill(env, "--fault", "handover", "--reason", "test", code=1)
         assert drill(env, "--stop") == "Drill 1 is stopped.\n"
         assert "asked for it" in drill(env, "--show", "1", code=STOPPED)
+        restored = wait_for("its record", lambda: first.ask("GET", "/v1/audit?event_type=ha.quorum.restored&text=true").json().get("items"))
+        assert any(record["text"].startswith(f"During a drill, {target.name} reached no majority") for record in restored), restored
 
         cluster.wait_equal()
         begin_long_fault(env, target, "freeze")

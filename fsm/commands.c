@@ -16,6 +16,7 @@
 
 #include "base/check.h"
 #include "base/crypto/credential_id.h"
+#include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host.h"
@@ -46,6 +47,7 @@ const struct rooms rooms = {
     .access = {.permits = access_permits,
                .break_glass_holds = break_glass_holds,
                .find_affected = roles_find_affected,
+               .identify_account = account_identify,
                .covers_attachment = touch_covers_attachment},
     .flags = {.key_is = flag_key_is},
     .fleet = {.key_is = host_key_is, .count = host_count},

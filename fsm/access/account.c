@@ -12,14 +12,20 @@
 
 enum side { BY_NAME = 'n', BY_ACCOUNT = 'a' };
 
+static void hash_binding(struct arena *arena, const struct issuer *issuer, enum side side, const char *text,
+                         uint8_t out[DIGEST_BYTES])
+{
+    const char *whole =
+        arena_printf(arena, "%c\n%s\n%s\n%s", (char)side, issuer->url, issuer_account_claim(issuer), text);
+    hash_once(whole, strlen(whole), out);
+}
+
 static struct store_key binding_key(struct arena *arena, const struct issuer *issuer, enum side side,
                                     const char *text)
 {
     struct store_key key = store_key1('M', span_text("account"));
-    const char *whole =
-        arena_printf(arena, "%c\n%s\n%s\n%s", (char)side, issuer->url, issuer_account_claim(issuer), text);
     uint8_t digest[DIGEST_BYTES];
-    hash_once(whole, strlen(whole), digest);
+    hash_binding(arena, issuer, side, text, digest);
     store_key_append(&key, span_of(digest, sizeof digest));
     return key;
 }
@@ -67,6 +73,20 @@ bool account_is_bound(struct reader reader, struct arena *arena, const char *nam
     const struct issuer *issuer = issuer_of_address(reader, arena, name);
     const char *account = issuer != NULL ? read_binding(reader, arena, issuer, BY_NAME, name) : NULL;
     return account != NULL && account_find_conflict(reader, arena, issuer, name, account) == NULL;
+}
+
+const char *account_identify(struct reader reader, struct arena *arena, const char *name)
+{
+    const char *folded = principal_fold(arena, name);
+    const struct issuer *issuer = issuer_of_address(reader, arena, folded);
+    const char *account = issuer != NULL ? read_binding(reader, arena, issuer, BY_NAME, folded) : NULL;
+    if (account == NULL)
+        return NULL;
+    uint8_t digest[DIGEST_BYTES];
+    char *text = arena_new(arena, 2 * DIGEST_BYTES + 1);
+    hash_binding(arena, issuer, BY_ACCOUNT, account, digest);
+    hex_encode(digest, sizeof digest, text);
+    return text;
 }
 
 /* --- rebinding --- */

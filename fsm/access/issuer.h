@@ -63,6 +63,8 @@ const char *account_find_conflict(struct reader reader, struct arena *arena, con
 void account_bind(struct apply *apply, const struct issuer *issuer, const char *name, const char *account);
 /** Can a known account log in under this name? */
 bool account_is_bound(struct reader reader, struct arena *arena, const char *name);
+/** A digest of the account that has this name, or had it last. @return NULL: the name was never bound */
+const char *account_identify(struct reader reader, struct arena *arena, const char *name);
 
 /* --- session.c --- */
 

@@ -44,6 +44,8 @@ static const struct field asked_fields[] = {
     ROW_AS(switch_asked, force, "force", FIELD_BOOL),
     ROW_AS(switch_asked, at_ms, "at", FIELD_TIME),
     ROW_AS(switch_asked, decided_ms, "decided_at", FIELD_TIME),
+    ROW(switch_asked, account, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .omit_empty = true, .level = LEVEL_4,
+        .help = "a digest of that person's single sign-on account"),
 };
 const struct schema switch_asked_schema = SCHEMA("reset asked for", struct switch_asked, asked_fields);
 

@@ -24,6 +24,7 @@ struct switch_asked { /* a reset that somebody else has yet to approve; `by` NUL
     const char *by, *reason, *root_cause;
     bool force;
     uint64_t at_ms, decided_ms;
+    const char *account; /* of `by`, with single sign-on. Since level 4 */
 };
 
 struct kill_switch { /* key 'k'; while it is active also key 'K' */

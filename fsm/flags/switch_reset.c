@@ -1,6 +1,7 @@
 /* The end of a kill switch. One person asks for it, and another one approves. Where nobody proves who he is, the first one
  * names the second. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/bytes.h"
 #include "base/check.h"
@@ -50,6 +51,21 @@ static bool check_health(struct apply *apply, const struct kill_switch *self, bo
                  " s ago; a reset needs 15 minutes without one",
                  self->name, ago_ms / 1000);
     return false;
+}
+
+static const char *find_account(struct apply *apply, const char *name)
+{
+    return apply->level < LEVEL_4 ? NULL
+                                  : rooms.access.identify_account(apply_reader(apply), apply->arena, name);
+}
+
+/* The sender may have been renamed since, and the old name may have gone to another account. */
+static bool is_own_request(struct apply *apply, const struct switch_asked *asked)
+{
+    const char *own = find_account(apply, apply->principal);
+    const char *asker = asked->account != NULL ? asked->account : find_account(apply, asked->by);
+    return person_is_same(asked->by, apply->principal) ||
+           (own != NULL && asker != NULL && strcmp(own, asker) == 0);
 }
 
 static bool may_reset(struct apply *apply, const struct kill_switch *self, const struct switch_reset *request)
@@ -146,6 +162,7 @@ static void ask_for_reset(struct apply *apply, const void *body)
     if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET_ASKED, &self))
         return;
     self.asked = asked_of(apply, request);
+    self.asked.account = find_account(apply, apply->principal);
     kill_switch_save(apply, &self);
     struct field_pair fields[] = {{"force", request->force ? "true" : "false"},
                                   {"root_cause", request->root_cause},
@@ -197,7 +214,7 @@ static void approve_reset(struct apply *apply, const void *body)
     apply->attempt.reason = asked.reason;
     apply->attempt.approver = apply->principal;
     apply->attempt.actor = asked.by;
-    if (person_is_same(asked.by, apply->principal))
+    if (is_own_request(apply, &asked))
         apply_refuse_with(apply, RESULT_APPROVER, "approver", apply->principal,
                           "%s has asked for the reset of \"%s\", so somebody else has to approve it",
                           asked.by, self.name);

@@ -74,6 +74,25 @@ static void a_name_and_an_account_stay_together(void **state)
     assert_result(rebind(fixture, "lee@b.test", "u2"), RESULT_ISSUER_NOT_FOUND);
 }
 
+static void a_renamed_account_cannot_approve_its_own_reset(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *name = "{'name': 'DISABLE_NEW'}";
+    access_assign(fixture, "okta:sre", "admin", "");
+    log_in(fixture, "kim@a.test", "u1", 1);
+    assert_result(AS_ANN("switch.activate", "{'name': 'DISABLE_NEW', 'reason': 'r'}"), RESULT_OK);
+    assert_result(access_run(fixture, "switch.ask_reset", "kim@a.test", 1,
+                             "{'name': 'DISABLE_NEW', 'reason': 'r', 'approver': 'ann', 'root_cause': 'c'}"),
+                  RESULT_APPROVAL_PENDING);
+    assert_result(rebind(fixture, "lee@a.test", "u1"), RESULT_OK);
+    log_in(fixture, "lee@a.test", "u1", 2);
+    assert_result(access_run(fixture, "switch.approve_reset", "lee@a.test", 2, name), RESULT_APPROVER);
+    assert_result(rebind(fixture, "kim@a.test", "u2"), RESULT_OK);
+    assert_result(access_run(fixture, "switch.approve_reset", "lee@a.test", 2, name), RESULT_APPROVER);
+    log_in(fixture, "max@a.test", "u3", 3);
+    assert_result(access_run(fixture, "switch.approve_reset", "max@a.test", 3, name), RESULT_OK);
+}
+
 static void a_removed_issuer_leaves_bindings_but_no_roles(void **state)
 {
     struct fixture *fixture = *state;
@@ -230,6 +249,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
     const struct CMUnitTest tests[] = {
         TEST(a_name_and_an_account_stay_together),
+        TEST(a_renamed_account_cannot_approve_its_own_reset),
         TEST(a_removed_issuer_leaves_bindings_but_no_roles),
         TEST(a_restore_keeps_bindings_and_their_level),
         TEST(a_name_that_matches_no_one_gets_a_warning),

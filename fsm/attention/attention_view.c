@@ -46,7 +46,7 @@ static json_t *row_json(const struct finding *finding)
     json_t *json =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:b}", "id", row.id, "condition", rule->name, "rank",
                   attention_rank_names[rule->rank], "subject", row.subject, "text", row.text, "detail",
-                  row.detail, "since", json_of_time(row.since_ms), "undo", rule->undo);
+                  row.detail, "since", json_of_time(row.since_ms), "undo", finding->undo);
     if (finding->suspicion.text != NULL)
         json_object_set_new(json, "suspects", json_string(finding->suspicion.text));
     if (finding->suspicion.flag != NULL)

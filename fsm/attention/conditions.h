@@ -93,6 +93,7 @@ struct finding {
     const char *names, *version, *stage, *rate, *limit, *by, *time;
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;
+    bool undo; /* as its rule says, unless the plan has no way back */
 };
 
 struct attention_row {
@@ -141,6 +142,9 @@ void release_hosts(struct view *view, const struct plan *plan, uint32_t state, r
                    void *context);
 
 /* --- release_actions.c, release_view.c --- */
+
+/** Has the plan completed, and would a rollback move none of its hosts? False if there are too many to check. */
+bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
 
 #define RELEASE_ACTIONS_MAX 9u
 /** Their names, the safest first. @return how many */

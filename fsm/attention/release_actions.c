@@ -7,14 +7,27 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
+
+bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    if (plan->phase != PLAN_COMPLETED || plan_exposed(plan) == 0 || plan_exposed(plan) > DESTINATIONS_UNITS)
+        return false;
+    /* The first host usually shows that there is one. */
+    struct destinations where = destinations_find(reader, plan, DESTINATIONS_IF_NOW, 1, arena);
+    if (where.staying > 0 && where.unchecked > 0)
+        where = destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, arena);
+    return where.staying > 0 && where.leaving + where.unchecked == 0;
+}
 
 /* A rollback that left hosts where they are, or takes them back slowly, may be followed by one that doesn't. */
 static bool can_roll_back(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     char why[PLAN_WHY_BYTES];
     struct flag_undo step;
-    if (!plan->started || rollback_is_too_old(reader, plan, arena, why))
+    if (!plan->started || rollback_is_too_old(reader, plan, arena, why) ||
+        release_has_no_way_back(reader, plan, arena))
         return false;
     if (plan->phase == PLAN_ROLLED_BACK)
         return plan->revert.state == REVERT_KEPT ||

@@ -350,6 +350,8 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
     } else if (plan->phase != PLAN_DRAFT) {
         find_taken_back(&self);
     }
+    self.found.undo = condition_rule(self.found.condition)->undo &&
+                      !release_has_no_way_back(view_reader(view), plan, arena);
     return self.found;
 }
 

@@ -100,7 +100,7 @@ json_t *release_verdict_json(struct view *view, const struct plan *plan, const s
     json_t *json = json_pack(
         "{s:s, s:s, s:s?, s:s, s:s, s:o, s:b, s:o}", "subject", row.subject, "condition", rule->name, "rank",
         rule->rank == RANK_NONE ? NULL : attention_rank_names[rule->rank], "text", row.text, "detail",
-        row.detail, "since", json_of_time(row.since_ms), "undo", rule->undo, "actions", actions);
+        row.detail, "since", json_of_time(row.since_ms), "undo", finding->undo, "actions", actions);
     return view_shown(view, json, "plan", plan->plan_id);
 }
 

@@ -177,6 +177,21 @@ static void failures_are_grouped_by_their_reason(void **state)
     assert_string_equal(page_at(self, "undo"), "true");
 }
 
+static void first_release_that_has_completed_offers_no_rollback(void **state)
+{
+    struct fixture *self = *state;
+    publish(self, "p", "2", NULL, MANUAL);
+    assert_done(report(self, "e01", "activated"));
+    assert_done(report(self, "e02", "activated"));
+    assert_string_equal(page_at(self, "actions.0"), "rollback"); /* it would stop the rollout */
+    assert_done(approve(self, "all"));
+    fail_with(self, 2, "out of memory");
+    assert_string_equal(page_at(self, "phase"), "completed");
+    assert_string_equal(page_at(self, "condition"), "fails");
+    assert_string_equal(page_at(self, "undo"), "false");
+    assert_string_not_equal(page_at(self, "actions.0"), "rollback");
+}
+
 /* --- monitors --- */
 
 static void watch_with(struct fixture *self, const char *settings)
@@ -697,6 +712,7 @@ int main(void)
         attention_test(release_stands_still),
         attention_test(drills_that_are_due_or_running_are_rows),
         attention_test(failures_are_grouped_by_their_reason),
+        attention_test(first_release_that_has_completed_offers_no_rollback),
         attention_test(problem_stays_for_a_minute_after_the_last_bad_check),
         attention_test(failing_probes_end_in_an_escalation),
         attention_test(monitor_rolls_back),

@@ -195,12 +195,14 @@ static void hosts_without_a_destination_stay(void **state)
     (void)roll_back(&fleet, "old", "");
     if (fixture_describe(fleet.fixture).level >= LEVEL_4) {
         assert_shown(&fleet, "rollback_to", "1");
+        assert_shown(&fleet, "actions", "[\"rollback\"]");
         (void)roll_back(&fleet, "p", "");
         fleet_settle(&fleet);
         assert_int_equal(fleet_on(&fleet, "1"), 8);
         return;
     }
     assert_shown(&fleet, "rollback_to", "null");
+    assert_shown(&fleet, "actions", "[]");
     assert_dry_run(&fleet, "version 3 would stay on 8 hosts: there is no version to go back to, or another "
                            "plan has the same one");
     (void)roll_back(&fleet, "p", "");

@@ -7,12 +7,16 @@ Json = dict[str, Any]
 EXAMPLES = ROOT / "docs/examples/containers"
 
 
-def documents(name: str) -> list[Json]:
+def parse(text: str) -> list[Json]:
     try:
         import yaml  # type: ignore[import]
     except ImportError:
         raise Skip("NOT CHECKED: reading the manifests needs python3-yaml") from None
-    return list(yaml.safe_load_all((EXAMPLES / name).read_text()))
+    return list(yaml.safe_load_all(text))
+
+
+def documents(name: str) -> list[Json]:
+    return parse((EXAMPLES / name).read_text())
 
 
 def kubernetes_object(kind: str, name: str) -> Json:

@@ -26,7 +26,7 @@ from typing import Any
 
 from harness import PATIENCE_S, ROOT, Skip, in_parallel, wait_for
 from machine import fetched, need
-from manifests import EXAMPLES, documents, kubernetes_object
+from manifests import EXAMPLES, Json, documents, kubernetes_object
 
 NETWORK = "10.77.7"
 GATEWAY = f"{NETWORK}.1"  # the test itself, and the name server
@@ -137,16 +137,17 @@ class Containers:
     def options(self, name: str) -> list[str]:
         raise NotImplementedError
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, hostname: str = "", options: list[str] | None = None) -> None:
+        hostname = hostname or name
         address = next(addresses)
         link = f"to-{address.rpartition('.')[2]}"
         run("ip", "netns", "add", name)
         run("ip", "-batch", "-", stdin=f"link add {link} type veth peer name eth0 netns {name}\nlink set {link} master pods up\n")
         run("ip", "-n", name, "-batch", "-", stdin=f"link set lo up\naddr add {address}/24 dev eth0\nlink set eth0 up\n")
-        (self.folder / f"{name}.hosts").write_text(f"127.0.0.1 localhost\n{address} {name}{self.domain} {name}\n")
-        run("podman", "run", "--detach", "--name", name, "--hostname", name, "--network", f"ns:/run/netns/{name}", "--http-proxy=false",
+        (self.folder / f"{name}.hosts").write_text(f"127.0.0.1 localhost\n{address} {hostname}{self.domain} {hostname}\n")
+        run("podman", "run", "--detach", "--name", name, "--hostname", hostname, "--network", f"ns:/run/netns/{name}", "--http-proxy=false",
             "--cgroup-parent", f"/{self.folder.parent.name}", "--read-only-tmpfs=false", "--volume", f"{self.folder}/{name}.hosts:/etc/hosts:ro",
-            "--volume", f"{self.folder}/resolv.conf:/etc/resolv.conf:ro", *self.options(name), self.image)
+            "--volume", f"{self.folder}/resolv.conf:/etc/resolv.conf:ro", *(options or self.options(name)), self.image)
         self.address[name] = zone[name + self.domain] = address
 
     def stop(self, name: str) -> None:
@@ -228,26 +229,38 @@ class StatefulSet(Containers):
         (folder / "..new").rename(folder / "..data")
 
     def claim(self, name: str) -> pathlib.Path:
-        """The pod's volume; a new one is an empty file system that fsGroup may write."""
-        volume = self.folder / f"data-{name}"
+        """The volume of this claim; a new one is an empty file system that fsGroup may write."""
+        volume = self.folder / name
         if not volume.exists():
-            (volume / "lost+found").mkdir(parents=True)
+            (volume / "lost+found").mkdir(0o700, parents=True)
             os.chown(volume, 0, self.pod["securityContext"]["fsGroup"])
             volume.chmod(0o2775)
         return volume
 
     def options(self, name: str) -> list[str]:
-        pod, own = self.pod["securityContext"], self.container["securityContext"]
-        claims = {claim["metadata"]["name"] for claim in self.spec["volumeClaimTemplates"]}
+        volumes = (claim["metadata"]["name"] for claim in self.spec["volumeClaimTemplates"])
+        return self.pod_options(self.pod, {volume: self.claim(f"{volume}-{name}") for volume in volumes})
+
+    def start_pod(self, manifest: Json) -> None:
+        """A pod outside the set. Its claims must exist."""
+        spec = manifest["spec"]
+        assert spec["subdomain"] == self.spec["serviceName"]
+        claims = {one["name"]: self.folder / claim["claimName"] for one in spec["volumes"] if (claim := one.get("persistentVolumeClaim"))}
+        command = json.dumps(spec["containers"][0]["command"])
+        self.start(manifest["metadata"]["name"], spec["hostname"], [*self.pod_options(spec, claims), f"--entrypoint={command}"])
+
+    def pod_options(self, spec: Json, claims: dict[str, pathlib.Path]) -> list[str]:
+        (container,) = spec["containers"]
+        pod, own = spec["securityContext"], container["securityContext"]
         fields = {"metadata.namespace": NAMESPACE}
         return [f"--user={pod['runAsUser']}:{pod['runAsGroup']}", f"--group-add={pod['fsGroup']}",
                 f"--read-only={own['readOnlyRootFilesystem']}", f"--security-opt=no-new-privileges={not own['allowPrivilegeEscalation']}",
-                f"--memory={self.container['resources']['limits']['memory'].replace('Mi', 'm')}",
+                f"--memory={container['resources']['limits']['memory'].replace('Mi', 'm')}",
                 *(f"--cap-drop={dropped}" for dropped in own["capabilities"]["drop"]),
                 *(f"--env={variable['name']}={variable.get('value') or fields[variable['valueFrom']['fieldRef']['fieldPath']]}"
-                  for variable in self.container["env"]),
-                *(f"--volume={self.claim(name) if mount['name'] in claims else self.folder / mount['name']}:{mount['mountPath']}:"
-                  f"{'ro' if mount.get('readOnly') else 'rw'}" for mount in self.container["volumeMounts"])]
+                  for variable in container["env"]),
+                *(f"--volume={claims.get(mount['name'], self.folder / mount['name'])}:{mount['mountPath']}:"
+                  f"{'ro' if mount.get('readOnly') else 'rw'}" for mount in container["volumeMounts"])]
 
     def probe(self, name: str, kind: str) -> bool:
         """As the kubelet asks: by address, believing any certificate."""
@@ -297,10 +310,10 @@ class Client:
         self.connection: http.client.HTTPConnection | None = None
         self.turns = itertools.count()
 
-    def connect(self, address: str) -> http.client.HTTPConnection:
+    def connect(self, address: str, service: str = f"autonomy-api.{SERVICES}") -> http.client.HTTPConnection:
         self.disconnect()
         plain = socket.create_connection((address, 7101), timeout=10)
-        connection = http.client.HTTPConnection(f"autonomy-api.{SERVICES}", 7101)
+        connection = http.client.HTTPConnection(service, 7101)
         connection.auto_open = 0
         connection.sock = self.context.wrap_socket(plain, server_hostname=connection.host)
         self.connection = connection

@@ -8,7 +8,11 @@ data:
     data_dir: /var/lib/autonomy/node
     api:
       listen: 0.0.0.0:7101
-      names: ["autonomy-api.${NAMESPACE}.svc.cluster.local"]
+      names:
+        - autonomy-api
+        - autonomy-api.${NAMESPACE}
+        - autonomy-api.${NAMESPACE}.svc
+        - autonomy-api.${NAMESPACE}.svc.cluster.local
     wire:
       listen: 0.0.0.0:7201
     security: on
@@ -21,6 +25,7 @@ data:
       - https://autonomy-2.autonomy.${NAMESPACE}.svc.cluster.local:7101
     remove_dead_after: 10m
     rejoin_when_removed: true
+    backup: {dir: /var/backups/autonomy, every: 24h, keep: 7}
 ---
 # The names by which nodes find each other.
 apiVersion: v1
@@ -112,6 +117,7 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/autonomy}
+            - {name: backups, mountPath: /var/backups/autonomy}
             - {name: config, mountPath: /etc/autonomy, readOnly: true}
             - {name: authority, mountPath: /run/secrets/authority, readOnly: true}
       volumes:
@@ -125,3 +131,8 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+    - metadata: {name: backups}
+      spec: # set storageClassName to storage that won't fail together with the data
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}

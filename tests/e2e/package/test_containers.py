@@ -13,21 +13,26 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import ROOT, main, wait_for
-from manifests import kubernetes_object
-from pods import Client, Compose, StatefulSet, isolate, run
+from manifests import kubernetes_object, parse
+from pods import NAMESPACE, Client, Compose, StatefulSet, isolate, run
 
 FIRST = ["autonomy-0", "autonomy-1", "autonomy-2"]
 GAP_S = 0.5  # between two writes, during a rolling restart
 FLAG = "/v1/flags/counter"
 
 
-def page(pods: StatefulSet | Compose, words: str, pod: str = "") -> str:
-    """Runs the page's first command with these words, by podman instead of kubectl or Compose. @return what it prints"""
+def printed(words: str) -> str:
+    """The page's first command with these words."""
     blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/containers.md").read_text(), re.S)
-    line = next(line for line in "".join(blocks).replace("\\\n", "").splitlines() if words in line)
+    return next(line for line in "".join(blocks).replace("\\\n", "").splitlines() if words in line)
+
+
+def page(pods: StatefulSet | Compose, words: str, pod: str = "", variable: str = "") -> str:
+    """Runs that command by podman instead of kubectl or Compose. @return what it prints"""
+    line = printed(words)
     line = re.sub(r"^kubectl exec (\S+) --", lambda found: f"podman exec {pod or found[1]}", line.replace("docker compose exec", "podman exec"))
     line = line.replace("podman run", f"podman run --network none --cgroup-parent /{pods.folder.parent.name}")
-    return run("sh", "-ec", f"cd {pods.folder}\n" + re.sub(r"registry\.example\.com/autonomy:\S+", pods.image, line)).stdout
+    return run("sh", "-ec", f"cd {pods.folder}\n{variable}\n" + re.sub(r"registry\.example\.com/autonomy:\S+", pods.image, line)).stdout
 
 
 def store_secret(pods: StatefulSet) -> None:
@@ -87,6 +92,9 @@ def test_start_and_new_addresses_for_all_at_once() -> None:
         assert page(pods, "autonomy-0 -- autonomy cluster members list").count("voter") == 3
         assert run("podman", "exec", "autonomy-0", "sh", "-c", "id -u; echo $HOME").stdout.split() == ["65532", "/var/lib/autonomy"]
         cluster_id = wait_voters(client, 3)
+        for service in ("autonomy-api", f"autonomy-api.{NAMESPACE}", f"autonomy-api.{NAMESPACE}.svc"):
+            client.connect(pods.address["autonomy-0"], service)
+            assert client.ask("GET", FLAG), service
         for value, end in enumerate((pods.stop, pods.remove), 1):  # in good order, then killed
             write(client, value)
             client.disconnect()
@@ -143,7 +151,7 @@ def test_rolling_restart_under_a_writer() -> None:
 
 def lose_volume(pods: StatefulSet, name: str) -> None:
     pods.remove(name)
-    shutil.rmtree(pods.claim(name))
+    shutil.rmtree(pods.claim(f"data-{name}"))
     pods.start(name)
     pods.wait_ready([name])
 
@@ -159,6 +167,60 @@ def test_lost_volume() -> None:
             client.connect(pods.address[name])
             assert client.ask("GET", f"{FLAG}?consistency=stale")["value"] == value, "it was ready before it had the data"
             assert wait_voters(client, 3) == cluster_id
+
+
+@contextlib.contextmanager
+def rescue(pods: StatefulSet, client: Client) -> Iterator[None]:
+    """Steps 1 and 3 of the page, for autonomy-1."""
+    client.disconnect()
+    pods.scale(0)
+    pods.start_pod(parse(run("env", "-C", str(ROOT), "sh", "-c", printed("rescue.yaml").partition("|")[0]).stdout)[0])
+    yield
+    pods.remove(printed("kubectl delete pod").split()[-1])
+    for claim in re.findall(r"data-\S+", printed("kubectl delete pvc")):
+        shutil.rmtree(pods.folder / claim)
+    pods.scale(3)
+
+
+def replace_with_empty(pods: StatefulSet, names: list[str]) -> None:
+    for name in names:
+        pods.remove(name)
+        shutil.rmtree(pods.claim(f"data-{name}"))
+    pods.start_all(names)
+    wait_for("the new pods", lambda: all(pods.probe(name, "startupProbe") for name in names))
+
+
+def test_rescue_after_a_lost_majority() -> None:
+    with cluster() as (pods, client):
+        cluster_id = wait_voters(client, 3)
+        client.connect(pods.address["autonomy-1"])
+        write(client, 1)
+        assert read(client) == 1
+        replace_with_empty(pods, ["autonomy-0", "autonomy-2"])
+        with rescue(pods, client):
+            assert cluster_id in page(pods, "force-quorum --dry-run")
+            page(pods, "--cluster-id", variable=f"CLUSTER_ID={cluster_id}")
+        assert wait_voters(client, 3) == cluster_id and read(client) == 1
+        write(client, 2)
+        page(pods, "autonomy login")
+        assert page(pods, "autonomy-0 -- autonomy cluster members list").count("voter") == 3
+
+
+def test_backup_outlives_all_data_volumes() -> None:
+    with cluster() as (pods, client):
+        wait_for("a scheduled backup", lambda: client.insist("GET", "/v1/ha/backups")["items"], 120)
+        client.connect(pods.address["autonomy-1"])
+        if not client.insist("GET", "/v1/ha/status")["write_ready"]:
+            client.insist("POST", "/v1/ha/failover", {"target_node": "autonomy-1", "reason": "test"})
+        backup_id = json.loads(run(*"podman exec autonomy-0 autonomy backup create --output json".split()).stdout)["backup_id"]
+        write(client, 1)
+        replace_with_empty(pods, FIRST)
+        pods.wait_ready(FIRST)
+        with rescue(pods, client):
+            assert backup_id in page(pods, "backup list")
+            page(pods, "backup restore", variable=f"BACKUP_ID={backup_id}")
+        wait_voters(client, 3)
+        assert read(client) == 0
 
 
 def test_three_to_five_to_three() -> None:

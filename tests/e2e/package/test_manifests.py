@@ -53,7 +53,7 @@ def kubernetes_schemas() -> Json:
 
 def test_statefulset_holds_against_the_schema_of_kubernetes() -> None:
     definitions, caught = kubernetes_schemas(), 0
-    for found in documents("statefulset.yaml"):
+    for found in documents("statefulset.yaml") + documents("rescue.yaml"):
         group = found["apiVersion"].replace("/", ".") if "/" in found["apiVersion"] else "core.v1"
         schema = {**definitions[f"io.k8s.api.{group}.{found['kind']}"], "definitions": definitions}
         assert not faults(schema, found), faults(schema, found)
@@ -62,6 +62,13 @@ def test_statefulset_holds_against_the_schema_of_kubernetes() -> None:
             assert faults(schema, wrong), f"{found['kind']}: a misspelt {name} passes"
             caught += 1
     assert caught > 100, caught
+
+
+def test_rescue_pod_matches_the_nodes() -> None:
+    node, rescue = kubernetes_object("StatefulSet", "autonomy")["spec"]["template"]["spec"], documents("rescue.yaml")[0]["spec"]
+    assert rescue["securityContext"] == node["securityContext"] and all(volume in rescue["volumes"] for volume in node["volumes"])
+    for key in ("image", "securityContext", "volumeMounts"):
+        assert rescue["containers"][0][key] == node["containers"][0][key], key
 
 
 def test_compose_holds_against_its_schema() -> None:
@@ -79,7 +86,7 @@ def test_programs_accept_the_examples() -> None:
         folder = pathlib.Path(name)
         secrets = str(Security(folder).authority.parent)
         for text in (kubernetes_object("ConfigMap", "autonomy")["data"]["autonomyd.yaml"], (EXAMPLES / "compose-node.yaml").read_text()):
-            (folder / "node.yaml").write_text(text.replace("/var/lib/autonomy", name).replace("/run/secrets/authority", secrets))
+            (folder / "node.yaml").write_text(re.sub("/var/(lib|backups)/autonomy", name, text).replace("/run/secrets/authority", secrets))
             subprocess.run([BIN / "autonomyd", "--check-config", "--config", folder / "node.yaml"], stdout=subprocess.DEVNULL, check=True,
                            env={**os.environ, "NAMESPACE": "default", "AUTONOMY_HOST": "n1"})
         cli({}, "artifact", "build", str(EXAMPLES / "worker"), "--archive", f"{name}/worker.tar.gz")

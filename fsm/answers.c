@@ -482,12 +482,20 @@ static const struct field recorded_fields[] = {
     SHAPE_COUNT("level", .help = "the highest level that its build understands, by its last report"),
 };
 static const struct schema recorded_shape = SHAPE("recorded member", recorded_fields);
+static const struct field agent_count_fields[] = {
+    SHAPE_TEXT("version", .help = "unknown: no release number was reported; other: versions beyond 16"),
+    SHAPE_COUNT("hosts"),
+    SHAPE_TEXT("limits", .help = "what these agents can't do; null: they have every feature", OR_NULL),
+};
+static const struct schema agent_count_shape = SHAPE("agent count", agent_count_fields);
 static const struct field level_fields[] = {
     SHAPE_COUNT("level", .help = "the committed level of behaviour"),
     SHAPE_COUNT("possible",
                 .help = "the highest level that every member understands, and that can be raised to now"),
     SHAPE_TEXT("oldest_member", .help = "the member whose build understands the lowest level", OR_NULL),
     SHAPE_LIST("members", recorded_shape),
+    SHAPE_LIST("agents", agent_count_shape, .help = "hosts by their agent's version, newest first",
+               OR_LEFT_OUT),
 };
 const struct schema level_shape = SHAPE("level", level_fields);
 static const struct field raised_fields[] = {SHAPE_COUNT("level"), SHAPE_COUNT("previous_level")};

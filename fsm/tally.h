@@ -5,6 +5,8 @@
  * The checks of incident.close ask whether hosts are silent or unwell: another meaning of these words needs a level. */
 #pragma once
 
+#define TALLY_AGENT_VERSIONS_MAX 16
+
 /** Where a number stands. Those that go by a state stand one behind the other, in the order of its enum. */
 enum tally {
     TALLY_PLANS,                             /* by enum plan_phase */
@@ -15,5 +17,9 @@ enum tally {
     TALLY_MONITORS,                          /* by enum monitor_phase */
     TALLY_HOSTS = TALLY_MONITORS + 8,        /* by enum host_health */
     TALLY_HOSTS_CHANGING = TALLY_HOSTS + 4,  /* see host_is_changing() */
-    TALLY_COUNT
+    TALLY_AGENTS_UNKNOWN,                    /* from here on, see fsm/fleet/agents.h */
+    TALLY_AGENTS_OTHER,
+    TALLY_AGENT_VERSIONS, /* packed, newest first; 0: a free place */
+    TALLY_AGENT_HOSTS = TALLY_AGENT_VERSIONS + TALLY_AGENT_VERSIONS_MAX, /* in the same order */
+    TALLY_COUNT = TALLY_AGENT_HOSTS + TALLY_AGENT_VERSIONS_MAX
 };

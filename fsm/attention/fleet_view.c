@@ -19,7 +19,7 @@ struct census {
     struct reader reader;
     const struct fleet_filter *filter;
     json_t *items[TILE_COUNT]; /* the first of each state after the cursor */
-    json_t *all, *groups, *labels, *versions;
+    json_t *all, *groups, *labels, *versions, *agents;
     json_t *running; /* ids of active and paused plans */
     uint64_t total, matching;
 };
@@ -78,10 +78,17 @@ static const char *find_version(const struct host_artifact *row)
     return text_given(version) ? version : NULL;
 }
 
+static const char *find_agent(const struct host *host)
+{
+    return text_given(host->agent_version) ? host->agent_version : "unknown";
+}
+
 static bool matches_filter(const struct fleet_filter *filter, const struct host *host, struct arena *arena)
 {
     bool is_found = page_finds(&filter->page, span_text(host->host_id)), has_label = filter->label == NULL;
     bool has_version = filter->artifact == NULL && filter->version == NULL;
+    is_found =
+        is_found || host_text_same(filter->page.find, arena_printf(arena, "agent:%s", find_agent(host)));
     for (size_t i = 0; i < host->label_count && !(is_found && has_label); i++) {
         const char *label = arena_printf(arena, "%s=%s", host->labels[i].key, host->labels[i].value);
         is_found |= page_finds(&filter->page, span_text(label));
@@ -136,6 +143,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
     const enum tile tile = judge_host(self, host);
     self->total++;
     raise_count(self->all, tile_names[tile]);
+    raise_count(self->agents, find_agent(host));
     for (size_t i = 0; i < host->label_count; i++)
         count_value(self->labels, host->labels[i].key, host->labels[i].value);
     for (size_t i = 0; i < host->artifact_count; i++)
@@ -207,6 +215,7 @@ enum error_code view_fleet(struct view *view, const struct fleet_filter *filter,
                           .groups = json_object(),
                           .labels = json_object(),
                           .versions = json_object(),
+                          .agents = json_object(),
                           .running = json_object()};
     for (size_t i = 0; i < TILE_COUNT; i++)
         self.items[i] = json_array();
@@ -218,6 +227,7 @@ enum error_code view_fleet(struct view *view, const struct fleet_filter *filter,
     json_t *json = json_pack("{s:I, s:o, s:o, s:o, s:I, s:o}", "total", (json_int_t)self.total, "counts",
                              self.all, "labels", self.labels, "versions", self.versions, "matching",
                              (json_int_t)self.matching, "groups", groups_json(&self));
+    json_object_set_new(json, "agents", self.agents);
     add_page(&self, json);
     for (size_t i = 0; i < TILE_COUNT; i++)
         json_decref(self.items[i]);
@@ -245,6 +255,8 @@ static const struct field fleet_fields[] = {
     SHAPE_ANY("counts", .help = "all hosts by state"),
     SHAPE_ANY("labels", .help = "all hosts by label and value; at most 50 labels with 20 values each"),
     SHAPE_ANY("versions", .help = "all hosts by artifact and version, with the same limits"),
+    SHAPE_ANY("agents",
+              .help = "all hosts by their agent's version, of at most 20; find=agent:VERSION lists them"),
     SHAPE_COUNT("matching"),
     SHAPE_LIST("groups", host_group_shape,
                .help = "the matching hosts by their label site, zone, region or env"),

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/semver.h"
+#include "fsm/fleet/agents.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/plan.h"
 
@@ -260,6 +261,7 @@ static bool count_host(void *context, struct span key, struct span value)
         ERROR_OK) { /* who needs a damaged one says so */
         tally[TALLY_HOSTS + host_health_of(&host)]++;
         tally[TALLY_HOSTS_CHANGING] += host_is_changing(&host);
+        agents_add_host(tally, agents_pack_version(host.agent_version));
     }
     arena_done(&one);
     return true;
@@ -275,6 +277,8 @@ void host_uncount(struct apply *apply, const struct host *host)
 {
     store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health] -= host->there;
     store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] -= host->stored_changing;
+    if (host->there)
+        agents_remove_host(store_meta(apply->store)->tally, host->stored_agent);
 }
 
 /* --- its record --- */
@@ -287,6 +291,7 @@ bool host_read(struct reader reader, const char *host_id, struct arena *arena, s
     out->there = true;
     out->stored_health = host_health_of(out);
     out->stored_changing = host_is_changing(out);
+    out->stored_agent = agents_pack_version(out->agent_version);
     return true;
 }
 
@@ -300,6 +305,8 @@ void host_write(struct apply *apply, struct host *host)
     store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health]++;
     host->stored_changing = host_is_changing(host);
     store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] += host->stored_changing;
+    host->stored_agent = agents_pack_version(host->agent_version);
+    agents_add_host(store_meta(apply->store)->tally, host->stored_agent);
 }
 
 static bool stop_at_first(void *context, struct span key, struct span value)

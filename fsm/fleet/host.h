@@ -213,6 +213,7 @@ struct host {
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     enum host_health stored_health;
     bool stored_changing;
+    uint64_t stored_agent; /* see agents_pack_version() */
 };
 extern const struct schema host_relay_schema; /* as a host says it */
 extern const struct schema host_relay_preview_shape, host_relay_ordered_shape;

@@ -7,6 +7,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/fleet/agents.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
@@ -405,6 +406,33 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
     }
     arena_done(&arena);
     return code;
+}
+
+static json_t *agent_limits_json(const char *version)
+{
+    const struct host host = {.agent_version = version};
+    if (agents_pack_version(version) == 0)
+        return json_string(
+            "Such agents may lack features; `autonomy fleet describe HOST` shows what a host reports.");
+    if (host_composes_flags(&host))
+        return json_null();
+    return json_sprintf(
+        "Such agents can't %sdownload archives from the cluster (releases need --url), take part in "
+        "staged flag changes, match the labels of counters, uninstall a first release, or revert a "
+        "canary that loses contact. Flags with needs keep their safe values there.",
+        restart_obstacle(&host) != NULL ? "follow `fleet restart`, " : "");
+}
+
+json_t *agents_json(const uint64_t tally[TALLY_COUNT])
+{
+    struct agent_count counts[AGENT_COUNTS_MAX];
+    const uint32_t count = agents_list_counts(tally, counts);
+    json_t *rows = json_array();
+    for (uint32_t i = 0; i < count; i++)
+        json_array_append_new(rows, json_pack("{s:s, s:I, s:o}", "version", counts[i].version, "hosts",
+                                              (json_int_t)counts[i].hosts, "limits",
+                                              agent_limits_json(counts[i].version)));
+    return rows;
 }
 
 /* --- what these answers are made of --- */

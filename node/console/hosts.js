@@ -35,6 +35,9 @@ function fleetVerdict({ total, counts }, { hosts: { known }, basis }, conditions
 const choices = (counts, between) =>
   Object.entries(counts).flatMap(([name, values]) => Object.entries(values).map(([value, many]) => [name + between + value, `${name}${between}${value} (${number(many)})`])).sort();
 
+const agentLinks = ({ agents }) => Object.keys(agents).sort().map((version, i) =>
+  [i > 0 && ", ", h("a", { href: `#/hosts${query({ find: `agent:${version}` })}` }, `${version} on ${count(agents[version], "host")}`)]);
+
 export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
   const [artifact, ...version] = chosen.split(" ");
   const [fleet, attention] = await Promise.all([read("/v1/fleet", { find, artifact, version: version.join(" "), label, state, cursor, limit: PAGE_ROWS }), read("/v1/attention")]);
@@ -42,6 +45,7 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
   return [
     fleetVerdict(fleet, attention, conditions), conditions.length > 0 && card("Needs attention", {}, rows(conditions.map(item => attentionRow(item)))),
     fleet.total > 0 && [
+      soft("Agents: ", agentLinks(fleet)),
       filters(filter("find", "Name, label or version"), filter("runs", "Version", choices(fleet.versions, " ")), filter("label", "Label", choices(fleet.labels, "=")),
         filter("state", "State", Object.entries(STATES).map(([name, { word }]) => [name, `${word} (${number(fleet.counts[name] ?? 0)})`]))),
       card("Hosts", { about: `${number(fleet.matching)} of ${number(fleet.total)}, the worst first` }, hostTable(fleet, artifact) || body(soft("No host matches these filters.")), next(fleet))],

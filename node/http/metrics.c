@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fsm/fleet/agents.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/requests/margin.h"
@@ -222,6 +223,14 @@ static void write_monitors(struct metric_writer *writer, const struct metrics *m
 static void write_hosts(struct metric_writer *writer, const struct metrics *metrics)
 {
     write_tally(writer, metrics, &(struct states){"state", host_health_names, 0, HEALTH_COUNT, TALLY_HOSTS});
+}
+
+static void write_agents(struct metric_writer *writer, const struct metrics *metrics)
+{
+    struct agent_count counts[AGENT_COUNTS_MAX];
+    const uint32_t count = agents_list_counts(metrics->node.tally, counts);
+    for (uint32_t i = 0; i < count; i++)
+        sample_with(writer, "version", counts[i].version, counts[i].hosts, 1);
 }
 
 static void write_tokens_ending(struct metric_writer *writer, const struct metrics *metrics)
@@ -488,6 +497,11 @@ static const struct metric table[] = {
           "hears "
           "the agent.",
           BY(write_hosts)),
+    GAUGE("agents", "", "version",
+          "Hosts by the version that their agent last reported. At most 16 versions are named, and the rest "
+          "count as "
+          "other; unknown: the agent reports no release number.",
+          BY(write_agents)),
 
     GAUGE("drill_running", "", "", "1 while a drill is running.", FIELD(READ_BOOL, node.is_in_drill)),
     GAUGE("alert_targets_failing", "", "", "Alert targets that don't accept their alerts. 0 on followers.",

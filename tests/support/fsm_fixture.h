@@ -123,7 +123,9 @@ FIXTURE_FN void fixture_check_tally(const struct fixture *self)
     uint64_t fresh[TALLY_COUNT] = {0};
     rooms.fleet.count((struct reader){.store = store}, fresh);
     rooms.rollout.count((struct reader){.store = store}, fresh);
-    for (size_t i = 0; i < TALLY_COUNT; i++)
+    /* With too many versions of agents, their places depend on the order of counting. */
+    const size_t count = store_meta(store)->tally[TALLY_AGENTS_OTHER] > 0 ? TALLY_AGENTS_OTHER : TALLY_COUNT;
+    for (size_t i = 0; i < count; i++)
         if (store_meta(store)->tally[i] != fresh[i])
             fail_msg("number %zu of fsm/tally.h is kept as %llu, and %llu are there", i,
                      (unsigned long long)store_meta(store)->tally[i], (unsigned long long)fresh[i]);

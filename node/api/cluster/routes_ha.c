@@ -9,6 +9,7 @@
 #include "base/schema/schema.h"
 #include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/fleet/agents.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
@@ -269,7 +270,10 @@ static void ha_epochs(struct request *request)
 static enum error_code ha_level(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     (void)request;
-    return view_level(view, out, error);
+    const enum error_code code = view_level(view, out, error);
+    if (code == ERROR_OK)
+        json_object_set_new(*out, "agents", agents_json(reader_meta(view_reader(view))->tally));
+    return code;
 }
 
 static enum error_code ha_migration(struct request *request, struct view *view, json_t **out,

@@ -13,6 +13,7 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
+from edge import Host
 from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
 from flags.test_flags import Programs, define, set_flag
@@ -164,6 +165,27 @@ def test_each_proxy_serves_through_a_restart_of_each_node() -> None:
         for programs, env in zip(pages, people):
             programs.do("wait", "shown", False)
             assert "shown" in cli(env, "events", "--since", "0", "--event-type", "flags.set", "--limit", "12").stdout
+
+
+def test_hosts_are_set_up_through_a_proxy() -> None:
+    site = Site(1)
+    with site.cluster as cluster:
+        assert cluster.nodes[0].ask("PUT", "/v1/roles/oncall@example.com/admin", {"reason": "test"}).status == 200
+        for heading in ("nginx, ending TLS", "nginx, passing TLS through"):
+            port, ends_tls, host = free_port(), "ending" in heading, Host([])
+            url, name = f"https://{NAME}:{port}", f"web-{port}"
+            with proxy("nginx", site.localize(printed(heading, "nginx"), port), port, cluster.folder):
+                env = log_in(site, port, ends_tls)
+                host.config.unlink()
+                for _ in ("a new host", "a new token"):
+                    script = cli(env, "fleet", "add", name, "--url", url).stdout
+                    subprocess.run(["sh", "-c", script.replace("/etc/autonomy", str(host.folder)).replace("systemctl", "true")], check=True)
+                settings = host.config.read_text()
+                assert f'urls: ["{url}"]\n' in settings
+                host.config.write_text(f"{settings}state_dir: {host.state}\n" + (f"ca_file: {site.ssl}/company.pem\n" if ends_tls else ""))
+                with host:
+                    cli(env, "wait", "settled", "--hosts", name, "--timeout", "50s")
+                assert "needs encryption" in cli(env, "fleet", "add", name, "--url", f"http://{NAME}:{port}", check=False).stderr
 
 
 def test_flags_under_a_path_prefix() -> None:

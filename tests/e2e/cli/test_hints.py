@@ -189,6 +189,15 @@ def test_a_new_host_gets_the_url_that_was_asked_while_none_is_on_record() -> Non
         assert f'urls: ["{url}"]\n' in cli(ALONE, "fleet", "add", "h1", "--orchestrator-url", url).stdout
 
 
+def test_a_new_host_gets_the_typed_urls_unless_one_is_malformed() -> None:
+    with stand_in(lambda _: (200, {"items": [{"name": "n1", "url": "http://n1.invalid:7101"}]})) as url:
+        add = ("fleet", "add", "h1", "--orchestrator-url", url, "--url")
+        assert 'urls: ["https://a.invalid", "http://[::1]:1"]\n' in cli(ALONE, *add, "https://a.invalid/,http://[::1]:1").stdout
+        for wrong in ("", ",", "a.invalid", "https://", "https://:1", "https://a'b", "https://a\nb", "https://u@a", ",".join([url] * 17)):
+            refused = cli(ALONE, *add, wrong, check=False)
+            assert (refused.returncode, refused.stdout) == (2, "") and "--url" in refused.stderr, refused
+
+
 def test_a_query_without_a_limit_prints_more_than_is_ever_held() -> None:
     count = 100_001
 

@@ -5,11 +5,27 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
 
 static json_int_t number(const json_t *object, const char *name)
 {
     return json_integer_value(json_object_get(object, name));
+}
+
+static void warn_of_old_agents(struct cli *cli, const json_t *level)
+{
+    size_t i;
+    json_t *row;
+    (void)fflush(cli->out);
+    json_array_foreach(json_object_get(level, "agents"), i, row)
+    {
+        if (json_is_string(json_object_get(row, "limits")))
+            fprintf(
+                cli->err, "warning: %s\n",
+                printable(
+                    cli, voice_fill(cli, "the agent's version is {version} on {hosts#host}. {limits}", row)));
+    }
 }
 
 static void print_level(struct cli *cli, const json_t *level)
@@ -21,6 +37,7 @@ static void print_level(struct cli *cli, const json_t *level)
         fprintf(cli->out, " and can be raised to %s", member_text(cli, level, "possible"));
     fputs("\n\n", cli->out);
     rows_print(cli, json_object_get(level, "members"), names, keys, "no members");
+    warn_of_old_agents(cli, level);
 }
 
 static enum cli_exit run_level_show(struct cli *cli)
@@ -103,6 +120,8 @@ static enum cli_exit run_level_raise(struct cli *cli)
         return exit;
     exit = choose(cli, level, &to);
     const bool nothing = to == number(level, "level");
+    if (exit == CLI_DONE)
+        warn_of_old_agents(cli, level);
     if (exit == CLI_DONE && !nothing && !cli_on(cli, "dry-run"))
         exit = raise_to(cli, to);
     else if (exit == CLI_DONE && cli->json)
@@ -138,7 +157,8 @@ static const struct command ha_level_raise_row = {
     .needs_operator = true,
     .detail = "This is the last step of an upgrade. Until then, nodes of the newer build behave like the "
               "older ones, and you can go back to the older build; afterwards the older build refuses to "
-              "start. Refused while any member, even an unreachable one, doesn't support the level.",
+              "start. Refused while any member, even an unreachable one, doesn't support the level. Old "
+              "agents don't hold the level back; a warning says what they can't do.",
     .example = "autonomy cluster upgrade finish --reason \"all nodes run the new version\" --dry-run",
     .mcp = {.kind = MCP_CHANGES},
 };

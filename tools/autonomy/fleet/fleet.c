@@ -9,6 +9,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
@@ -159,6 +160,46 @@ static void print_unadopted(struct cli *cli, const json_t *rows)
     }
 }
 
+/* [{version, hosts, silent}], newest first. */
+static json_t *count_agents(const json_t *hosts)
+{
+    json_t *by_version = json_object(), *rows = json_array(), *host;
+    size_t i;
+    json_array_foreach(hosts, i, host)
+    {
+        const char *version = json_string_value(json_object_get(host, "agent_version"));
+        version = text_given(version) ? version : "unknown";
+        json_t *row = json_object_get(by_version, version);
+        if (row == NULL) {
+            size_t at = 0;
+            while ((row = json_array_get(rows, at)) != NULL &&
+                   strverscmp(json_string_value(json_object_get(row, "version")), version) > 0)
+                at++;
+            row = json_pack("{s:s, s:i, s:i}", "version", version, "hosts", 0, "silent", 0);
+            json_object_set_new(by_version, version, row);
+            json_array_insert(rows, at, row);
+        }
+        count(row, "hosts");
+        if (json_is_string(json_object_get(host, "silent_since")))
+            count(row, "silent");
+    }
+    json_decref(by_version);
+    return rows;
+}
+
+/* A pipe gets only the table of artifacts, so mixed versions are a remark on stderr there. */
+static void print_agents(struct cli *cli, const json_t *rows)
+{
+    FILE *out = cli->for_people ? cli->out : cli->err;
+    if (json_array_size(rows) < (cli->for_people ? 1u : 2u))
+        return;
+    (void)fflush(cli->out);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        fprintf(out, "%sAgent %s\n", i == 0 ? "\n" : "",
+                printable(cli, voice_fill(cli, "{version}: {hosts#host}[, including {silent#silent host}]",
+                                          json_array_get(rows, i))));
+}
+
 static enum cli_exit run_fleet_status(struct cli *cli)
 {
     static const char *const names[] = {"ARTIFACT", "VERSION", "HOSTS", "CHANGING", "FAILED", "SILENT", NULL};
@@ -169,7 +210,7 @@ static enum cli_exit run_fleet_status(struct cli *cli)
     const enum cli_exit exit = hosts_get(cli, &hosts);
     if (exit != CLI_DONE)
         return exit;
-    json_t *rows = json_array(), *unadopted = count_unadopted(hosts);
+    json_t *rows = json_array(), *unadopted = count_unadopted(hosts), *agents = count_agents(hosts);
     json_array_foreach(hosts, i, host)
     {
         json_array_foreach(json_object_get(host, "artifacts"), j, artifact)
@@ -186,16 +227,19 @@ static enum cli_exit run_fleet_status(struct cli *cli)
         }
     }
     if (cli->json) {
-        json_t *whole = json_pack("{s:i, s:O, s:O, s:b}", "hosts", (int)json_array_size(hosts), "artifacts",
-                                  rows, "to_adopt", unadopted, "pending", cli->pending);
+        json_t *whole =
+            json_pack("{s:i, s:O, s:O, s:b, s:O}", "hosts", (int)json_array_size(hosts), "artifacts", rows,
+                      "to_adopt", unadopted, "pending", cli->pending, "agents", agents);
         json_print(cli, whole);
         json_decref(whole);
     } else {
         fleet_print_verdict(cli, hosts);
         rows_print(cli, rows, names, members, explain_empty(cli, json_array_size(hosts)));
+        print_agents(cli, agents);
         print_unadopted(cli, unadopted);
         pending_print(cli);
     }
+    json_decref(agents);
     json_decref(unadopted);
     json_decref(rows);
     json_decref(hosts);
@@ -208,7 +252,7 @@ static const struct command fleet_status_row = {
     .run = run_fleet_status,
     .sets = {with_server_read, with_watched, with_output_text},
     .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; offer "
-              "it again with autonomy rollout retry.",
+              "it again with autonomy rollout retry. The agents' own versions follow the table.",
     .example = "autonomy fleet status --watch",
     .mcp = {.kind = MCP_READS},
 };
@@ -452,9 +496,47 @@ static void print_settings(FILE *out, const char *host, const char *labels, cons
             labels, urls, proven ? TOKEN_LINE "\n" : "");
 }
 
+/* Anything else could be misread by root's shell, by YAML or by the agent. */
+#define URL_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~:/[]%"
+
+struct host_urls {
+    const char *yaml;     /* for a new host */
+    const char *patterns; /* for grep: a host that is set up must name one */
+};
+
+static void add_url(struct cli *cli, struct host_urls *self, const char *url, bool is_written)
+{
+    if (is_written)
+        self->yaml = arena_printf(&cli->arena, "%s%s\"%s\"", self->yaml, self->yaml[0] ? ", " : "", url);
+    self->patterns = arena_printf(&cli->arena, "%s -e '%s'", self->patterns, url);
+}
+
+static enum cli_exit add_typed_urls(struct cli *cli, struct host_urls *self)
+{
+    char *rest = cli_on(cli, "url") ? arena_printf(&cli->arena, "%s", cli_value(cli, "url")) : NULL;
+    for (uint32_t i = 0; rest != NULL; i++) {
+        char *url = strsep(&rest, ",");
+        size_t length = strlen(url);
+        while (length > 0 && url[length - 1] == '/')
+            url[--length] = '\0';
+        const size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
+        if (i == CLUSTER_CLIENT_URLS_MAX)
+            return cli_fail(cli, CLI_USAGE, "--url takes at most %u URLs", CLUSTER_CLIENT_URLS_MAX);
+        if (scheme == 0 || strcspn(url + scheme, ":/") == 0 || strspn(url, URL_CHARACTERS) != length)
+            return cli_fail(cli, CLI_USAGE, "--url: \"%s\" isn't a URL such as https://autonomy.example.net",
+                            printable(cli, url));
+        if (user_identity_is_proven(NULL) && !user_identity_is_proven(url))
+            return cli_fail(cli, CLI_USAGE,
+                            "--url: the host's token needs encryption, so %s must begin with https://", url);
+        add_url(cli, self, url, true);
+    }
+    return CLI_DONE;
+}
+
 static enum cli_exit run_fleet_add(struct cli *cli)
 {
-    const char *host = cli->positional[0], *labels = labels_yaml(cli), *urls = "", *patterns = "";
+    const char *host = cli->positional[0], *labels = labels_yaml(cli);
+    struct host_urls urls = {"", ""};
     char token[TOKEN_BYTES] = "";
     json_t *members = NULL, *member;
     size_t i;
@@ -462,7 +544,9 @@ static enum cli_exit run_fleet_add(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "\"%s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}", host);
     if (labels == NULL)
         return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,... without quotes");
-    enum cli_exit exit = cli_list(cli, "/v1/ha/members", 0, &members);
+    enum cli_exit exit = add_typed_urls(cli, &urls);
+    if (exit == CLI_DONE)
+        exit = cli_list(cli, "/v1/ha/members", 0, &members);
     if (exit != CLI_DONE)
         return exit;
     json_array_foreach(members, i, member)
@@ -470,35 +554,39 @@ static enum cli_exit run_fleet_add(struct cli *cli)
         const char *url = member_text(cli, member, "url");
         if (url[0] == '\0' || strpbrk(url, "'\"\n") != NULL) /* it goes into a script for root */
             continue;
-        urls = arena_printf(&cli->arena, "%s%s\"%s\"", urls, urls[0] == '\0' ? "" : ", ", url);
-        patterns = arena_printf(&cli->arena, "%s -e '%s'", patterns, url);
+        add_url(cli, &urls, url, !cli_on(cli, "url"));
     }
     json_decref(members);
-    if (urls[0] == '\0' &&
+    if (urls.yaml[0] == '\0' &&
         strchr(cli->client->answered_url, '\n') == NULL) /* founded a moment ago: no URL is on record yet */
-        urls = arena_printf(&cli->arena, "\"%s\"", cli->client->answered_url);
+        urls.yaml = arena_printf(&cli->arena, "\"%s\"", cli->client->answered_url);
     const bool proven = user_identity_is_proven(NULL);
     if (proven && (exit = enrol(cli, host, token)) != CLI_DONE)
         return exit;
     fputs("set -e\ninstall -d -m 755 /etc/autonomy\n", cli->out);
-    print_checks(cli->out, host, patterns, proven);
+    print_checks(cli->out, host, urls.patterns, proven);
     if (proven) {
         const char *pin = user_identity_authority_pin(&cli->arena);
         fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
                 pin ? pin : "");
     }
-    print_settings(cli->out, host, labels, urls, proven);
+    print_settings(cli->out, host, labels, urls.yaml, proven);
     fputs("systemctl enable --now edged\n", cli->out);
     explicit_bzero(token, sizeof token);
     return CLI_DONE;
 }
 
-static const struct flag with_host_add[] = {{.name = "labels",
-                                             .type = FLAG_WORD,
-                                             .value = "KEY=VALUE,...",
-                                             .help = "labels that plans use to select hosts"},
-                                            FOR_ROW("365d", "how long its token is valid"),
-                                            {0}};
+static const struct flag with_host_add[] = {
+    {.name = "labels",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "labels that plans use to select hosts"},
+    {.name = "url",
+     .type = FLAG_WORD,
+     .value = "URL,...",
+     .help = "where the host reaches the cluster, such as a load balancer; every member's URL when absent"},
+    FOR_ROW("365d", "how long its token is valid"),
+    {0}};
 
 static const struct command fleet_add_row = {
     .path = "fleet add",

@@ -1,0 +1,86 @@
+"""The agents' versions in the command line and the metrics, and the commands of docs/runbooks/upgrade-agents.md."""
+import json
+import os
+import re
+import subprocess
+
+from harness import BIN, ROOT, Cluster, Node, cli, cli_env, main, wait_for
+from terminal import Terminal
+
+
+def report(node: Node, host: str, version: str | None) -> None:
+    assert node.ask("POST", f"/v1/hosts/{host}/sync?wait=1ms", {"agent_version": version}).status == 200
+    wait_for(f"{host} on record", lambda: node.ask("GET", f"/v1/hosts/{host}").json().get("agent_version", "") == version)
+
+
+def wait_counts(node: Node, counts: dict[str, int]) -> None:
+    def scrape() -> dict[str, int]:
+        found = re.findall(r'^autonomy_agents\{version="(.*)"\} (\d+)$', node.ask("GET", "/metrics").body.decode(), re.M)
+        return {version: int(hosts) for version, hosts in found}
+    wait_for(f"the metric to show {counts}", lambda: scrape() == counts)
+
+
+def test_versions_are_counted_and_old_ones_explained() -> None:
+    with Cluster(1) as cluster:
+        node, env = cluster.nodes[0], cli_env(cluster)
+        for host, version in ("a", "0.3.0"), ("b", "0.10.0"), ("c", "0.1.0"), ("d", "0.3.0"), ("e", None):
+            report(node, host, version)
+        counts = {"unknown": 1, "0.10.0": 1, "0.3.0": 2, "0.1.0": 1}
+        wait_counts(node, counts)
+        rows = json.loads(cli(env, "fleet", "status", "--output", "json").stdout)["agents"]
+        assert rows == [{"version": version, "hosts": hosts, "silent": 0} for version, hosts in counts.items()], rows
+        piped = cli(env, "fleet", "status")
+        assert "Agent 0.3.0: 2 hosts\n" in piped.stderr and "Agent" not in piped.stdout, piped
+        with Terminal(["fleet", "status"], env) as terminal:
+            assert terminal.end() == 0 and "Agent 0.3.0: 2 hosts" in terminal.plain(), terminal.plain()
+        for command in ("ha level show", "ha level raise --reason test --dry-run"):
+            old, older, unknown = re.findall("warning: the agent's .*", cli(env, *command.split()).stderr)
+            assert "0.3.0 on 2 hosts" in old and "staged flag" in old and "restart" not in old, old
+            assert "0.1.0 on 1 host." in older and "restart" in older and "unknown on 1 host" in unknown, (older, unknown)
+        node.stop()
+        node.start()
+        cluster.wait_ready()
+        wait_counts(node, counts)
+        report(node, "c", "0.10.0")
+        cli(env, "fleet", "remove", "e", "--reason", "test", "--yes")
+        wait_counts(node, {"0.10.0": 2, "0.3.0": 2})
+
+
+def test_the_metric_names_at_most_16_versions() -> None:
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        for i in range(17):
+            report(node, f"h{i}", f"1.{i}.0")
+        named = {f"1.{i}.0": 1 for i in range(1, 16)}
+        wait_counts(node, {**named, "1.0.0": 1, "other": 1})
+        report(node, "h0", "1.16.0")  # a place is free now, but the version's count must not be split
+        wait_counts(node, {**named, "other": 2})
+        report(node, "h0", "1.70000.0")
+        report(node, "h16", "2.0.0")
+        wait_counts(node, {**named, "2.0.0": 1, "unknown": 1})
+
+
+def test_waves_take_each_old_host_once() -> None:
+    """A script takes the place of ssh, and prints the host's name. test_edge_package.py installs real packages."""
+    choose, install, check = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/runbooks/upgrade-agents.md").read_text(), re.S)
+    with Cluster(1) as cluster:
+        (cluster.folder / "ssh").write_text('#!/bin/sh\necho "$2"\n')
+        (cluster.folder / "ssh").chmod(0o755)
+        env = {**os.environ, **cli_env(cluster), "PATH": f"{cluster.folder}:{BIN}:{os.environ['PATH']}", "PACKAGE": "p.deb", "VERSION": "0.4.0"}
+
+        def hosts_printed(script: str) -> list[str]:
+            text = subprocess.check_output(["bash", "-euo", "pipefail", "-c", script], env=env, cwd=cluster.folder, text=True)
+            return sorted(re.findall(r"^h\d$", text, re.M))
+
+        for i in range(7):
+            report(cluster.nodes[0], f"h{i}", "0.3.0")
+        for size in (5, 2, 0):
+            wave = hosts_printed(choose + install)
+            assert len(wave) == size and hosts_printed(check) == wave, wave
+            for host in wave:
+                report(cluster.nodes[0], host, "0.4.0")
+            assert not hosts_printed(check)
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -217,7 +217,7 @@ static void begin(struct name *name, uint64_t now)
 static enum error_code say_failure(const char *host, int failure, struct error *error)
 {
     const bool no_such_name = failure == EAI_NONAME || failure == EAI_NODATA;
-    return error_set(error, no_such_name ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE, "no address for \"%s\": %s",
+    return error_set(error, no_such_name ? ERROR_NOT_FOUND : ERROR_UNAVAILABLE, "can't resolve \"%s\": %s",
                      host, gai_strerror(failure));
 }
 

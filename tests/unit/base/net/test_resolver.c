@@ -146,7 +146,7 @@ static void missing_name_says_so_and_is_asked_for_again(void **state)
     struct error error;
     servers_say = EAI_NONAME;
     assert_int_equal(find("missing.example", &answer, &error), ERROR_NOT_FOUND);
-    assert_non_null(strstr(error.message, "no address for \"missing.example\""));
+    assert_non_null(strstr(error.message, "can't resolve \"missing.example\""));
     servers_say = 0;
     let_pass(RESOLVER_RETRY_MS);
     assert_int_equal(find("missing.example", &answer, &error), ERROR_OK);

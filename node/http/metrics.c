@@ -499,8 +499,7 @@ static const struct metric table[] = {
           BY(write_hosts)),
     GAUGE("agents", "", "version",
           "Hosts by the version that their agent last reported. At most 16 versions are named, and the rest "
-          "count as "
-          "other; unknown: the agent reports no release number.",
+          "count as other; unknown: the agent reports no release number.",
           BY(write_agents)),
 
     GAUGE("drill_running", "", "", "1 while a drill is running.", FIELD(READ_BOOL, node.is_in_drill)),

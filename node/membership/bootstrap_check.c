@@ -113,8 +113,7 @@ static void tell(struct bootstrap_check *self, const char *missing)
     }
     log_warn("join", "waiting to create a cluster until these nodes have said that they belong to none",
              "waits_for=\"%s\" go_on=\"start them, or fix the errors above; if they are gone for good, or "
-             "not there yet: autonomyd --found "
-             "--config FILE\"",
+             "not there yet: autonomyd --found --config FILE\"",
              missing);
 }
 

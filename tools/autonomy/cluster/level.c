@@ -20,11 +20,10 @@ static void warn_of_old_agents(struct cli *cli, const json_t *level)
     (void)fflush(cli->out);
     json_array_foreach(json_object_get(level, "agents"), i, row)
     {
-        if (json_is_string(json_object_get(row, "limits")))
-            fprintf(
-                cli->err, "warning: %s\n",
-                printable(
-                    cli, voice_fill(cli, "the agent's version is {version} on {hosts#host}. {limits}", row)));
+        const char *text =
+            voice_fill(cli, "[the agent's version is {version} on {hosts#host}. {limits}]", row);
+        if (text[0] != '\0')
+            fprintf(cli->err, "warning: %s\n", printable(cli, text));
     }
 }
 

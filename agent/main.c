@@ -23,7 +23,9 @@
 #include "base/disk/file.h"
 #include "base/logger.h"
 #include "base/process/exit_code.h"
+#include "base/process/portable.h"
 #include "base/process/reaper.h"
+#include "base/version.h"
 
 static const char usage[] =
     "edged: the agent on every host. It brings artifacts to the versions that the control plane offers.\n"
@@ -80,7 +82,7 @@ static int read_arguments(int argc, char **argv, const char **config, bool *chec
             *check = true;
             break;
         case 'v':
-            puts("edged " AUTONOMY_VERSION);
+            printf("edged %s (%s)\n", AUTONOMY_VERSION, version_commit());
             return EXIT_CLEAN;
         case 'h':
             fputs(usage, stdout);
@@ -217,6 +219,7 @@ int main(int argc, char **argv)
     struct arena arena;
     const char *config = NULL;
     bool check = false;
+    portable_init();
     logger_open();
     if (argc > 1 && strcmp(argv[1], "keep") == 0)
         return keeper_main(argc - 1, argv + 1);

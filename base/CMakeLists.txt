@@ -18,6 +18,17 @@ target_link_libraries(autonomy_tarball PUBLIC autonomy_base PkgConfig::ARCHIVE)
 add_library(autonomy_http_call STATIC net/http_call.c)
 target_link_libraries(autonomy_http_call PUBLIC autonomy_base PkgConfig::CURL)
 
+# Only the product's programs link this, so a new commit rebuilds one small file and relinks no test.
+add_custom_target(autonomy_find_commit BYPRODUCTS commit.c VERBATIM COMMENT "Checking the commit"
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} -DOUTPUT=commit.c -P ${CMAKE_SOURCE_DIR}/cmake/commit.cmake)
+add_library(autonomy_commit OBJECT ${CMAKE_CURRENT_BINARY_DIR}/commit.c)
+add_dependencies(autonomy_commit autonomy_find_commit)
+target_link_libraries(autonomy_commit PRIVATE autonomy_flags)
+
+if(AUTONOMY_CLI_ONLY)
+  return()
+endif()
+
 add_library(autonomy_kv STATIC kv/kv.c kv/kv_options.c kv/kv_overlay.c kv/kv_wal.c)
 target_link_libraries(autonomy_kv PUBLIC autonomy_disk ${ROCKSDB_LIBRARY} Threads::Threads)
 

@@ -1,8 +1,7 @@
 /* What this build calls itself. AUTONOMY_VERSION is the project's version, from the top of CMakeLists.txt. */
 #pragma once
 
-#ifndef AUTONOMY_COMMIT
-#define AUTONOMY_COMMIT "unknown" /* outside a checkout */
-#endif
 #define NODE_VERSION AUTONOMY_VERSION
-#define NODE_COMMIT  AUTONOMY_COMMIT
+
+/** Twelve hex digits, or "unknown" if the source came from neither a checkout nor `git archive`. */
+const char *version_commit(void);

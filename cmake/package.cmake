@@ -15,10 +15,10 @@ install(FILES ${CMAKE_BINARY_DIR}/autonomyd.service DESTINATION lib/systemd/syst
 # unattended upgrade with a question. Each package has a template, which its postinst copies once.
 install(FILES ${debian}/autonomyd.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/autonomy)
 install(DIRECTORY DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy)
-install(FILES ${debian}/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME autonomy)
+set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};autonomy;cli;/;${CMAKE_BINARY_DIR};autonomy;node;/")
 set(CPACK_PACKAGING_INSTALL_PREFIX ${CMAKE_INSTALL_PREFIX})
 set(CPACK_SET_DESTDIR ON) # the configuration lies outside of the prefix
 set(CPACK_STRIP_FILES ON)
@@ -29,7 +29,13 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_MAINTAINER ${AUTONOMY_MAINTAINER})
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "adduser, init-system-helpers (>= 1.54)")
+set(script_depends "adduser, init-system-helpers (>= 1.54)")
+# libraft has changed who owns memory without changing its version number. So only the revision that we test will do, with its
+# backports, rebuilds and stable updates.
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "${script_depends}, libraft0 (>= 0.22.1-1~), libraft0 (<< 0.22.1-2~)")
+# No Conflicts: apt would remove a running node to install the command line.
+set(CPACK_DEBIAN_PACKAGE_PROVIDES autonomy-cli)
+set(CPACK_DEBIAN_PACKAGE_REPLACES autonomy-cli)
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "bash-completion, man-db")
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "control plane for rollouts, kill switches and flags
 A cluster of autonomyd nodes replicates rollout plans, kill switches, flags
@@ -46,14 +52,10 @@ include(CPack)
 set(edged_path ${CMAKE_INSTALL_FULL_SBINDIR}/edged)
 set(edged_config ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy/edged.yaml)
 configure_file(${debian}/edged.service.in ${CMAKE_BINARY_DIR}/edged.service @ONLY)
-set(edge COMPONENT edge EXCLUDE_FROM_ALL)
-install(TARGETS edged RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR} ${edge})
-install(TARGETS edgectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} ${edge})
 install(FILES ${CMAKE_BINARY_DIR}/edged.service DESTINATION lib/systemd/system ${edge})
 install(FILES ${debian}/edged.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/autonomy-edge ${edge})
 install(DIRECTORY DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy ${edge})
-install(FILES ${debian}/copyright docs/edge.md docs/artifacts.md docs/workers.md docs/updates.md docs/relay.md docs/relay-peers.md
-  DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge ${edge})
-install(DIRECTORY docs/examples/containers/worker DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/autonomy-edge/examples/containers
-  ${edge} ${example_script})
 configure_file(${CMAKE_CURRENT_LIST_DIR}/edge_package.cmake.in ${CMAKE_BINARY_DIR}/CPackEdge.cmake @ONLY)
+
+# The command line alone, autonomy-cli (tools/package --cli).
+configure_file(${CMAKE_CURRENT_LIST_DIR}/cli_package.cmake.in ${CMAKE_BINARY_DIR}/CPackCli.cmake @ONLY)

@@ -13,17 +13,10 @@ list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|
 add_library(autonomy_node STATIC ${node_sources})
 target_link_libraries(autonomy_node PUBLIC autonomy_flags autonomy_probe autonomy_consensus autonomy_wire autonomy_fsm autonomy_kv autonomy_worker autonomy_http
   autonomy_http_call PkgConfig::UV)
-# What a support bundle says it was built from; as of the last configure, "unknown" outside a checkout.
-execute_process(COMMAND git -C ${CMAKE_SOURCE_DIR} rev-parse --short=12 HEAD OUTPUT_VARIABLE commit
-  OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET RESULT_VARIABLE no_commit)
-if(no_commit)
-  set(commit unknown)
-endif()
-set_source_files_properties(requests/service.c main.c node.c PROPERTIES COMPILE_DEFINITIONS AUTONOMY_COMMIT="${commit}")
 if(SYSTEMD_FOUND)
   target_link_libraries(autonomy_node PUBLIC PkgConfig::SYSTEMD)
   target_compile_definitions(autonomy_node PUBLIC AUTONOMY_HAVE_SYSTEMD=1) # public: a test looks for the notifications
 endif()
 
 add_executable(autonomyd main.c)
-target_link_libraries(autonomyd PRIVATE autonomy_node)
+target_link_libraries(autonomyd PRIVATE autonomy_commit autonomy_node)

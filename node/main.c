@@ -9,6 +9,7 @@
 #include "base/document/document.h"
 #include "base/logger.h"
 #include "base/process/memory_limit.h"
+#include "base/process/portable.h"
 #include "base/process/reaper.h"
 #include "base/version.h"
 #include "node/membership/bootstrap_check.h"
@@ -125,7 +126,7 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
             break;
         case 'v':
         case OPTION_VERSION:
-            printf("autonomyd %s (%s)\n", NODE_VERSION, NODE_COMMIT);
+            printf("autonomyd %s (%s)\n", NODE_VERSION, version_commit());
             return EXIT_CLEAN;
         case 'h':
         case OPTION_HELP:
@@ -223,6 +224,7 @@ int main(int argc, char **argv)
     struct arguments arguments = {0};
     struct config config = {0};
     struct error error = {0};
+    portable_init();
     logger_open();
     if (argc > 1 && strcmp(argv[1], "recover") == 0)
         return recover_command_main(argc - 1, argv + 1, node_visit);

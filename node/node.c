@@ -522,7 +522,7 @@ int node_run(struct node *self, struct error *error)
     (void)signal(SIGXFSZ,
                  SIG_IGN); /* a file past its limit is a failed write, which has its own way to end */
     log_info("node", "starting", "name=%s version=%s commit=%s data_dir=%s pid=%d",
-             self->service.config->name, NODE_VERSION, NODE_COMMIT, self->service.config->data_dir,
+             self->service.config->name, NODE_VERSION, version_commit(), self->service.config->data_dir,
              (int)getpid());
     supervisor_init(&self->supervisor);
     int code = steps_start(self, NULL, error);

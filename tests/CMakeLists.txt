@@ -84,7 +84,6 @@ endforeach()
 add_library(autonomy_next OBJECT next/build.c)
 target_link_libraries(autonomy_next PUBLIC autonomy_fsm)
 add_executable(autonomyd-next ${CMAKE_SOURCE_DIR}/node/main.c)
-target_compile_definitions(autonomyd-next PRIVATE AUTONOMY_COMMIT="next")
 target_link_libraries(autonomyd-next PRIVATE autonomy_next autonomy_node)
 
 # How fast the audit trail is checked; run by tools/bench verify.

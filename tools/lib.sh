@@ -12,7 +12,7 @@ environment_error() { say "$(basename "$0"): $*"; exit 3; }
 # What the build, the cluster and the tests need, by Debian's names.
 packages() {
     local msgpack=libmsgpack-dev
-    [ "$(debian_version)" -ge 13 ] && msgpack=libmsgpack-c-dev
+    [ "$(distribution)" = debian13 ] && msgpack=libmsgpack-c-dev
     printf '%s\n' gcc cmake ninja-build ccache pkg-config python3 libc6-dev \
         libraft-dev libuv1-dev "$msgpack" librocksdb-dev libmicrohttpd-dev libcurl4-gnutls-dev libjansson-dev \
         libyaml-dev libgnutls28-dev libsystemd-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
@@ -38,10 +38,16 @@ packages() {
     if [ "${1:-}" = fuzz ]; then printf '%s\n' clang libclang-rt-dev; fi
 }
 
-debian_version() {
+# Prints a name such as debian12 or ubuntu24.04.
+distribution() {
     # shellcheck disable=SC1091
-    (. /etc/os-release 2>/dev/null && printf '%s' "${VERSION_ID:-0}") | cut -d. -f1
+    (. /etc/os-release && printf '%s%s' "${ID:-linux}" "${VERSION_ID:-}") 2>/dev/null || printf linux
 }
+
+SUPPORTED_SYSTEMS="Debian 12, Debian 13 or Ubuntu 24.04"
+is_supported_system() { [[ $(distribution) =~ ^(debian1[23]|ubuntu24\.04)$ ]]; }
+
+project_version() { sed -n 's/^project(autonomy VERSION \([0-9.]*\).*/\1/p' "$root/CMakeLists.txt"; }
 
 as_root() {
     if [ "$(id -u)" -eq 0 ]; then
@@ -80,7 +86,7 @@ backports_entry_old_style() {
                 if ($(i + 1) == "bookworm") { print "deb " options $i " bookworm-backports main"; found = 1 } }'
 }
 need_backports() {
-    [ "$(debian_version)" -eq 12 ] || return 0
+    [ "$(distribution)" = debian12 ] || return 0
     [[ $(dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null) == 0.2[2-9]* ]] && return 0
     [[ $(apt-cache policy 2>/dev/null) == *bookworm-backports* ]] && return 0
     local entry name=autonomy-backports.sources
@@ -102,10 +108,13 @@ update_lists() {
 # Installs what is missing; says nothing and costs little when nothing is.
 need_packages() {
     local wanted missing=() package
-    [ -e /etc/debian_version ] || {
-        say "not Debian: install these by hand if the build stops: $(packages "$@" | tr '\n' ' ')"
+    if ! is_supported_system; then
+        pkg-config --exists 'raft = 0.22.1' 2>/dev/null || environment_error "building needs $SUPPORTED_SYSTEMS, and this is $(distribution)." \
+            "Use the tarball, which runs on any Linux: see docs/tarball.md." \
+            "To build here anyway, install libraft 0.22.1 and the equivalents of: $(packages "$@" | tr '\n' ' ')"
+        say "this isn't $SUPPORTED_SYSTEMS; install these by hand if the build stops: $(packages "$@" | tr '\n' ' ')"
         return 0
-    }
+    fi
     for package in $(packages "$@"); do
         wanted=$(dpkg-query -W -f '${Status} ${Version}' "$package" 2>/dev/null) || wanted='' # a package it never heard of
         case "$package:$wanted" in
@@ -122,7 +131,7 @@ need_packages() {
     update_lists # first: only then does apt know all that its sources name
     need_backports
     local i
-    if [ "$(debian_version)" -eq 12 ]; then
+    if [ "$(distribution)" = debian12 ]; then
         for i in "${!missing[@]}"; do
             [ "${missing[$i]}" = libraft-dev ] && missing[i]=libraft-dev/bookworm-backports && missing+=(libraft0/bookworm-backports)
         done

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/disk/file.h"
 #include "base/disk/path.h"
+#include "base/version.h"
 
 /* Not fuzzed. Input: a time on its own command line */
 
@@ -473,7 +474,10 @@ int main(int argc, char **argv)
     opterr = 0;
     while ((option = getopt_long(argc, argv, "-hv", options, NULL)) != -1) { /* -: a word is option 1 */
         if (option == 'h' || option == 'v') {
-            fputs(option == 'h' ? usage : "edgectl " AUTONOMY_VERSION "\n", stdout);
+            if (option == 'h')
+                fputs(usage, stdout);
+            else
+                printf("edgectl %s (%s)\n", AUTONOMY_VERSION, version_commit());
             return EXIT_DONE;
         }
         uint64_t limit_ms; /* needs a unit here: in `revert web --wait 2`, the number is a version */

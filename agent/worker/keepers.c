@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
+#include "base/process/portable.h"
 
 #define WORDS_MAX  9u /* of a keeper's command line */
 #define PAUSE_MS   20u
@@ -45,7 +46,7 @@ static enum error_code spawn(char *const *arguments, const struct sockets *socke
     (void)posix_spawn_file_actions_addclosefrom_np(&files, SOCKETS_FIRST + (int)sockets->count);
     (void)posix_spawnattr_setsigmask(&attributes, &none);
     (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK);
-    const int failed = posix_spawn(out, "/proc/self/exe", &files, &attributes, arguments, environ);
+    const int failed = portable_spawn_self(&files, &attributes, arguments, out);
     (void)posix_spawn_file_actions_destroy(&files);
     (void)posix_spawnattr_destroy(&attributes);
     return failed == 0 ? ERROR_OK

@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/process/portable.h"
 
 /* Fuzzed by: edge */
 
@@ -199,7 +200,7 @@ static enum error_code translate_expression(struct translation *self, struct err
 
 static enum error_code compile_expression(const char *posix, struct regexp **out, struct error *error)
 {
-    const locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    const locale_t utf8 = portable_new_utf8_locale();
     if (utf8 == (locale_t)0)
         return error_set(error, ERROR_INVALID,
                          "regular expressions need the locale C.UTF-8; install libc-bin");

@@ -14,10 +14,11 @@
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
 #include "base/disk/path.h"
+#include "base/process/portable.h"
 
 locale_t tarball_names_as_utf8(locale_t *before)
 {
-    locale_t utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    locale_t utf8 = portable_new_utf8_locale();
     *before = utf8 ? uselocale(utf8) : (locale_t)0;
     return utf8;
 }

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/crypto/tls.h"
 #include "base/disk/file.h"
+#include "base/process/portable.h"
 
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
 static size_t append(char *data, size_t size, size_t count, void *context)
@@ -29,9 +30,22 @@ static bool is_on_this_machine(const char *url)
            strncmp(host, "[::1]", 5) == 0;
 }
 
+/** The tarball's libcurl knows only Debian's paths. */
+static void set_system_authorities(CURL *curl)
+{
+    const char *file = portable_find_ca_file();
+    if (!file)
+        return;
+    curl_easy_setopt(curl, CURLOPT_CAINFO, file);
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
+    curl_easy_setopt(curl, CURLOPT_PROXY_CAINFO, file);
+    curl_easy_setopt(curl, CURLOPT_PROXY_CAPATH, NULL);
+}
+
 static void set_trust(CURL *curl, const struct http_call *call)
 {
     CHECK(call->trust != TRUST_KEY || call->pin || call->check, "a key that nobody knows");
+    set_system_authorities(curl);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYPEER, call->trust == TRUST_HOST || call->ca_file ? 1L : 0L);
     curl_easy_setopt(curl, CURLOPT_SSL_VERIFYHOST, call->trust == TRUST_HOST ? 2L : 0L);
     if (call->trust != TRUST_HOST ||

@@ -348,7 +348,7 @@ const char *service_version(void)
 
 const char *service_commit(void)
 {
-    return NODE_COMMIT;
+    return version_commit();
 }
 
 struct json_t *service_configuration(struct service *self)

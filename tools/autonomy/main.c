@@ -4,11 +4,13 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "base/process/portable.h"
 #include "tools/autonomy/cli/cli.h"
 
 int main(int argc, char **argv)
 {
-    setlocale(LC_CTYPE, "C.UTF-8");
+    portable_init();
+    (void)uselocale(portable_new_utf8_locale());
     signal(SIGPIPE, SIG_IGN); /* a closed pipe shows as a write error */
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != 0) {
         fputs("autonomy: libcurl doesn't start\n", stderr);

@@ -1,6 +1,7 @@
 /* autonomy version: of this program and of a node. */
 #include <jansson.h>
 
+#include "base/version.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/commands.h"
@@ -14,11 +15,12 @@ static enum cli_exit run_version(struct cli *cli)
             return exit;
     }
     if (cli->json) {
-        json_t *all = json_pack("{s:s, s:O*}", "version", AUTONOMY_VERSION, "server", server);
+        json_t *all = json_pack("{s:s, s:s, s:O*}", "version", AUTONOMY_VERSION, "commit", version_commit(),
+                                "server", server);
         json_print(cli, all);
         json_decref(all);
     } else {
-        fprintf(cli->out, "autonomy %s\n", AUTONOMY_VERSION);
+        fprintf(cli->out, "autonomy %s (%s)\n", AUTONOMY_VERSION, version_commit());
         if (server)
             object_print(cli, server);
     }

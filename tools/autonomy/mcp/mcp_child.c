@@ -11,10 +11,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/process/portable.h"
 
-#define PROGRAM       "/proc/self/exe" /* also after an upgrade has replaced the file */
-#define KILL_MS       5000u            /* from SIGTERM to SIGKILL */
-#define LOOK_AGAIN_MS 10               /* at a process that has closed its output and is about to end */
+#define KILL_MS       5000u /* from SIGTERM to SIGKILL */
+#define LOOK_AGAIN_MS 10    /* at a process that has closed its output and is about to end */
 
 static enum error_code spawn(struct mcp_child *self, char *const *arguments, int out, int err,
                              struct error *error)
@@ -30,7 +30,7 @@ static enum error_code spawn(struct mcp_child *self, char *const *arguments, int
     char **all = memory_zero(count + 2, sizeof *all);
     all[0] = (char *)(uintptr_t) "autonomy";
     memcpy(all + 1, arguments, count * sizeof *all);
-    const int problem = posix_spawn(&self->pid, PROGRAM, &actions, NULL, all, environ);
+    const int problem = portable_spawn_self(&actions, NULL, all, &self->pid);
     free(all);
     posix_spawn_file_actions_destroy(&actions);
     return problem == 0 ? ERROR_OK

@@ -67,10 +67,9 @@ autonomy_package(YAML yaml-0.1)
 autonomy_package(GNUTLS gnutls)
 autonomy_package(CURL libcurl)
 autonomy_package(ARCHIVE libarchive)
-if(AUTONOMY_STATIC_ARCHIVE)
-  set(libraries ${ARCHIVE_STATIC_LIBRARIES})
-  list(REMOVE_ITEM libraries archive xml2)
-  set_property(TARGET PkgConfig::ARCHIVE PROPERTY INTERFACE_LINK_LIBRARIES -l:libarchive.a ${libraries})
+if(AUTONOMY_STATIC_ARCHIVE) # libarchive-dev doesn't bring the -dev packages of the compressors
+  set_property(TARGET PkgConfig::ARCHIVE PROPERTY INTERFACE_LINK_LIBRARIES
+    -Wl,--gc-sections -l:libarchive.a nettle z -l:liblzma.so.5 -l:libzstd.so.1 -l:liblz4.so.1 -l:libbz2.so.1.0)
 endif()
 autonomy_package(ZLIB zlib)
 # Debian 12 calls it msgpack, Debian 13 msgpack-c.

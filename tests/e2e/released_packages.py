@@ -1,7 +1,8 @@
-"""The Debian packages of earlier releases, built from their commits with their own packaging.
+"""The Debian packages of this tree, and those of earlier releases, built from their commits with their own packaging.
 
-They are compiled without optimisation, which takes a fraction of the time, and kept in build/released/.
+The earlier ones are compiled without optimisation, which takes a fraction of the time, and kept in build/released/.
 """
+import functools
 import pathlib
 import re
 import shutil
@@ -15,6 +16,18 @@ from released import content, git, releases
 NODE, AGENT = "autonomy", "autonomy-edge"
 TARGETS = {NODE: ("autonomy", "autonomyd", "autonomy_printed"), AGENT: ("edged", "edgectl")}
 CPACK = {NODE: "CPackConfig.cmake", AGENT: "CPackEdge.cmake"}
+
+
+@functools.cache
+def current_package(*options: str) -> pathlib.Path:
+    """The file that tools/package builds from this tree."""
+    if not shutil.which("dpkg-shlibdeps") or not shutil.which("cpack"):
+        raise Skip("NOT CHECKED: building a package needs cpack and dpkg-dev")
+    run = subprocess.run([str(ROOT / "tools/package"), *options], capture_output=True, text=True, timeout=1800, check=False)
+    if run.returncode == 3:
+        raise Skip(f"NOT CHECKED: {run.stderr.strip().splitlines()[-1]}")
+    assert run.returncode == 0, run.stderr[-4000:]
+    return pathlib.Path(run.stdout.strip().splitlines()[-1])
 
 
 def commit_of(release: pathlib.Path) -> str:

@@ -9,6 +9,7 @@ import subprocess
 import tempfile
 import threading
 
+from examples import check_tutorial, tutorial_script
 from harness import BIN, ROOT, SECURE, UP_BUILD, Cluster, cli, cli_env, hinted_commands, main, make_records, wait_for
 from hosts import Host
 from network import free_base_port, free_port
@@ -72,7 +73,7 @@ def test_three_commands_from_a_bad_version_to_hosts_on_the_way_back():
 
 def test_the_tutorial_runs_as_printed():
     """One shell runs all its blocks. The test only chooses the ports and the build of tools/up."""
-    script = "".join(re.findall(r"^```sh\n(.*?)^```", (ROOT / "docs/tutorial.md").read_text(), re.M | re.S))
+    script = tutorial_script()
     with tempfile.TemporaryDirectory(prefix="autonomy-tutorial-") as name:
         tools = pathlib.Path(name, "tools")
         tools.mkdir()
@@ -84,9 +85,7 @@ def test_the_tutorial_runs_as_printed():
             run = subprocess.run(["bash", "-ec", script], cwd=name, env=env, text=True, capture_output=True, timeout=900, check=False)
         finally:
             subprocess.run([tools / "down"], cwd=name, env=env, capture_output=True, check=False)
-    assert run.returncode == 0 and "exit code 8\n" in run.stdout and "hello 1 runs on 3 of 3 hosts" in run.stdout, run
-    assert "hello 2 was rolled back automatically" in run.stderr and "DATABASE_URL is not set" in run.stderr, run.stderr
-    assert len(re.findall(r"^a\d +failed +canary ", run.stdout, re.M)) == 1 and re.search(r"^hello +1 +3 ", run.stdout, re.M), run.stdout
+    check_tutorial(run)
 
 
 def said(env, line, code=0):

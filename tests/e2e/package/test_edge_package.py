@@ -5,25 +5,17 @@ import functools
 import json
 import pathlib
 import shutil
-import subprocess
 
 from edge import Archive, manifest
-from harness import PEOPLE, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
+from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
 from machine import Base, Machine
-from released_packages import install_unattended, released_agent_packages
+from released_packages import current_package, install_unattended, released_agent_packages
 
 CONFIG, TOKEN = "/etc/autonomy/edged.yaml", "/etc/autonomy/edged.token"
 
 
-@functools.cache
 def build() -> pathlib.Path:
-    if not shutil.which("dpkg-shlibdeps") or not shutil.which("cpack"):
-        raise Skip("NOT CHECKED: building a package needs cpack and dpkg-dev")
-    run = subprocess.run([str(ROOT / "tools/package"), "--edge"], capture_output=True, text=True, timeout=900, check=False)
-    if run.returncode == 3:
-        raise Skip(f"NOT CHECKED: {run.stderr.strip().splitlines()[-1]}")
-    assert run.returncode == 0, run.stderr[-4000:]
-    return pathlib.Path(run.stdout.strip().splitlines()[-1])
+    return current_package("--edge")
 
 
 @functools.cache

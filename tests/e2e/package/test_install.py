@@ -35,7 +35,7 @@ def run(*arguments, **more):
 
 def test_installed_programs_run_from_their_folder():
     with installed() as prefix:
-        for name in ("bin/autonomy", "sbin/autonomyd"):
+        for name in ("bin/autonomy", "sbin/autonomyd", "sbin/edged", "bin/edgectl"):
             assert run(str(prefix / name), "--version").stdout.startswith(pathlib.Path(name).name), name
         assert run(str(prefix / "sbin/autonomyd"), "--check-config", "--dev").returncode == 0
         documents = prefix / "share/doc/autonomy"

@@ -15,11 +15,13 @@ import subprocess
 import tempfile
 import threading
 
+from examples import check_tutorial, tutorial_script
 from harness import BIN, ROOT, Skip, in_parallel, main, wait_for
 from machine import NO_SYSTEMD, Base, Machine, connect
+from package.test_tarball import follow_tarball_page
 from released import releases
-from released_packages import NODE, install_unattended, released_package
-from runbooks import HOME, Shell, add_operator, follow_runbooks
+from released_packages import NODE, current_package, install_unattended, released_package
+from runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_runbooks
 
 URL = "http://127.0.0.1:7101"
 CLI = {"AUTONOMY_ORCHESTRATOR_URL": URL, "AUTONOMY_OPERATOR": "tester@example.com", "AUTONOMY_ASSUME_YES": "1"}
@@ -29,16 +31,7 @@ CONFIG = "/etc/autonomy/autonomyd.yaml"
 @functools.cache
 def packages():
     """(the package, the same with a higher version), built once."""
-    if not shutil.which("dpkg-shlibdeps") or not shutil.which("cpack"):
-        raise Skip("NOT CHECKED: building a package needs cpack and dpkg-dev")
-    built = []
-    for newer in (False, True):
-        more = ["--version", field(built[0], "Version") + "+newer"] if newer else []
-        run = subprocess.run([str(ROOT / "tools/package"), *more], capture_output=True, text=True, timeout=900, check=False)
-        if run.returncode == 3:
-            raise Skip(f"NOT CHECKED: {run.stderr.strip().splitlines()[-1]}")
-        assert run.returncode == 0, run.stderr[-4000:]
-        built.append(pathlib.Path(run.stdout.strip().splitlines()[-1]))
+    built = [current_package(), current_package("--version", field(current_package(), "Version") + "+newer")]
     assert built[0] != built[1] and all(b.exists() for b in built), built
     return built
 
@@ -46,7 +39,7 @@ def packages():
 @functools.cache
 def base():
     """One for all machines: each has a layer of its own over it."""
-    made = Base(packages()[0], more=("sudo", "dbus", "curl", "jq"))
+    made = Base(packages()[0], more=("sudo", "dbus", "curl", "jq", "procps", "python3"))
     atexit.register(made.remove)
     return made
 
@@ -113,7 +106,7 @@ def test_package_says_what_it_is_and_needs():
     assert field(package, "Package") == "autonomy"
     assert subprocess.run(["dpkg", "--compare-versions", field(package, "Version"), "lt", field(newer, "Version")], check=False).returncode == 0
     depends = field(package, "Depends")
-    for library in ("libc6", "libraft0 (>= 0.22", "librocksdb", "libmicrohttpd12", "libuv1", "libsystemd0", "adduser"):
+    for library in ("libc6", "libraft0 (>= 0.22.1-1~)", "libraft0 (<< 0.22.1-2~)", "librocksdb", "libmicrohttpd12", "libuv1", "libsystemd0", "adduser"):
         assert library in depends, (library, depends)
     summary, *description = field(package, "Description").splitlines()
     assert len(summary) < 80 and all(re.match(r" \S", line) for line in description), description
@@ -128,15 +121,15 @@ def test_package_holds_everything_and_nothing_of_the_build():
                   "/usr/share/man/man8/autonomyd.8.gz", "/usr/share/bash-completion/completions/autonomy", "/usr/share/zsh/vendor-completions/_autonomy",
                   "/usr/share/fish/vendor_completions.d/autonomy.fish", "/usr/share/doc/autonomy/copyright", "/usr/share/doc/autonomy/changelog.gz",
                   "/usr/share/doc/autonomy/README.md", "/usr/share/doc/autonomy/docs/install.md"}
-        assert wanted <= files, wanted - files
+        assert wanted <= files and "/usr/sbin/edged" not in files, wanted - files
         assert not [name for name in files if name.startswith(("/etc/", "/DEBIAN/conffiles"))], "`autonomyd init` writes the settings"
         notes = (root / "usr/share/doc/autonomy/copyright").read_text()
         assert all(words in notes for words in ("Apache-2.0", "libraft", "LGPL-3", "libmicrohttpd", "LGPL-2.1")), notes
         for name in files:
             path = root / name[1:]
             mode = path.stat().st_mode & 0o7777
-            runs = name.startswith(("/usr/bin/", "/usr/sbin/", "/usr/share/doc/autonomy/docs/examples/")) or re.match(r"/DEBIAN/p(ost|re)", name)
-            runs = runs and not name.endswith((".yaml", ".conf"))
+            runs = name.startswith(("/usr/bin/", "/usr/sbin/", "/usr/share/autonomy/tools/", "/usr/share/doc/autonomy/docs/examples/")) or re.match(r"/DEBIAN/p(ost|re)", name)
+            runs = runs and not name.endswith((".yaml", ".conf", "/lib.sh"))
             assert mode == (0o755 if runs else 0o644), (name, oct(mode))
             assert str(ROOT).encode() not in path.read_bytes(), f"{name} names the folder it was built in"
         for script in ("postinst", "prerm", "postrm"):
@@ -192,6 +185,26 @@ def test_unattended_upgrade_from_the_last_release_keeps_what_init_wrote():
         assert f"{CONFIG} is valid" in where.run("autonomyd", "--check-config").stdout
         where.run("dpkg", "--purge", "autonomy")
         check_gone(where)
+
+
+def test_the_command_line_alone_and_beside_a_node():
+    with machine("laptop", init=NO_SYSTEMD) as where:
+        install_unattended(where, current_package("--cli"))
+        where.run("sh", "-ec", "autonomy --version; man -w autonomy; test -s /usr/share/doc/autonomy-cli/copyright")
+        assert not re.findall("libraft|librocksdb", where.run("dpkg-query", "-W").stdout) and not exists(where, "/usr/sbin/autonomyd")
+        install_unattended(where, packages()[0])
+        install_unattended(where, current_package("--cli"), "--reinstall")
+        where.run("dpkg", "--purge", "autonomy-cli")
+        assert where.run("dpkg", "--verify", "autonomy").stdout == "", "the node's package has all its files"
+
+
+def test_the_tutorial_runs_as_printed_from_the_packages():
+    (start,) = re.findall(r"`(ln -s [^`]*)`", (ROOT / "docs/tutorial.md").read_text())
+    with machine("tutorial", init=NO_SYSTEMD, prepared=True) as where:
+        for package in packages()[0], current_package("--edge"):
+            install_unattended(where, package)
+        add_operator(where)
+        check_tutorial(where.run(*Shell(where).login(f"{start}\n{tutorial_script()}"), check=False, timeout_s=600))
 
 
 def flag_is_there(where):
@@ -254,6 +267,11 @@ def test_service_runs_hardened_restarts_when_it_must_and_is_upgraded_in_order():
         where.run("dpkg", "--purge", "autonomy")
         assert not where.processes("autonomyd")
         check_gone(where)
+
+
+def test_the_tarball_runs_as_a_service():
+    with machine("n1") as where:
+        follow_tarball_page(where)
 
 
 def unconfigured_stays_down(where):
@@ -411,6 +429,42 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
             assert flag(hosts["n2"], key, {"HOME": HOME}) == key, f"{key} was acknowledged"
         follow(hosts, removal)
         check_gone(hosts["n3"])
+
+
+def test_unattended_from_the_last_release_and_back_under_writes():
+    def install_on_each(package):
+        for host in hosts.values():
+            before = prop(host, "MainPID")
+            install_unattended(host, package, "--allow-downgrades")
+            assert prop(host, "MainPID") not in ("0", before) and host.run("dpkg", "--audit").stdout == ""
+            assert host.run("autonomy", "--version").stdout.split()[1] == field(package, "Version")
+            admin.wait(f"{THREE_VOTERS} && {HEALTHY}")
+            written = len(writer.done)
+            wait_for("more writes", lambda: writer.lost or len(writer.done) > written + 2)
+        acknowledged = set(writer.done)
+        listed = json.loads(admin.run("autonomy flags list --output json"))
+        assert not writer.lost and acknowledged <= {row["key"] for row in listed if row["value"] == row["key"]}, writer.lost
+
+    older = released_package(releases()[-1], NODE)
+    with three_hosts() as hosts:
+        admin, invitation = Shell(hosts["n1"]), ""
+        for name, host in hosts.items():
+            install_unattended(host, older)
+            names = ("--name", name, "--host", f"{name}.example.net")
+            if invitation:
+                pin = hosts["n1"].run("autonomyd", "pin").stdout.strip()
+                host.run("autonomyd", "join", *names, "--invitation-file", "-", "--pin", pin, "https://n1.example.net:7101", stdin=invitation)
+            else:
+                invitation = host.run("autonomyd", "init", *names).stdout
+            Shell(host).run("sudo systemctl enable --now autonomyd; sudo autonomyd admin-token | autonomy login --operator you@example.com")
+        admin.wait(THREE_VOTERS)
+        with Writer(hosts["n1"]) as writer:
+            for package in packages()[0], older, packages()[0]:
+                install_on_each(package)
+            admin.run("autonomy wait settled --nodes n1,n2,n3; autonomy ha level raise --reason upgraded --yes")
+        assert not writer.lost, writer.lost
+        admin.run("autonomy audit verify")
+        print(f"# {len(writer.done)} writes were acknowledged")
 
 
 @contextlib.contextmanager

@@ -28,7 +28,7 @@ bundle_needed_libraries() {
 
 bundle_programs() {
     local program library
-    mkdir "$tree/libexec" "$tree/lib/C.utf8"
+    mkdir "$tree/libexec" "$tree/lib/C.UTF-8" # under any other spelling, the system's locale could come first
     for program in "$tree"/{bin,sbin}/*; do
         bundle_needed_libraries "$program"
         mv "$program" "$tree/lib"
@@ -38,7 +38,7 @@ bundle_programs() {
     # A library in the system's ld.so.preload may ask for the last three, which must match our C library.
     for library in gconv/UTF-16.so libdl.so.2 libpthread.so.0 librt.so.1; do bundle_library "$library"; done
     printf 'module %s UTF-16 1\n' 'UTF-16// INTERNAL' 'INTERNAL UTF-16//' >"$tree/lib/gconv-modules"
-    cp /usr/lib/locale/C.utf8/LC_CTYPE "$tree/lib/C.utf8" # the same on both architectures
+    cp /usr/lib/locale/C.utf8/LC_CTYPE "$tree/lib/C.UTF-8" # the same on both architectures
 }
 
 # Prints the package, source package and source version of the file whose path ends with $1.
@@ -75,6 +75,12 @@ T
         done
 }
 
+warn_of_outdated_libraries() {
+    local outdated
+    outdated=$(apt list --upgradable 2>/dev/null | cut -d/ -f1 | grep -xFf <(ls "$tree/licences") | paste -sd' ') || return 0
+    say "warning: apt has newer versions of these bundled libraries; upgrade them before you publish: $outdated"
+}
+
 # make_tarball BUILD SYSROOT ARCHITECTURE FILE. SYSROOT is empty for this machine's architecture.
 make_tarball() {
     local stage=$1/tarball system=$2 arch=$3 tree triplet bundled=()
@@ -84,6 +90,7 @@ make_tarball() {
     DESTDIR=$stage cmake --install "$1" --strip --prefix "/${tree##*/}" >/dev/null
     bundle_programs
     list_components >"$tree/COMPONENTS"
+    [ -n "$system" ] || warn_of_outdated_libraries
     install -m 755 "$root/cmake/portable/install" "$tree"
     tar -c -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner ${SOURCE_DATE_EPOCH:+"--mtime=@$SOURCE_DATE_EPOCH"} "${tree##*/}" |
         gzip -n >"$4.new"

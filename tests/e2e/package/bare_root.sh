@@ -14,9 +14,6 @@ exits_with() {
 }
 
 # The names are only in DNS. nsswitch.conf leads there only through a module that our C library can't load.
-printf 'n%s.example.net 127.0.0.1%s\n' 1 1 2 2 3 3 >zone
-busybox dnsd -c zone -i 127.0.0.53 2>dns.log &
-echo 'nameserver 127.0.0.53' >/etc/resolv.conf
 echo 'hosts: files resolve' >/etc/nsswitch.conf
 
 # It runs from any folder, and the installation doesn't need that folder.
@@ -47,9 +44,9 @@ for i in 2 3; do
 done
 autonomy wait settled --nodes n1,n2,n3
 
-autonomy fleet add web-1 | grep -v ^systemctl | sh
-chown edged /etc/autonomy/edged.token
-install -d -o edged /run/edged
+autonomy fleet add web-1 | grep -v -e ^systemctl -e ^install | sh
+mkdir -p /run/edged
+chown edged /run/edged /etc/autonomy/edged.token
 busybox start-stop-daemon -S -c edged -x /usr/local/sbin/edged -- --config /etc/autonomy/edged.yaml 2>edged.log &
 agent=$!
 autonomy wait settled --hosts web-1
@@ -106,8 +103,9 @@ echo "$answer" | grep '"commit"'
 token=$(autonomyd admin-token --dir n1 | cut -d' ' -f1)
 ask_without_pin() { HOME=/tmp AUTONOMY_TOKEN=$token autonomy version --server --orchestrator-url https://n1.example.net:7101 "$@"; }
 exits_with 3 ask_without_pin --timeout 1s
-install -D n1/data/security/authority.pem /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
-ask_without_pin
+mkdir -p /etc/pki/ca-trust/extracted/pem
+cp n1/data/security/authority.pem /etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem
+ask_without_pin --timeout 60s
 
 exits_with 1 unpacked/install --uninstall agent
 grep -q 'still run' said

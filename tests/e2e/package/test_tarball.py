@@ -6,6 +6,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 import types
 
@@ -16,10 +17,16 @@ from released_packages import current_package
 from runbooks import HOME, Shell, add_operator
 from unpacked import unpacked
 
+# That processor has no pointer authentication, which is very slow to emulate.
 ENTER = """ip link set lo up
+env -i PYTHONPATH="$1" "$2" -c "$3" "$0/etc"
 mount -t proc proc "$0/proc"
 for node in null zero urandom; do touch "$0/dev/$node"; mount --bind "/dev/$node" "$0/dev/$node"; done
-exec env -i "$(command -v chroot)" "$0" /bin/sh /bare_root.sh >"$0/output" 2>&1"""
+exec env -i QEMU_CPU=cortex-a72 "$(command -v chroot)" "$0" /bin/sh bare_root.sh >"$0/output" 2>&1"""
+SERVE_NAMES = """import os, pathlib, sys, name_server
+server = name_server.NameServer(pathlib.Path(sys.argv[1]), {f"n{i}.example.net": "127.0.0.1" for i in "123"}, "127.0.0.53")
+if os.fork() == 0:
+    server.serve()"""
 FLAGS = '{"flags": {"wide": {"state": "ENABLED", "variants": {"a": "größe"}, "defaultVariant": "a", "safe": "a"}}}'
 
 
@@ -102,7 +109,8 @@ def run_cluster_in(root, tarball, start=lambda *command: subprocess.run(command,
     shutil.copy(tarball, root / "autonomy.tar.gz")
     shutil.copy(ROOT / "tests/e2e/package/bare_root.sh", root)
     (root / "utf16.json").write_text(FLAGS, encoding="utf-16")
-    start("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", ENTER, str(root))
+    start("unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "sh", "-ec", ENTER, str(root),
+          str(ROOT / "chaos/faults"), sys.executable, SERVE_NAMES)
     assert (root / "finished").exists(), "bare_root.sh failed:\n" + (root / "output").read_text(errors="replace")[-9000:]
 
 

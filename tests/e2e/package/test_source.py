@@ -65,11 +65,12 @@ def test_a_release_has_everything_from_one_commit():
         assert set(shell(release, "sha256sum -c SHA256SUMS | cut -d: -f1").split()) == wanted
         assert shell(tree, f"git rev-parse v{VERSION}^{{commit}}") == commit
         assert "exists" in shell(tree, "tools/release", code=1)
-        versions = shell(release, """tar -xf *linux-amd64.tar.gz; tar -xf *linux-arm64.tar.gz
+        versions = shell(release, f"""tar -xf *linux-amd64.tar.gz; tar -xf *linux-arm64.tar.gz
             for package in *_amd64.deb; do dpkg-deb -x $package $package.files; done
             for program in *amd64/*bin/* *.files/usr/*bin/*; do $program --version; done
             qemu-aarch64 *arm64/libexec/edged --library-path *arm64/lib *arm64/lib/edged --version
-            unshare --mount sh -ec 'podman rmi --all >&2; image=$(podman load -qi *image* | cut -d" " -f3)
+            unshare --mount sh -ec 'podman rmi localhost/autonomy:{VERSION} >&2
+                image=$(zcat *image* | podman load -q | cut -d" " -f3)
                 chroot $(podman image mount $image) autonomyd --version'""").splitlines()
         assert [line.split(maxsplit=1)[1] for line in versions] == [f"{VERSION} ({commit[:12]})"] * 11, versions
 

@@ -17,9 +17,11 @@
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
 
-#define QUIET_MS     (8 * SECOND_MS) /* by then soaks and deadlines are over, and a monitor has begun */
-#define REST_LOOK_MS 500u
-#define REST_MAX_MS  (5 * MINUTE_MS)
+#define QUIET_MS         (8 * SECOND_MS) /* by then soaks and deadlines are over, and a monitor has begun */
+#define REST_LOOK_MS     500u
+#define REST_ENTRIES_MAX 2000u /* that coming to rest may take ... */
+#define REST_ENTRY_MS    50u   /* ... and one more so often */
+#define REST_MAX_MS      (5 * MINUTE_MS)
 
 bool fleet_plan(struct view *view, uint64_t number, struct arena *arena, struct plan *out)
 {
@@ -441,7 +443,7 @@ static const char *find_busy(void)
 
 static void await_rest(void)
 {
-    const uint64_t end_ms = world.now_ms + REST_MAX_MS;
+    const uint64_t began_ms = world.now_ms, first_index = reference_index();
     EACH_HOST (host)
         agent_reconnect(host);
     for (uint64_t busy_ms = world.now_ms, index = 0;
@@ -452,8 +454,10 @@ static void await_rest(void)
                                                     : REST_LOOK_MS / 7); /* between two checks of a monitor */
         const char *busy = find_busy();
         busy_ms = busy != NULL ? world.now_ms : busy_ms;
-        REQUIRE(world.now_ms < end_ms, "fleet", "%s doesn't come to rest after the last fault",
-                busy != NULL ? busy : "the log");
+        REQUIRE(index < first_index + REST_ENTRIES_MAX + (world.now_ms - began_ms) / REST_ENTRY_MS, "fleet",
+                "the log fills without pause after the last fault");
+        REQUIRE(world.now_ms < began_ms + REST_MAX_MS, "fleet",
+                "%s doesn't come to rest after the last fault", busy != NULL ? busy : "the log");
     }
 }
 

@@ -10,6 +10,8 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/schema/shape.h"
+#include "fsm/fleet/agents.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
 #include "fsm/rollout/gates/guard.h"
@@ -331,6 +333,23 @@ static void warn_about_prometheus(struct trial *trial)
                 plan_id));
 }
 
+static void warn_about_old_agents(struct trial *trial)
+{
+    const char *url = trial->plan->artifact.url;
+    if (url == NULL || strncmp(url, UPLOADED_URL, strlen(UPLOADED_URL)) != 0)
+        return;
+    struct agent_count counts[AGENT_COUNTS_MAX];
+    const uint32_t count = agents_list_counts(reader_meta(view_reader(trial->view))->tally, counts);
+    for (uint32_t i = 0; i < count; i++)
+        if (agents_pack_version(counts[i].version) != 0 &&
+            !host_composes_flags(&(struct host){.agent_version = counts[i].version}))
+            add_warning(trial,
+                        arena_printf(trial->arena,
+                                     "the fleet has agents of %s, which can't download from the cluster. If "
+                                     "this release is for their hosts, upgrade them first or add --url",
+                                     counts[i].version));
+}
+
 static json_t *trial_json(struct trial *trial, const struct plan_create *request)
 {
     const struct plan *plan = trial->plan;
@@ -340,6 +359,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
         json_array_append_new(stages, stage_json(trial, i));
     warn_about_rollback(trial);
     warn_about_prometheus(trial);
+    warn_about_old_agents(trial);
     const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
     for (size_t i = 0; i < FINDING_COUNT; i++)
         if (found.texts[i] != NULL)

@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 
+from edge import Archive
 from harness import BIN, ROOT, Cluster, Node, cli, cli_env, main, wait_for
 from terminal import Terminal
 
@@ -44,6 +45,19 @@ def test_versions_are_counted_and_old_ones_explained() -> None:
         report(node, "c", "0.10.0")
         cli(env, "fleet", "remove", "e", "--reason", "test", "--yes")
         wait_counts(node, {"0.10.0": 2, "0.3.0": 2})
+
+
+def test_a_release_warns_of_agents_that_cannot_download_it() -> None:
+    with Cluster(1) as cluster:
+        archive = Archive(cluster.folder, {"name": "web", "version": "v1"})
+
+        def try_release(*more: str) -> str:
+            return cli(cli_env(cluster), "release", str(archive.path), "--dry-run", *more).stdout
+        report(cluster.nodes[0], "a", "0.4.0")
+        assert "can't download" not in try_release()
+        report(cluster.nodes[0], "b", "0.3.0")
+        assert "agents of 0.3.0, which can't download" in try_release()
+        assert "can't download" not in try_release("--url", archive.path.as_uri())
 
 
 def test_the_metric_names_at_most_16_versions() -> None:

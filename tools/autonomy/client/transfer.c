@@ -195,10 +195,10 @@ static enum attempt read_failure(struct transfer *self)
         snprintf(out->message, sizeof out->message, "%s: the answer is larger than %lu MiB", self->url,
                  CLUSTER_CLIENT_ANSWER_BYTES_MAX >> 20);
     if (self->ended && self->result == CURLE_PEER_FAILED_VERIFICATION)
-        snprintf(
-            out->message, sizeof out->message,
-            "%s: %s; log in again (autonomy login), and use a URL whose host is in the node's configuration",
-            self->url, why);
+        snprintf(out->message, sizeof out->message,
+                 "%s: %s; log in again (autonomy login) or set AUTONOMY_CA_FILE, and use a URL whose host is "
+                 "in the node's configuration",
+                 self->url, why);
     /* Before the request's first byte could leave, nothing can have happened. */
     if (!sent)
         return ATTEMPT_UNSENT;

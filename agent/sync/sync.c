@@ -438,7 +438,7 @@ static void take_answer(struct sync *self, uint64_t changes)
 static void begin_pause(struct sync *self, uint64_t changes)
 {
     const uint64_t now_ms = clock_monotonic_ms(), burst_ends_ms = now_ms + BURST_REQUESTS * AFTER_MIN_MS;
-    if (self->answer.node_level < LEVEL_4 || self->answer.hold || self->pause_ms > WAIT_S * 1000) {
+    if (self->answer.node_level < LEVEL_4 || self->pause_ms > WAIT_S * 1000) {
         pause_for(self, self->pause_ms, changes);
         return;
     }

@@ -83,7 +83,7 @@ static void on_answer(void *context, const struct client_answer *answer)
         node_choice_note_failure(&host->choice);
     const bool is_visit = node_choice_is_visit(&host->choice);
     const bool is_older_agent = (host - fleet.hosts) % 4 == 3;
-    if (answer->status == 200 && member_text(json, "hold")[0] == '\0' && !is_visit && !is_older_agent)
+    if (answer->status == 200 && !is_visit && !is_older_agent)
         alarm_set(&host->pause, 1, pause_at_node, host);
     else
         alarm_set(&host->pause, is_visit ? PAUSE_MIN_MS : host->pause_ms, ask_node, host);

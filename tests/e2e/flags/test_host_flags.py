@@ -120,17 +120,32 @@ def test_only_a_kill_switch_ends_a_pause() -> None:
         assert "good evening" in sync("200ms")["flags"], "what was held comes at the pause's end"
 
 
+def test_kill_switch_ends_the_pause_of_a_host_that_is_ahead_of_its_node() -> None:
+    with Cluster(1, secure=False) as cluster, ThreadPoolExecutor() as pool:
+        node = cluster.nodes[0]
+        define(cluster, FILE)
+        known = node.ask("POST", "/v1/hosts/web-0/sync?wait=0s", {}).json()
+        seen = {"cluster_id": known["cluster_id"], "generation": known["generation"], "index": known["index"] + 1000}
+        paused = pool.submit(node.ask, "POST", "/v1/hosts/web-1/sync?pause=60s", {"flags": "", "flags_seen": "", "seen": seen})
+        wait_for("the host on record", lambda: node.look("/v1/hosts/web-1"))
+        cli(cli_env(cluster), "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors")
+        answer = paused.result().json()
+        assert answer["hold"] and answer["flags_killed_only"] and "new-checkout" in answer["flags"], answer
+
+
 def test_agent_pauses_at_the_node_and_never_spins() -> None:
-    """This node ignores the pause, so only the agent's own limit of 20 requests a second is left."""
+    """This node ignores the pause, so only the agent's own limit of 20 requests a second is left. A held host must hear switches, too."""
     class HastyPlane(ControlPlane):
         def answer(self, path: str, report: dict[str, Any]) -> dict[str, Any]:
             self.paths.append(path)
-            return {"cluster_id": self.cluster_id, "generation": 1, "index": 1, "offers": [], "node_level": 4, "sync_after_ms": 20000}
+            return {"cluster_id": self.cluster_id, "generation": 1, "index": 1, "offers": [], "node_level": 4, "sync_after_ms": 20000,
+                    "hold": hold}
 
-    began = time.monotonic()
-    with contextlib.closing(HastyPlane()) as plane, Host([plane.url]):
-        wait_for("requests with a pause", lambda: sum("&pause=" in path for path in plane.paths) > 30)
-        assert len(plane.paths) < 10 + 20 * (time.monotonic() - began)
+    for hold in None, "this node is behind":
+        began = time.monotonic()
+        with contextlib.closing(HastyPlane()) as plane, Host([plane.url]):
+            wait_for("requests with a pause", lambda: sum("&pause=" in path for path in plane.paths) > 30)
+            assert len(plane.paths) < 10 + 20 * (time.monotonic() - began)
 
 
 def test_local_kill_switch_reaches_hosts_without_a_quorum() -> None:

@@ -609,7 +609,7 @@ static json_t *info(const char *version)
         "confirmations on to the leader. HEAD works wherever GET does, and OPTIONS answers 204 with Allow. A "
         "path that isn't listed answers 404 `route_not_found`, another method 405 with Allow, a path past "
         "2,048 bytes 414. Bodies may also be application/msgpack, and may repeat the path's parameters. What "
-        "the HTTP library refuses before the node sees a request (broken framing, headers past 32 KiB, "
+        "the HTTP library refuses before the node sees a request (broken framing, oversized headers, "
         "another version) is a short HTML page of 400, 413, 414, 431, 500 or 505 and closes the connection.",
         "license", "name", "Apache-2.0");
 }

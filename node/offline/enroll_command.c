@@ -469,8 +469,10 @@ static int run_init(struct arguments *arguments)
     printf("%s is the first node of a new cluster; its configuration is in %s.\n", arguments->name,
            arguments->dir);
     print_start(arguments);
+    const bool is_default_dir = strcmp(arguments->dir, PACKAGE_CONFIG_DIR) == 0;
     printf("\nThen make yourself its first admin:\n"
-           "  sudo autonomyd admin-token | autonomy login --operator you@example.com\n\n");
+           "  sudo autonomyd admin-token%s%s | autonomy login --operator you@example.com\n\n",
+           is_default_dir ? "" : " --dir ", is_default_dir ? "" : arguments->dir);
     invitation_print_first(authority, arguments->name, url, wish_of(arguments));
     printf("\nKeep a copy of %s/" AUTHORITY_KEY " in a safe. With a backup, it brings the cluster back\n"
            "on new hosts, and those who use it believe it.\n",

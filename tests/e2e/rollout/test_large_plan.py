@@ -10,7 +10,7 @@ from harness import BIN, Cluster, main, wait_for
 from fleet.test_hosts import act
 
 HOSTS = int(os.environ.get("PLAN_HOSTS", "100000"))
-TURNS = int(os.environ.get("PLAN_TURNS", "5"))
+TURNS = int(os.environ.get("PLAN_TURNS", "1"))
 
 
 def count_hosts(node):

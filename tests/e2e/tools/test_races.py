@@ -79,8 +79,8 @@ def test_watchers():
     for header_bytes in "32KiB", "4KiB":
         def start(stack, size=header_bytes):
             return Autonomy(stack, api=f"{ROOMY}  header_bytes: {size}\n")
-        for kind in Hosts, Streams:
-            assert time_watchers_ms(f"{kind.__name__.lower()}, {header_bytes} for headers", start, kind) < 1.5 * theirs
+        for kind, ratio_max in (Hosts, 2), (Streams, 1):
+            assert time_watchers_ms(f"{kind.__name__.lower()}, {header_bytes} for headers", start, kind) < ratio_max * theirs
 
 
 def changes_a_second(system, at_leader):

@@ -13,7 +13,8 @@ from tiers import ROOT, Row, function_arguments
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
-BUSY_SLOTS = 2  # a whole processor
+BUSY_SLOTS = 2  # for a short job that hardly waits
+COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 
 
@@ -68,10 +69,11 @@ def deadline_s(row: Row) -> int:
 
 
 def schedule_job(job: Job, row: Row) -> Job:
-    """Long jobs start first. The short unit tests come last, when no waiting test is left to share a processor with."""
+    """Long jobs start first. The short unit tests come last, when no waiting test is left to share a processor with.
+    Jobs that only compute give way to those that run in real time."""
     timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks,
               "PROCESSORS": BUSY_SLOTS if row.program.startswith("unit/") and row.seconds < 10 else 1}
-    return job._replace(properties={**job.properties, **timing})
+    return job._replace(command=["nice"] * row.program.startswith(COMPUTING) + job.command, properties={**job.properties, **timing})
 
 
 def make_end_to_end_job(row: Row, rows: list[Row], preset: str, secure: bool, slow: bool) -> Job:
@@ -101,21 +103,30 @@ def count_cases(log: str, has_failed: bool) -> Counts:
     return Counts(passed, failed or int(has_failed or passed == 0), skipped)
 
 
-def run_jobs(jobs: list[Job], name: str) -> Counts:
-    """Prints each job's result and time, then what was skipped and why anything failed. The log stays in build/suite/NAME."""
+def has_passed(log: str) -> bool:
+    return "\nTest Passed.\n" in log.rpartition("<end of output>")[2] and "\nnot ok - " not in log
+
+
+def count_all(jobs: list[Job], logs: dict[str, str]) -> Counts:
+    """Also prints what was skipped. A job without a log has failed."""
+    log = "".join(logs.values())
+    print("".join(re.findall(r"^skip - .*\n", log, re.M)), end="")
+    return count_cases(log, not all(has_passed(logs.get(job.name, "")) for job in jobs))
+
+
+def run_jobs(jobs: list[Job], name: str, per_core: int) -> dict[str, str]:
+    """Prints each job's result and time, then why anything failed. Returns each job's log; they also stay in build/suite/NAME."""
+    if not jobs:
+        return {}
     folder = ROOT / "build/suite" / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
-    at_once = 2 * len(os.sched_getaffinity(0))  # end-to-end tests wait for half of their time
-    with subprocess.Popen(["ctest", "-j", str(at_once), "--no-tests=error"], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
+    at_once = per_core * len(os.sched_getaffinity(0))
+    with subprocess.Popen(["ctest", "-j", str(at_once)], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
         for line in ctest.stdout or ():
             if re.match(r" *\d+/\d+ Test", line):
                 print(re.sub(r"\.{4,}", "...", line), end="")
     path = folder / "Testing/Temporary/LastTest.log"
-    log = path.read_text(errors="replace")
-    print("".join(re.findall(r"^skip - .*\n", log, re.M)), end="")
-    counts = count_cases(log, ctest.returncode != 0)
-    if counts.failed:
-        call_shell("show_failures", str(path))
-    return counts
+    call_shell("show_failures", str(path))
+    return {log.split()[0]: log for log in re.split(r"^\d+/\d+ Testing: ", path.read_text(errors="replace"), flags=re.M)[1:]}

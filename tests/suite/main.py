@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import jobs
 import passed
+import resume
 from jobs import Counts, Job, call_shell
 from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pulled_in
 
@@ -31,7 +32,6 @@ class Run(NamedTuple):
 
 PARTS = {
     "ordinary": Run(ORDINARY, secure="quarter", tsan=True),
-    "checked": Run(ORDINARY, only="^e2e/"),
     "secure": Run((*ORDINARY, "console", "interop", "long", "upgrades"), secure="all"),
     "slow-calls": Run((*ORDINARY, "console", "interop", "long", "chaos"), slow=True),
     **{tier: Run((tier,)) for tier in RELEASE_TIERS},
@@ -61,6 +61,11 @@ def choose_preset(run: Run, row: Row, secure: bool) -> str:
     """Sanitizers multiply a test's processor time, so the ordinary run keeps them for the quick tests and the secure quarter."""
     saves_time = run.secure == "quarter" and row.tier == "ordinary" and not secure
     return "release" if saves_time or "optimised" in row.marks else run.preset
+
+
+def choose_jobs_per_core(run: Run) -> int:
+    """An end-to-end test computes for half of its time under the sanitizers, and for less than a quarter on the optimised build."""
+    return 3 if run.secure == "quarter" else 2
 
 
 def build_for(run: Run, chosen: list[Row]) -> None:
@@ -110,7 +115,8 @@ def prepare_jobs(run: Run, seed: int) -> list[Job]:
     if run.tsan:
         threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
         assert threaded, "no test has the label tsan"
-        made += [job._replace(name=f"tsan/{job.name}", properties={**job.properties, "PROCESSORS": jobs.BUSY_SLOTS}) for job in threaded]
+        row_of = {row.program: row for row in rows}
+        made += [jobs.schedule_job(job._replace(name=f"tsan/{job.name}"), row_of[job.name]) for job in threaded]
     return made
 
 
@@ -119,14 +125,19 @@ def run_tests(name: str, run: Run, seed: int, record: bool = False) -> Counts:
     began, commit = time.monotonic(), passed.committed_head()
     made = prepare_jobs(run, seed)
     print(f"== {name}: built in {(time.monotonic() - began) / 60:.1f} minutes; running {len(made)} programs with seed {seed}")
-    counts = jobs.run_jobs(made, name)
-    minutes = (time.monotonic() - began) / 60
+    results = resume.Results(name, made, seed) if record and commit else None
+    logs = dict(results.logs) if results else {}
+    if logs:
+        print(f"== {name}: {len(logs)} of them have passed on the same files. To run them again, remove build/suite/{name}.json")
+    logs |= jobs.run_jobs([job for job in made if job.name not in logs], name, choose_jobs_per_core(run))
+    counts, minutes = jobs.count_all(made, logs), (time.monotonic() - began) / 60
     print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {minutes:.1f} minutes")
-    if record and not counts.failed:
-        if commit and passed.changed_since(commit) == []:
-            passed.record_pass(name, commit, minutes, counts.skipped)
-        else:
-            print(f"== {name}: not recorded, because the tree has changes that aren't committed")
+    if results and commit and passed.changed_since(commit) == []:
+        results.save(logs, minutes)
+        if not counts.failed:
+            passed.record_pass(name, commit, results.minutes, counts.skipped)
+    elif record:
+        print(f"== {name}: not recorded, because the tree has changes that aren't committed")
     return counts
 
 

@@ -3,7 +3,7 @@
 
   tests/tidy/lint.py [FILE...]            only these files, new or not
   tests/tidy/lint.py --changed PATH...    only new files that are among these paths, or include one of them
-  tests/tidy/lint.py --all                also what passed before: once for each release
+  tests/tidy/lint.py --all                all new files, at the analyzer's full depth: once for each release
 
 Without arguments, and with --changed, clang's analyzer follows fewer paths through each function, in a third of the time.
 
@@ -183,11 +183,11 @@ def self_test() -> Iterator[str]:
         yield f"self test: only new.c is new, not {found}"
 
 
-def check(linter: Linter, paths: list[str], again: bool) -> bool:
+def check(linter: Linter, paths: list[str]) -> bool:
     """Prints what the linter says, and how many files it looked at."""
     settings = settings_of(linter)
     marks = {path: mark_of(settings, ROOT / path) for path in paths} if linter.kind == "C" else {}
-    due = [path for path in paths if again or path not in marks or not marks[path].exists()]
+    due = [path for path in paths if path not in marks or not marks[path].exists()]
 
     def look(path: str) -> str:
         said = findings(linter, ROOT / path)
@@ -218,14 +218,13 @@ def main() -> int:
         return 1
     print(f"ok - each of {len(LINTERS)} linters finds what is planted for it")
     texts = {path: (ROOT / path).read_text() for path in files}
-    again = "--all" in ARGUMENTS
     named = [argument for argument in ARGUMENTS if argument != "--all"]
     chosen = [str(pathlib.Path(path).resolve().relative_to(ROOT)) for path in named] or new_files(texts, before)
     if CHANGED is not None and not CHANGED & {ROOT / ".clang-tidy", BEFORE, ROOT / "tests/tidy/lint.py"}:
         chosen = [path for path in chosen if CHANGED.intersection(seen_with(ROOT / path))]
     PASSED.mkdir(parents=True, exist_ok=True)
     good = [check(linter, [path for path in chosen if files.get(path) == linter.kind
-                           and (linter.tests or not path.startswith("tests/"))], again) for linter in LINTERS]
+                           and (linter.tests or not path.startswith("tests/"))]) for linter in LINTERS]
     return 0 if all(good) else 1
 
 

@@ -1,4 +1,6 @@
 """The suite loses no test, takes no failure for a pass, and keeps test programs apart."""
+import contextlib
+import io
 import os
 import pathlib
 import socket
@@ -34,6 +36,16 @@ def run_program(text, *arguments, **variables):
                           capture_output=True, text=True, timeout=60, check=False)
 
 
+def write(path, text="# new\n"):
+    (passed.ROOT / path).parent.mkdir(parents=True, exist_ok=True)
+    (passed.ROOT / path).write_text(text)
+
+
+def commit():
+    for words in ("init", "add .", "-c user.name=Test -c user.email=test@example.com commit --allow-empty -m change"):
+        assert passed.git_lines(*words.split()) is not None, words
+
+
 def test_table_and_tests_must_agree():
     assert refusal(TABLE, PROGRAMS) == ""
     assert "e2e/test_new has no tier" in refusal(TABLE, [*PROGRAMS, "e2e/test_new"])
@@ -62,14 +74,6 @@ def test_seed_chooses_the_secure_quarter():
 
 def test_change_pulls_a_part_in_until_it_has_passed():
     with tempfile.TemporaryDirectory() as name, mock.patch.object(passed, "ROOT", pathlib.Path(name)):
-        def write(path):
-            (passed.ROOT / path).parent.mkdir(parents=True, exist_ok=True)
-            (passed.ROOT / path).write_text("# new\n")
-
-        def commit():
-            for words in ("init", "add .", "-c user.name=Test -c user.email=test@example.com commit -m change"):
-                assert passed.git_lines(*words.split()) is not None, words
-
         def is_pulled_in():
             return tiers.is_pulled_in("console", passed.changed_since_baseline("console"))
 
@@ -89,6 +93,37 @@ def test_change_pulls_a_part_in_until_it_has_passed():
         assert not is_pulled_in() and "(2 commits ago)" in passed.describe_age("console")
         write("node/console/app.js")
         assert is_pulled_in()
+
+
+def test_part_resumes_only_after_a_correction_to_a_test():
+    def run_after(path, text):
+        """Returns the programs that ran, and whether the part passed."""
+        write(path, text)
+        commit()
+        write("build/ran", "")
+        with contextlib.redirect_stdout(io.StringIO()):
+            suite.run_tests("long", suite.PARTS["long"], 1, record=True)
+        return "".join(sorted((root / "build/ran").read_text())), passed.changed_since_passed("long") == []
+
+    def program(name, last_line=""):
+        return f"if __name__ == '__main__': open('../../ran', 'a').write('{name}')\nprint('ok - it')\n{last_line}\n"
+
+    with tempfile.TemporaryDirectory() as folder:
+        root = pathlib.Path(folder)
+        a, b, c = paths = [f"tests/e2e/some/test_{name}.py" for name in "abc"]
+        made = [jobs.Job(path.removeprefix("tests/"), [sys.executable, str(root / path)], {}) for path in paths]
+        with mock.patch.object(passed, "ROOT", root), mock.patch.object(jobs, "ROOT", root), mock.patch.object(suite, "prepare_jobs") as prepare:
+            prepare.return_value = made
+            write("tools/lib.sh", "show_failures() { true; }")
+            write(".gitignore", "build\n__pycache__\n")
+            write(passed.RECORD)
+            write(a, program("a"))
+            write(b, program("b", "import test_a"))
+            assert run_after(c, program("c", "exit(1)")) == ("abc", False)
+            assert run_after(c, program("c", "exit(1)")) == ("abc", False), "a test was retried by itself"
+            assert run_after(c, program("c")) == ("c", True)
+            assert run_after(a, program("a", "pass")) == ("ab", True)
+            assert run_after("node/main.c", "changed") == ("abc", True)
 
 
 def test_silence_is_no_pass():

@@ -224,7 +224,7 @@ class Machine:
     def spawn(self, lower, init):
         home = cgroup_home()
         if home:
-            self.cgroup = home / f"autonomy-test-{os.getpid()}-{self.name}"
+            self.cgroup = home / f"autonomy-test-{os.getpid()}-{self.folder.name}"
             with contextlib.suppress(OSError):
                 self.cgroup.mkdir()
 

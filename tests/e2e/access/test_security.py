@@ -902,7 +902,7 @@ def test_everything_is_lost():
         assert damaged.returncode == 1 and not (new / "data/security").exists(), damaged
         begun = autonomyd("init", "--name", "n1", "--host", "127.0.0.1", "--dir", new, "--data-dir", new / "data",
                           "--api-port", str(node.port), "--wire-port", str(node.wire_port), "--authority", safe / "authority.key")
-        assert begun.returncode == 0, begun
+        assert begun.returncode == 0 and f"admin-token --dir {new} |" in begun.stdout, begun
         node.config = new / "autonomyd.yaml"
         restored = autonomyd("backup", "restore", safe / made["backup_id"], "--config", node.config, "--confirm", "--reason", "a fire")
         assert restored.returncode == 0, restored

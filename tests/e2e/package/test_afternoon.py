@@ -1,4 +1,5 @@
 """A team's first afternoon, from the packages and with security on: the examples of docs/services.md, and a large archive for 20 hosts."""
+import atexit
 import contextlib
 import functools
 import json
@@ -18,6 +19,13 @@ HOSTS = 20
 @functools.cache
 def node_package():
     return ROOT / subprocess.run([ROOT / "tools/package"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
+
+
+@functools.cache
+def base_with(*packages):
+    base = Base(node_package(), ("curl", *packages))
+    atexit.register(base.remove)
+    return base
 
 
 def shell(machine, script, code=0):
@@ -49,13 +57,11 @@ def form_cluster(laptop, nodes):
 def site(node_count, host_count, *packages):
     """@return the laptop, the nodes and the hosts"""
     def boot(name, package):
-        machine = stack.enter_context(Machine(base, name, prepared=True))
+        machine = stack.enter_context(Machine(base_with(*packages), name, prepared=True))
         shutil.copy(package, machine.path("/root"))
         shell(machine, f"dpkg -i {package.name}")
         return machine
     with contextlib.ExitStack() as stack:
-        base = Base(node_package(), ("curl", *packages))
-        stack.callback(base.remove)
         laptop, *nodes = (boot(name, node_package()) for name in ["laptop", *(f"n{i + 1}" for i in range(node_count))])
         hosts = [boot(f"web-{i}", build()) for i in range(host_count)]
         connect([laptop, *nodes, *hosts], "example.net")
@@ -136,24 +142,25 @@ def find_with_file(machines, folder, pattern):
 
 
 def test_large_archive_reaches_all_hosts_while_nodes_are_killed():
-    with site(3, HOSTS) as (laptop, nodes, hosts), ThreadPoolExecutor() as pool:
+    """All machines share the cores, so the idle cluster is a second one, timed in turn with the busy one."""
+    with site(3, HOSTS) as (laptop, nodes, hosts), site(3, HOSTS) as (idle_laptop, _, idle_hosts), ThreadPoolExecutor() as pool:
         write_files(laptop, {"maps/artifact.yaml": "{name: maps, version: v1}"})
         digest = shell(laptop, "head -c 200M /dev/urandom >maps/tiles; tar -cf maps.tar maps; sha256sum <maps/tiles")
-        idle = [time_switch(laptop, hosts[i], f"idle{i}") for i in range(15)]
         job = pool.submit(shell, laptop, "autonomy release maps.tar --prove 3s --wait")
         first = wait_for("the upload", lambda: find_with_file(nodes, "/var/lib/autonomy/files", "*-maps"))[0]
         shell(first, "systemctl kill -s KILL autonomyd")
         wait_for("a download", lambda: find_with_file(hosts, "/var/lib/edged/artifacts/maps", "*.part"), 300)
         shell(next(node for node in nodes if node is not first), "systemctl kill -s KILL autonomyd")
-        busy = []
+        idle, busy = [], []
         while not job.done():
+            idle.append(time_switch(idle_laptop, idle_hosts[len(idle) % HOSTS], f"idle{len(idle)}"))
             busy.append(time_switch(laptop, hosts[len(busy) % HOSTS], f"busy{len(busy)}"))
         job.result()
         wait_for("all hosts", lambda: len(find_with_file(hosts, "/var/lib/edged/artifacts/maps", "current")) == HOSTS, 300)
         assert {shell(host, "sha256sum </var/lib/edged/artifacts/maps/current/tiles") for host in hosts} == {digest}
-        for name, times in ("idle", idle), ("during the downloads", busy):
+        for name, times in ("on the idle cluster", idle), ("on the one that serves the downloads", busy):
             print(f"# {len(times)} kill switches, {name}: median {statistics.median(times):.3f} s, longest {max(times):.3f} s")
-        assert statistics.median(busy) < 3 * statistics.median(idle), "all 24 machines share the cores"
+        assert statistics.median(busy) < 1.5 * statistics.median(idle)
 
 
 if __name__ == "__main__":

@@ -340,6 +340,12 @@ class Cluster:
         """The barrier that users have: whatever the cluster does without a person or a timer, it has done."""
         cli(cli_env(self), "wait", "settled", "--timeout", f"{PATIENCE_S}s", timeout_s=2 * PATIENCE_S)
 
+    def make_people_admins(self):
+        """A secure cluster needs this before a host is added: with the first role, whoever has none may do nothing."""
+        for person in PEOPLE if self.security else ():
+            answer = self.client().change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+            assert answer.status in (200, 201), answer
+
     def client(self):
         return Client(self)
 

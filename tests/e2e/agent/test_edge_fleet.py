@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from edge import Archive, Host, Json, add_file, edgectl, get, manifest
-from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
+from harness import Cluster, cli, cli_env, main, wait_for
 from network import free_port
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
@@ -49,9 +49,7 @@ def wait_doubt(host: Host, words: str) -> None:
 @contextlib.contextmanager
 def fleet(count: int, **more: Any) -> Iterator[tuple[Cluster, list[Host]]]:
     with Cluster(**more) as cluster, contextlib.ExitStack() as stack:
-        for person in PEOPLE if cluster.security else ():  # with the first role, whoever has none may do nothing
-            answer = cluster.client().change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
-            assert answer.status in (200, 201), answer
+        cluster.make_people_admins()
         urls = [node.url for node in cluster.nodes]
         names = [f"web-{i}" for i in range(count)]
         hosts = [stack.enter_context(Host(urls[i:] + urls[:i], name=name, **enrol(cluster, name))) for i, name in enumerate(names)]

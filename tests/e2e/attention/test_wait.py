@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from edge import Archive, Host, edgectl, get, manifest
-from harness import BIN, PATIENCE_S, PEOPLE, Cluster, cli, cli_env, main, wait_for
+from harness import BIN, PATIENCE_S, Cluster, cli, cli_env, main, wait_for
 from network import free_port
 from terminal import Terminal
 
@@ -30,8 +30,7 @@ def fleet(nodes: int = 1, extra: str = "") -> Iterator[tuple[Cluster, Host]]:
     with Cluster(nodes, extra) as cluster:
         settings: dict[str, Any] = {}
         if cluster.security:
-            for person in PEOPLE:
-                assert cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status < 300
+            cluster.make_people_admins()
             (cluster.folder / "token").write_text(re.findall(r"echo '(\S+ sha256:\S+)'", run(cluster, "fleet add web-1").stdout)[0])
             settings["token_file"] = str(cluster.folder / "token")
         with Host([node.url for node in cluster.nodes], **settings) as host:

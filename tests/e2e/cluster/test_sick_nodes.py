@@ -6,7 +6,7 @@ import signal
 import time
 
 from edge import Host
-from harness import BIN, PEOPLE, Cluster, cli, cli_env, in_parallel, main, wait_for
+from harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
 from network import free_port
 from relay import Link
 from agent.test_edge_fleet import enrol
@@ -33,8 +33,7 @@ class SickCluster(Cluster):
 
     def __enter__(self):
         super().__enter__()
-        for person in PEOPLE if self.security else ():
-            self.change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+        self.make_people_admins()
         self.change("PUT", "/v1/flags/cart/definition", {"type": "bool", "default": True, "safe": False})
         self.writes = 0
         return self

@@ -73,6 +73,7 @@ def test_leader_survives_each_fault_and_the_report_says_so():
     with supervised_cluster() as cluster:
         env, report = cli_env(cluster), cluster.folder / "drill.html"
         define_cart(env)
+        cluster.make_people_admins()
         with host_at(cluster, cluster.nodes) as programs:
             for fault in "handover", "slow-disk", "isolate", "freeze", "crash":
                 leader = cluster.wait_leader()

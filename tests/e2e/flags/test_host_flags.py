@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from edge import ControlPlane, Host, edgectl, steady
-from harness import PEOPLE, Cluster, Node, cli, cli_env, main, wait_for
+from harness import Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import enrol
 from flags.test_flags import FILE, RESET, define, set_flag
@@ -49,8 +49,7 @@ class Programs:
 @contextlib.contextmanager
 def cluster_and_host(nodes: int, urls: slice = slice(None)) -> Iterator[tuple[Cluster, Programs]]:
     with Cluster(nodes) as cluster:
-        for person in PEOPLE if cluster.security else ():
-            assert cluster.client().change("PUT", f"/v1/roles/{person}/admin", {"reason": "test"}).status in (200, 201)
+        cluster.make_people_admins()
         port = free_port()
         with Host([node.url for node in cluster.nodes[urls]], flags={"listen": f"127.0.0.1:{port}"}, **enrol(cluster, "web-1")) as host:
             yield cluster, Programs(host, port)

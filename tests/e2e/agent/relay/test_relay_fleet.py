@@ -5,7 +5,7 @@ import os
 from collections.abc import Iterator
 
 from edge import Host, edgectl
-from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
+from harness import Cluster, cli, cli_env, main, wait_for
 from relay import Endpoint, Site, with_endpoint
 from agent.test_edge_fleet import enrol
 
@@ -17,8 +17,7 @@ def fleet() -> Iterator[tuple[Cluster, Site, Endpoint, list[int]]]:
     endpoint = Endpoint(lambda _: refuses[0])
     try:
         with Cluster(1) as cluster:
-            for person in PEOPLE if cluster.security else ():
-                cluster.wait_leader().ask("PUT", f"/v1/roles/{person}/admin", {"reason": "test"})
+            cluster.make_people_admins()
             cluster.wait_leader()
             site = Site("web-1", peers=[endpoint.peer()])
             settings = json.loads(site.config.read_text())

@@ -5,7 +5,7 @@ The tables hold several hundred flags, so that most of their blocks are read onl
 import pathlib
 import re
 
-from harness import Cluster, Node, in_parallel, main, wait_for
+from harness import Cluster, Node, main, wait_for
 
 FLAGS = 320
 LARGE = 160_000  # bytes of a table, which has a dozen blocks then
@@ -18,10 +18,9 @@ def define(node: Node, key: str, value: str = "") -> int:
 
 
 def define_many(node: Node) -> None:
-    def work(part: int) -> None:
-        for i in reversed(range(part, FLAGS, 8)):  # so that the audit trail has them the other way round
-            assert define(node, f"stored-{i:03}") in (200, 201)
-    in_parallel(8, work)
+    """One at a time, so that each table gets flags without gaps; and backwards, so that the audit trail has them the other way round."""
+    for i in reversed(range(FLAGS)):
+        assert define(node, f"stored-{i:03}") in (200, 201)
 
 
 def longest_run(table: bytes) -> list[tuple[str, int]]:

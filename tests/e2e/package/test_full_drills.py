@@ -12,10 +12,12 @@ def printed_blocks(page, where):
     return "".join(found)
 
 
-def allow_drills(laptop, nodes):
+def allow_drills(laptop, nodes, hosts):
     for node in nodes:
         shell(node, printed_blocks("runbooks/failover.md", "each node").replace("sudo ", ""))
         shell(laptop, "autonomy wait settled")
+    for host in hosts:  # a drill times only those that are back after the restarts
+        shell(host, "edgectl wait settled")
 
 
 def check_last_drill(laptop, rounds, hosts):
@@ -27,7 +29,7 @@ def check_last_drill(laptop, rounds, hosts):
 
 def test_runbook_on_three_nodes():
     with site(3, 3) as (laptop, nodes, hosts):
-        allow_drills(laptop, nodes)
+        allow_drills(laptop, nodes, hosts)
         shell(laptop, printed_blocks("runbooks/failover.md", "your machine"))
         check_last_drill(laptop, 1 + 4 * 3, hosts)
         assert laptop.path("/root/drill.html").read_text().count("<svg") == 13
@@ -39,7 +41,7 @@ def test_five_nodes_in_three_zones():
     with site(5, 3) as (laptop, nodes, hosts):
         for node, zone in zip(nodes, "aabbc"):
             shell(node, f"echo 'zone: {zone}' >>/etc/autonomy/autonomyd.yaml")
-        allow_drills(laptop, nodes)
+        allow_drills(laptop, nodes, hosts)
         shell(laptop, "autonomy ha drill --all --for 4s --reason test")
         check_last_drill(laptop, 1 + 4 * (5 + 2), hosts)
 

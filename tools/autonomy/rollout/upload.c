@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/file.h"
 #include "tools/autonomy/cli/output.h"
@@ -142,14 +143,16 @@ static bool upload_somewhere(struct upload *self)
 {
     struct cluster_client *client = self->cli->client;
     bool has_refused[CLUSTER_CLIENT_URLS_MAX] = {0};
+    const uint32_t count = client->url_count;
+    CHECK(count > 0, "a node has answered");
     uint32_t first = 0;
-    while (first + 1 < client->url_count && client->urls[first].url != client->answered_url)
+    while (first + 1 < count && client->urls[first].url != client->answered_url)
         first++;
-    for (uint32_t turn = 0; turn < ROUNDS * client->url_count; turn++) {
-        const uint32_t place = (first + turn) % client->url_count;
+    for (uint32_t turn = 0; turn < ROUNDS * count; turn++) {
+        const uint32_t place = (first + turn) % count;
         if (has_refused[place] || !is_ours(client, &client->urls[place]))
             continue;
-        clock_sleep(turn / client->url_count * 1000ull);
+        clock_sleep(turn / count * 1000ull);
         const enum step step = upload_to(self, client->urls[place].url);
         if (step == STEP_DONE)
             return true;

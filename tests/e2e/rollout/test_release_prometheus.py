@@ -8,7 +8,7 @@ import tempfile
 import threading
 
 from examples import example_files
-from harness import main, wait_for
+from harness import Cluster, main, wait_for
 from network import free_port
 from openapi import Document
 from agent.test_edge_fleet import fleet
@@ -91,6 +91,26 @@ def test_errors_roll_back_and_silence_never_passes():
                 expect_unmeasured(cluster, host, "empty", PLAN.replace("shop", "typo"), "no fresh series")
             expect_unmeasured(cluster, host, "down", PLAN, "Prometheus")
             assert versions([host]) == ["good"] and "secret" not in dry_run(PLAN) + cluster.nodes[0].log()
+
+
+def test_token_is_read_from_its_file_for_each_query():
+    """Prometheus itself checks no tokens; a proxy in front of it does."""
+    class Proxy(Shop):
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            shown.append(self.headers["Authorization"])
+            self.send_error(403)
+
+    shown = []
+    with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy, tempfile.NamedTemporaryFile() as file:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        with Cluster(1, f"prometheus: {{url: 'http://127.0.0.1:{proxy.server_port}', token_file: {file.name}}}\n") as cluster:
+            for token in "first-secret", "second-secret":
+                pathlib.Path(file.name).write_text(token + "\n")
+                answer = cluster.nodes[0].ask("POST", "/v1/prometheus/trial", {"errors": "a", "requests": "b", "host_label": "instance"})
+                assert f"Bearer {token}" in shown and b"403" in answer.body, (shown, answer)
+                assert token not in answer.body.decode() + cluster.nodes[0].log()
+        proxy.shutdown()
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 /* The leader commits the wish. membership.c makes it true, or says why it can't. Here the asker is told.
  *
  * A leader that takes itself out hands over first, and the next leader goes on. Whoever still waits for the
- * answer asks there under the same request id. */
+ * answer asks there under the same request id, and that leader removes no member until the request has had time to arrive. */
 #include "node/membership/member_change.h"
 
 #include <inttypes.h>

@@ -11,10 +11,12 @@
 #include "fsm/result.h"
 #include "node/membership/away.h"
 #include "node/requests/change.h"
+#include "node/requests/operation.h"
 #include "node/requests/status.h"
 
 #define AGAIN_MS     500u   /* between two attempts at what can't be done yet */
 #define SETTLE_MS    1000u  /* a new leader has heard from everybody by then, or they are away */
+#define REQUEST_MS   5000u  /* a new leader waits this long for a client to repeat its request */
 #define FINISH_MS    30000u /* so long a half-done replacement waits, and a leader tries to hand over */
 #define GHOST_MS     60000u /* so long a standby without a record has to be silent before it is taken out */
 #define CHANGE_ARENA (1u << 20)
@@ -219,6 +221,17 @@ static enum error_code alter(struct membership *self, const struct voters_step *
     return code;
 }
 
+/** The client may be waiting at the member that is to be removed, and a removed node is refused when it asks for the
+ * answer. So a new leader lets the repeated request arrive first. */
+static bool awaits_request(struct membership *self, const struct member_change *change,
+                           const struct voters_step *step)
+{
+    struct service *service = self->service;
+    return step->what == STEP_REMOVE && step->node_id != service->now.node_id &&
+           !operations_has_request(service->operations, change->request_id ? change->request_id : "") &&
+           !agenda_is_due(&service->agenda, self->since_ms + REQUEST_MS, clock_now_ms(&service->clock));
+}
+
 static void work_on(struct membership *self, const struct member_change *change)
 {
     struct service *service = self->service;
@@ -232,6 +245,8 @@ static void work_on(struct membership *self, const struct member_change *change)
     membership_voters(service, &voters);
     const struct voters_step step = voters_next(&voters, change);
     if (step.what == STEP_NONE) /* the last fact is on its way into the state */
+        return;
+    if (awaits_request(self, change, &step))
         return;
     if (self->handover[0] && step.node_id == service->now.node_id &&
         clock_now_ms(&service->clock) >= self->change_ms + FINISH_MS) { /* writes pause in each attempt */

@@ -420,6 +420,15 @@ uint32_t operations_count(const struct operations *self)
     return self->waiters.count;
 }
 
+bool operations_has_request(const struct operations *self, const char *request_id)
+{
+    const struct link *all = &self->waiters.all;
+    for (const struct link *link = all->next; link != all; link = link->next)
+        if (strcmp(((const struct operation *)link)->request_id, request_id) == 0)
+            return true;
+    return false;
+}
+
 void operations_close(struct operations *self)
 {
     if (self)

@@ -75,6 +75,8 @@ struct operations *operations_open(const struct clock *clock);
 /** Copies the table: one row for each enum service_act. Before that, nothing may be started. */
 void operations_fill(struct operations *self, const struct operation_kind kinds[SERVICE_ACT_COUNT]);
 uint32_t operations_count(const struct operations *self);
+/** Whether an operation with this request id is waiting for its answer at this node. */
+bool operations_has_request(const struct operations *self, const char *request_id);
 /** Somebody else may lead now. */
 void operations_advance(struct service *self);
 /** Looks at deadlines and retries; call it every SWEEP_MS. @param all  every one of them is given up */

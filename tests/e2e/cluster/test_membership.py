@@ -2,6 +2,7 @@
 import json
 
 from harness import Cluster, cli, cli_env, main, wait_for
+from relay import Link
 
 STANDBY = "stay_standby: true\n"
 
@@ -60,6 +61,20 @@ def test_a_leader_that_is_taken_out_hands_over_first():
         for verb, body in (("DELETE", {}), ("PATCH", {"role": "standby"})):  # forced or not
             refused = last.ask(verb, f"/v1/ha/members/{last.name}", {"reason": "trial", "force": True, **body})
             assert refused.status == 409 and "only voter" in refused.json()["detail"], refused
+
+
+def test_a_leader_that_removes_itself_gets_the_answer_over_a_slow_link():
+    """With security, the next leader refuses a removed node, so it must not remove it before the request has arrived."""
+    cluster, links = Cluster(3, secure=True), []
+    for node in cluster.nodes:
+        links.append(Link(node.port))
+        node.config.write_text(node.config.read_text().replace("api:\n", f"api:\n  advertise_url: https://127.0.0.1:{links[-1].port}\n"))
+    with cluster:
+        leader = cluster.wait_leader()
+        for link in links:
+            link.late = 0.1
+        answer = leader.ask("DELETE", f"/v1/ha/members/{leader.name}", {"reason": "trial"})
+        assert answer.status == 200 and answer.json()["role"] == "removed", answer
 
 
 def check_removed(env, node):

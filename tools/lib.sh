@@ -30,6 +30,7 @@ packages() {
     case "${1:-}" in tests | chaos) printf '%s\n' iproute2 nftables mount strace libfaketime fiu-utils rocksdb-tools ;; esac
     if [ "${1:-}" = cross ]; then printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap; fi
     case "${1:-}" in image | containers) printf '%s\n' podman runc mmdebstrap ;; esac
+    if [ "${1:-}" = lintian ]; then printf 'lintian\n'; fi
     if [ "${1:-}" = etcd ]; then printf '%s\n' etcd-server; fi
     if [ "${1:-}" = zookeeper ]; then # the package `zookeeper` adds only scripts and settings
         printf 'libzookeeper-java\n'

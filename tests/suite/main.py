@@ -72,8 +72,9 @@ def build_for(run: Run, chosen: list[Row]) -> None:
     if run.preset == "release":
         call_shell("build", "release", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
         return
-    if "containers" in run.tiers:
-        call_shell("need_packages", "containers")
+    for tier, packages in ("containers", "containers"), ("packages", "lintian"), ("speed", "zookeeper"):
+        if tier in run.tiers:
+            call_shell("need_packages", packages)
     if not run.only or any("optimised" in row.marks for row in chosen):
         call_shell("build", "release", *RELEASE_PROGRAMS)
     call_shell("build", "dev")

@@ -64,7 +64,7 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
         state[NODE_FAILED] + stage->counts.harmed, plan_exposed(plan), guard_count_scope(plan));
 }
 
-/* The watch knows why counters can't be read. */
+/* The watch knows whether counters can't be read, and why. The score alone would call that low traffic. */
 static const char *say_requests(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     struct monitor monitor;
@@ -73,7 +73,8 @@ static const char *say_requests(struct reader reader, const struct plan *plan, s
                             "%s; no program asked an agent for it, so the new value may not have been used",
                             release_score_say(&plan->guard.score, arena));
     return plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor) &&
-                   monitor.watch.unmeasured
+                   (monitor.watch.unmeasured ||
+                    (monitor.watch.phase == MONITOR_WATCHING && monitor.watch.checks > 0))
                ? monitor.watch.reason
                : release_score_say(&plan->guard.score, arena);
 }

@@ -59,8 +59,10 @@ def expect_unmeasured(cluster, host, version, plan, why):
     def is_still_watched():
         answer = cluster.nodes[0].ask("GET", f"/v1/monitors/rules-{version}")
         return answer.json().get("checks", 0) > 20 and why in answer.body.decode()
-    release(cluster, pack_rules(host, version), *write_plan(cluster, plan), "--wait", "1s", code=11)
+    archive = pack_rules(host, version)
+    release(cluster, archive, *write_plan(cluster, plan), "--wait", "1s", code=11)
     wait_for("four periods without a pass", is_still_watched)
+    assert why in (said := release(cluster, archive, "--wait", "1s", code=11)), said
     assert describe(cluster, f"rules-{version}")["phase"] == "active"
     run(cluster, "rollout", "undo", "rules", "--version", version, "--yes", "--wait")
 

@@ -121,6 +121,9 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
                *waits = member_text(cli, json_object_get(plan, "guard"), "waits");
     if (exit != CLI_UNDER_WAY)
         return arena_printf(&cli->arena, "%s %s", subject, say_end(cli, plan, exit));
+    if (*waits == '\0' && member_is(cli, plan, "condition", "under_way"))
+        return arena_printf(&cli->arena, "%s %s (%s).", subject, member_text(cli, plan, "text"),
+                            member_text(cli, json_object_get(plan, "guard"), "requests"));
     if (*waits == '\0' || strcmp(member_text(cli, plan, "phase"), "active") != 0 ||
         strcmp(member_text(cli, plan, "condition"), "frozen") == 0 ||
         json_is_true(json_object_get(plan, "halted")))

@@ -48,6 +48,14 @@ static bool find_host(void *context, const struct plan_node *node)
     return note_match(context, node->node_id);
 }
 
+static bool find_superseded_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    return note_match(self, node->stage != PLAN_STAGE_NONE
+                                ? arena_printf(self->arena, "%s (a later plan has it)", node->node_id)
+                                : NULL);
+}
+
 static bool test_host_row(const struct search *self, const struct plan_node *node,
                           bool (*test)(const struct host_artifact *row))
 {
@@ -145,6 +153,7 @@ static enum release_outcome judge_release(struct search *self)
     release_hosts(self->view, plan, NODE_FAILED, find_host, self);
     release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
     release_hosts(self->view, plan, NODE_PENDING, find_host, self);
+    release_hosts(self->view, plan, NODE_SUPERSEDED, find_superseded_host, self);
     return RELEASE_OUTCOME_COMPLETED;
 }
 

@@ -108,14 +108,27 @@ static const char *say_choice(const struct undo *self, const struct undo_plan *p
                         plan->plan->plan_id);
 }
 
+/* Rolling back another version wouldn't help the hosts that the last rollback left behind. */
+static const char *say_stranded(const struct undo *self)
+{
+    const struct plan *plan = self->last->plan;
+    const uint64_t hosts = plan_exposed(plan) + plan_revert_stay(plan);
+    if (!plan->artifact.no_rollback || hosts == 0)
+        return "";
+    return arena_printf(self->arena,
+                        "%s stays on %" PRIu64 " host%s because of no_rollback: release a fix, or see "
+                        "`rollout recover --despite`. ",
+                        self->last->version, hosts, hosts == 1 ? "" : "s");
+}
+
 const char *undo_question(const struct undo *self)
 {
     char when[TIME_TEXT_BYTES];
     const char *before = "";
     if (self->is_next) {
         time_format(undo_taken_back_ms(self->last), when);
-        before = arena_printf(self->arena, "%s took %s back at %.5s UTC on %.10s. ", undo_actor(self->last),
-                              self->last->version, when + 11, when);
+        before = arena_printf(self->arena, "%s took %s back at %.5s UTC on %.10s. %s", undo_actor(self->last),
+                              self->last->version, when + 11, when, say_stranded(self));
     }
     if (self->choices[1] != NULL)
         return arena_printf(self->arena, "%s%s, or %s?", before, say_choice(self, self->choices[1], true),

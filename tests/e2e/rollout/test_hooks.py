@@ -102,7 +102,7 @@ def test_database_example_is_restored_by_a_rollback():
             return [row[0] for row in database.execute("select name from sqlite_master")]
     with fleet(1, nodes=1) as (cluster, (host,)):
         (host.folder / "ledger/bin").mkdir(parents=True)
-        for version in "v1", "v2":
+        for version in "v1", "v2", "v3":
             worker = f'#!/bin/sh\nsqlite3 "$EDGED_DATA/ledger.db" ".timeout 30000" "create table if not exists {version} (n)"; exec sleep 600\n'
             for path, text in {**example_files("ledger/", version), "ledger/bin/ledger": worker}.items():
                 (host.folder / path).write_text(text)
@@ -110,8 +110,10 @@ def test_database_example_is_restored_by_a_rollback():
             cli({}, "artifact", "build", f"{host.folder}/ledger", "--archive", f"{host.folder}/{version}.tar.gz")
             run(cluster, "release", host.folder / f"{version}.tar.gz", "--prove", "1s")
             wait_for("the migration", lambda: version in tables("ledger.db"))
-        run(cluster, "rollout", "undo", "ledger", "--yes", "--wait")
-        assert tables("ledger.db") == ["v1"] and tables("abandoned.db") == ["v1", "v2"]
+        for version, left in ("v3", ["v1", "v2"]), ("v2", ["v1"]):
+            run(cluster, "rollout", "undo", "ledger", "--version", version, "--yes", "--wait")
+            abandoned, = (host.artifact("ledger") / "data").glob(f"abandoned-{version}-*.db")
+            assert tables("ledger.db") == left and tables(abandoned.name) == [*left, version]
 
 
 def test_failed_one_way_version_stays_until_a_person_insists():
@@ -143,6 +145,16 @@ def test_host_that_skipped_the_one_way_version_does_not_go_back_across_it():
         with Host([cluster.nodes[0].url], name="new", **enrol(cluster, "new")) as new:
             cli(cli_env(cluster), "wait", "settled", "--hosts", "new")
             assert versions([*hosts, new]) == ["2", "2", None], "version 1 must not meet the migrated data"
+
+
+def test_stranded_host_is_named_when_the_operator_tries_to_go_back():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        for version in "12":
+            release(cluster, good := pack_service(hosts[0], version, probe={"command": ["true"]}))
+            wait_for("both hosts", lambda: versions(hosts) == [version, version])
+        release(cluster, pack_service(hosts[0], "3", apply="false", no_rollback=True), code=9)
+        assert f"web-{versions(hosts).index('3')} (a later plan has it)" in (said := release(cluster, good)), said
+        assert "3 stays on 1 host because of no_rollback" in (said := run(cluster, "rollout", "undo", "rules", "--yes", code=1)), said
 
 
 def test_fix_goes_to_the_stranded_host_first():

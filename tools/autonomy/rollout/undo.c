@@ -202,7 +202,7 @@ static const char *ask_version(struct cli *cli, const json_t *undo)
         lines = arena_printf(&cli->arena, "%s\n  %s", lines, command_for(cli, version));
     }
     (void)cli_fail(cli, CLI_FAILED, "%s Nothing was changed", question);
-    hint_say(cli, "say which version is meant:%s", lines);
+    hint_say(cli, "say which version to roll back:%s", lines);
     return NULL;
 }
 

@@ -56,7 +56,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [HOSTS_UNWELL]          = {"unwell", RANK_HARM, false,
         "{has|have} a worker that is not healthy: {names}", "{why}"},
     [HOSTS_TWINS]           = {"twins", RANK_HARM, false,
-        "{shares its|share their} name with another machine: {names}", "One machine is refused. Give it its own name and token."},
+        "{shares its|share their} name with another machine: {names}", "One machine is refused. Give the clone its own name and token, then restart both agents."},
 
     /* a decision is needed */
     [NODE_IS_BEHIND]        = {"node_behind", RANK_WAITS, false,
@@ -134,6 +134,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_KEPT]          = {"kept", RANK_NONE, false, "was rolled back {by}; {hosts} {keeps|keep} it, as asked", "{why}"},
     [RELEASE_REVERTED]      = {"rolled_back", RANK_NONE, false, "was rolled back {by}; {hosts} went back to {version}", "{why}"},
     [RELEASE_WITHDRAWN]     = {"withdrawn", RANK_NONE, false, "was rolled back {by}; no host runs it", "{why}"},
+    [RELEASE_REPEATED]      = {"released_again", RANK_NONE, false, "was rolled back {by}; plan {names} has released it again", "{why}"},
 };
 /* clang-format on */
 

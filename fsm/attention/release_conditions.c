@@ -272,6 +272,28 @@ static const char *say_destination(const struct release *self)
                : destinations_versions(&where, self->arena);
 }
 
+/* Like the destination, it is looked up only for a view of this one plan. @return NULL: no later plan brings its version */
+static const char *find_repeating_plan(const struct release *self)
+{
+    const struct plan *plan = self->plan;
+    const struct reader reader = view_reader(self->view);
+    const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
+    struct plan other;
+    struct arena one;
+    if (!self->names_destination)
+        return NULL;
+    const uint32_t count = plan_started(reader, plan->artifact.name, self->arena, PLAN_STARTED_MAX, plan_ids);
+    arena_init(&one, PLAN_ARENA_BYTES);
+    for (uint32_t i = 0; i < count && found == NULL && strcmp(plan_ids[i], plan->plan_id) != 0; i++) {
+        if (plan_read_alone(reader, plan_ids[i], &one, &other) && !plan_is_withdrawn(&other) &&
+            version_same(other.artifact.version, plan->artifact.version))
+            found = plan_ids[i];
+        arena_clear(&one);
+    }
+    arena_done(&one);
+    return found;
+}
+
 static void find_at_rest(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -288,6 +310,8 @@ static void find_at_rest(struct release *self)
                        : is_kept                    ? RELEASE_KEPT
                        : text_given(found->version) ? RELEASE_REVERTED
                                                     : RELEASE_WITHDRAWN;
+    if (found->condition == RELEASE_WITHDRAWN && (found->names = find_repeating_plan(self)) != NULL)
+        found->condition = RELEASE_REPEATED;
 }
 
 static void find_taken_back(struct release *self)

@@ -43,15 +43,17 @@ def set_limits(host, **limits):
 def test_repeated_jobs_get_the_true_result():
     with fleet(2, nodes=1) as (cluster, hosts):
         one, two = pack_rules(hosts[0], "1"), pack_rules(hosts[0], "2")
+        assert "autonomy artifact build" in run(cluster, "release", hosts[0].folder, code=2)
         assert "nothing was released" in release(cluster, one, "--labels", "env=typo", code=1)
         assert "1 host, which must stay healthy" in release(cluster, one, "--dry-run")
         assert "runs on 2 of 2 hosts" in release(cluster, one) and versions(hosts) == ["1", "1"]
         assert "nothing new is released" in release(cluster, one)
         assert "download" in release(cluster, two, "--url", f"file://{two.path}.missing", code=8)
         assert "as plan rules-2-2" in release(cluster, two)
+        assert "plan rules-2-2 has released it again" in describe(cluster, "rules-2")["text"]
         release(cluster, one, code=10)
         other = pack_rules(hosts[1], "2", b"other bytes")
-        assert "another digest" in release(cluster, other, code=1)
+        assert "another digest" in (said := release(cluster, other, code=1)) and "correct that field" not in said, said
         assert "another digest" in run(cluster, "rollout", "plan", "create", "--artifact-file", other.path, code=1)
         assert "has the version 2" in run(cluster, "rollout", "plan", "create", "--artifact-file", two.path, "--artifact-version", "3", code=2)
         assert versions(hosts) == ["2", "2"]

@@ -101,6 +101,8 @@ static const char *command_for(struct cli *cli, const json_t *row)
     } commands[] = {{"rollout/", "rollout plan describe ", true},
                     {"switch/", "kill-switch status ", true},
                     {"hosts/relay", "relay status", false},
+                    {"hosts/pinned", "fleet describe HOST", false},
+                    {"hosts/twins", "fleet add --help", false},
                     {"hosts/", "fleet status", false},
                     {"cluster/split-brain", "ha split-brain detect", false},
                     {"cluster", "ha status", false},

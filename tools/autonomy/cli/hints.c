@@ -275,6 +275,8 @@ const char *hint_text(struct cli *cli, const char *code)
         return local;
     if (!at)
         return NULL;
+    if (strcmp(code, "invalid_field") == 0 && cli->command && strcmp(cli->command->path, "release") == 0)
+        return "see its options: autonomy release --help"; /* most of its refusals are about earlier plans */
     if (strcmp(code, "plan_terminal") == 0 && asks_for_rollback(cli))
         return CREATE;
     if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))

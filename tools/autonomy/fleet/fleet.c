@@ -466,7 +466,7 @@ static void print_stop(FILE *out, const char *what)
 {
     fprintf(out,
             "{ echo 'Nothing was changed: " SETTINGS
-            " %s. Mend or remove that file, then run this again.' >&2; exit 1; }\n",
+            " %s. Correct or remove that file, then run this again.' >&2; exit 1; }\n",
             what);
 }
 

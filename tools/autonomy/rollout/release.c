@@ -2,6 +2,7 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/document/document.h"
 #include "base/limits.h"
@@ -37,7 +38,11 @@ static enum cli_exit read_archive(struct cli *cli, struct release *self)
 {
     const char *path = cli->positional[0];
     struct error error = {0};
+    struct stat about;
     self->artifact = json_pack("{s:s*}", "url", cli_value(cli, "url"));
+    if (stat(path, &about) == 0 && S_ISDIR(about.st_mode))
+        return cli_fail(cli, CLI_USAGE, "%s is a folder\npack it first: autonomy artifact build %s", path,
+                        cli_quoted(cli, path));
     if (archive_put_file(cli, path, self->artifact, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
     if (archive_put_identity(cli, path, self->artifact, &self->about, &error) != ERROR_OK)

@@ -124,6 +124,10 @@ static void rollback_that_leaves_hosts_where_they_are(void **state)
     fleet_settle(&fleet);
     assert_string_equal(plan_says(self, "q"), "null: web 3 was rolled back by oncall@example.com; 8 hosts "
                                               "keep it, as asked | oncall@example.com: r.");
+    publish(self, "r", "2", "3", MANUAL);
+    fleet_settle(&fleet);
+    assert_plan("null: web 2 was rolled back by oncall@example.com; plan r has released it again | "
+                "oncall@example.com: r.");
 }
 
 static void release_stands_still(void **state)

@@ -37,9 +37,15 @@ class Story:
         self.act(version, "stages/canary/gates/approve")
 
     def ship(self, version: str, previous: str, until: str) -> None:
+        """Returns when the plan has the hosts' reports too: a rollback paces only the hosts that it knows to run the version."""
         self.publish(version, previous)
         self.approve(version)
         self.wait(until)
+        wait_for(f"the reports of {self.artifact} on {until}", lambda: self.count_activated(version) == until.count(version))
+
+    def count_activated(self, version: str) -> int:
+        nodes = self.cluster.wait_leader().ask("GET", f"/v1/rollouts/{self.artifact}-{version}/nodes").json()["items"]
+        return sum(node["state"] == "activated" for node in nodes)
 
     def take_back(self, version: str, **how: Any) -> None:
         self.act(version, "recover", strategy="rollback", **how)

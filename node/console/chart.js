@@ -30,13 +30,14 @@ export const corners = (points, end, floor) => [...points.flatMap(([x, y], i) =>
 export const staircase = (points, end, floor, fill = "f-wash", line = "l-new") =>
   points.length > 0 && [curve([...corners(points, end, floor), [end, floor]], fill), curve(corners(points, end, floor), line)];
 
-/** Round times between the two. Every other one is left out on a phone. */
+/** Round times between the two, where their text fits: on a phone a letter is 2 % wide, and every other time is left out. */
 export function ticks(from, to) {
   const step = 1000 * (TICK_SECONDS.find(seconds => seconds * 6000 >= to - from) ?? 86400 * Math.ceil((to - from) / 86400 / 6000)), found = [];
   for (let time = Math.ceil(from / step) * step; time < to; time += step) {
-    found.push({ x: scale(from, to)(time), text: step >= 86400000 ? date(time) : hour(time, step < 60000), kind: time / step % 2 ? "mid wide" : "mid" });
+    const text = step >= 86400000 ? date(time) : step < 60000 ? hour(time, true).replace(/.* /, "") : hour(time).replace(/^\d+-/, "");
+    found.push({ x: scale(from, to)(time), text, kind: time / step % 2 ? "mid wide" : "mid" });
   }
-  return found.filter(({ x }) => x > 4 && x < 96);
+  return found.filter(({ x, text }) => Math.min(x, 100 - x) > text.length);
 }
 export const timeAxis = (from, to) => ticks(from, to).map(({ x, text, kind }) => label(x, 100, text, kind, 0, 18));
 

@@ -49,7 +49,7 @@ export function stairs({ error, items, total }) {
   const past = Math.min(WINDOW_MS, Math.max(30000, ...items.map(plan => now() - ms(plan.start_at))));
   const future = Math.min(WINDOW_MS, Math.max(past / 3, ...items.filter(plan => !isWaiting(plan)).map(plan => earliestEnd(plan) - now())));
   const from = now() - Math.max(past, future / 8) * 1.1, to = now() + future * 1.1, x = scale(from, to), grid = ticks(from, to);
-  const axis = chart("", null, grid.filter(tick => Math.abs(tick.x - x(now())) > 14).map(tick => label(tick.x, 50, tick.text, tick.kind)), label(x(now()), 50, "now", "mid ink bold if-known"));
+  const axis = chart("", null, grid.filter(tick => Math.abs(tick.x - x(now())) > 8 + tick.text.length).map(tick => label(tick.x, 50, tick.text, tick.kind)), label(x(now()), 50, "now", "mid ink bold if-known"));
   return [table("stairs", [["Change"], [[h("span", { class: "unseen" }, "Hosts over time"), axis], "when"], ["Hosts", "r"], ["Ends", "r"]], items.map(plan => stairsRow(plan, x, grid))),
     total > items.length && h("p", { class: "foot" }, `${number(total - items.length)} more are under way. These are the most urgent.`)];
 }

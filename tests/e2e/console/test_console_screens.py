@@ -1,8 +1,26 @@
 """The console's pages for artifacts, hosts, flags, the record and the cluster, and what becomes of typed text."""
+import re
+
 from browser import Browser
 from console.test_console import block, change, enter, get, publish, records
 from harness import Cluster, main, wait_for
 from hosts import Fleet
+
+# The times that leave the window or touch another, on axes of a minute to a month that begin at each of the next 100 hours.
+CROWDED = """return import("./chart.js").then(({ chart, timeAxis }) => {
+  const crowded = [], place = document.querySelector(".stairs thead .when");
+  for (const minutes of [1, 5, 55, 350, 1000, 4000, 43000]) for (let hours = 0; hours < 100; hours++) {
+    const from = Date.now() + hours * 3607000, axis = place.appendChild(chart("", null, timeAxis(from, from + minutes * 60000)));
+    let taken = 0;
+    for (const text of axis.children) {
+      const { left, right, width } = text.getBoundingClientRect();
+      if (width && (left < taken || right > document.documentElement.clientWidth)) crowded.push(text.textContent);
+      taken = Math.max(taken, right);
+    }
+    axis.remove();
+  }
+  return crowded;
+})"""
 
 
 def the_node_says_what_a_plan_allows(browser: Browser, cluster: Cluster) -> None:
@@ -125,6 +143,17 @@ def test_pages_of_things() -> None:
         the_record_is_searched(browser, cluster)
         typed_text_is_kept(browser, cluster)
         assert not (faults := browser.faults()), faults
+
+
+def test_times_of_other_days_fit_a_phone() -> None:
+    with Cluster(1) as cluster, Fleet(cluster, 4, "2.4.0"), Browser() as browser:
+        publish(cluster, "2.5.0", stages=[{"stage_id": "all", "gates": [{"kind": "time_soak", "seconds": 2 * 86400}]}])
+        enter(browser, cluster.nodes[0])
+        browser.sees("4 of 4", ".stairs")
+        assert re.search(r"Not before \d{4}-", browser.text(".stairs"))
+        browser.look("long-release")
+        browser.size(320)
+        assert not (crowded := browser.run(CROWDED)), crowded[:5]
 
 
 def test_the_cluster_is_drilled_and_loses_a_node() -> None:

@@ -1,14 +1,15 @@
 """A store damaged where opening it doesn't look: the node comes back by itself with the right state, or says what to do.
 
-The tables hold several hundred flags, so that most of their blocks are read only when somebody asks for what is in them.
+The table holds several hundred flags, so that most of its blocks are read only when somebody asks for what is in them.
 """
+import ctypes
+import ctypes.util
 import pathlib
 import re
 
 from harness import Cluster, Node, main, wait_for
 
 FLAGS = 320
-LARGE = 160_000  # bytes of a table, which has a dozen blocks then
 SHORT_LOG = "snapshot_entries: 256\ntrailing_entries: 16\n"  # it doesn't reach back to the beginning
 
 
@@ -18,7 +19,7 @@ def define(node: Node, key: str, value: str = "") -> int:
 
 
 def define_many(node: Node) -> None:
-    """One at a time, so that each table gets flags without gaps; and backwards, so that the audit trail has them the other way round."""
+    """Backwards, so that the audit trail has them the other way round."""
     for i in reversed(range(FLAGS)):
         assert define(node, f"stored-{i:03}") in (200, 201)
 
@@ -36,21 +37,30 @@ def longest_run(table: bytes) -> list[tuple[str, int]]:
     return max(runs, key=len)
 
 
+def merge_tables(folder: pathlib.Path) -> None:
+    """A node writes a table every few seconds, so the machine's speed decides how many there are and when the node merges them."""
+    rocksdb, pointer = ctypes.CDLL(ctypes.util.find_library("rocksdb")), ctypes.c_void_p
+    rocksdb.rocksdb_options_create.restype = rocksdb.rocksdb_open.restype = pointer
+    options, error = pointer(rocksdb.rocksdb_options_create()), ctypes.c_char_p()
+    rocksdb.rocksdb_options_set_compression(options, 0)
+    rocksdb.rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 0)
+    store = pointer(rocksdb.rocksdb_open(options, bytes(folder), ctypes.byref(error)))
+    assert not error.value, error.value
+    rocksdb.rocksdb_compact_range(store, None, ctypes.c_size_t(0), None, ctypes.c_size_t(0))
+    rocksdb.rocksdb_close(store)
+    rocksdb.rocksdb_options_destroy(options)
+
+
 def damage(node: Node) -> str:
-    """Flips a bit in the record of a flag, in the middle of each large table of the stopped node that has it. The flag's key."""
+    """Flips a bit in the record of the middle flag of the stopped node, far from the blocks that opening reads. The flag's key."""
     folder = next(p for p in node.data.glob("state.*") if "corrupt" not in p.name)
-    tables = {path: path.read_bytes() for path in folder.glob("*.sst")}
-    recent = b"".join(data for data in tables.values() if len(data) < LARGE)  # opening reads all of them
-    runs = {path: longest_run(data) for path, data in tables.items() if len(data) >= LARGE}
-    run = [key for key, _ in max(runs.values(), key=len) if key.encode() not in recent]
-    assert len(run) > 50, "the flags are in a table after a graceful stop"
-    # Far from where any table's run ends: opening reads that block, and a few flags beyond it may be in the table unseen.
-    ends = [int(key[-3:]) for places in runs.values() for key, _ in places[:1] + places[-1:]]
-    victim = max(run, key=lambda key: min(abs(int(key[-3:]) - end) for end in ends))
-    for path, places in runs.items():
-        for key, at in places:
-            if key == victim:
-                path.write_bytes(tables[path][:at] + b"D" + tables[path][at + 1:])
+    merge_tables(folder)
+    (table,) = folder.glob("*.sst")
+    data = table.read_bytes()
+    run = longest_run(data)
+    assert len(run) > FLAGS // 4, "the flags are in a table after a graceful stop"
+    victim, at = run[len(run) // 2]
+    table.write_bytes(data[:at] + b"D" + data[at + 1:])
     return victim
 
 
@@ -158,7 +168,7 @@ def test_disk_that_damages_the_new_store_too_is_named() -> None:
             assert define(cluster.wait_leader(), victim, f"another {time}") == 200
             if time == 0:
                 comes_back(cluster, node, victim)
-                define_many(cluster.wait_leader())  # as they were, in a table of their own
+                define_many(cluster.wait_leader())  # as they were
         assert node.process is not None and node.process.wait(60) == 70
         assert "on another disk" in node.log().splitlines()[-1], node.log()[-600:]
         assert len(set_aside(node)) == 1

@@ -753,7 +753,7 @@ def test_a_cluster_is_turned_over_while_it_serves():
         assert cluster.nodes[0].ask("PUT", "/v1/flags/SANDBOX_MODE", change, {"Idempotency-Key": "once"}).status == 200
         security = Security(cluster.folder)
         with Writer(cluster) as writer:
-            for i, node in enumerate(cluster.nodes):
+            for i, node in enumerate(cluster.nodes[:3]):
                 node.stop()
                 node.security = security
                 node.configure()
@@ -776,12 +776,12 @@ def test_a_cluster_is_turned_over_while_it_serves():
                     late.security = security
                     late.configure()
                     late.start()
+                    cluster.nodes.append(late)  # it may come to lead
                     wait_for("a new node to join meanwhile", lambda: any(
                         m["name"] == "n4" and m["role"] == "voter" for m in cluster.nodes[1].status()["members"]))
         assert not writer.lost and len(writer.done) > 10, writer.lost
         cluster.security = security
         assert set(writer.done) <= {flag["key"] for flag in pages(cluster.nodes[2], "/v1/flags")}
-        late.stop()
         for port in [node.port for node in cluster.nodes]:
             wait_for("nobody to be served without encryption",
                      lambda at=port: plainly(http.client.HTTPConnection("127.0.0.1", at, timeout=10), "/v1/health")[0] == 400)

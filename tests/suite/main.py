@@ -72,7 +72,7 @@ def build_for(run: Run, chosen: list[Row]) -> None:
     if run.preset == "release":
         call_shell("build", "release", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
         return
-    for tier, packages in ("containers", "containers"), ("packages", "lintian"), ("speed", "zookeeper"):
+    for tier, packages in ("containers", "containers"), ("machines", "containers"), ("packages", "lintian"), ("speed", "zookeeper"):
         if tier in run.tiers:
             call_shell("need_packages", packages)
     if not run.only or any("optimised" in row.marks for row in chosen):

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
@@ -469,11 +470,11 @@ static void answer_plain(struct tls_socket *self)
 static bool hand_over(struct tls_socket *self)
 {
     int pair[2];
-    const int moved = dup(self->fd);
+    const int moved = fcntl(self->fd, F_DUPFD_CLOEXEC, 0);
     const bool done =
         moved >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == 0;
     if (done) {
-        (void)dup2(pair[0], self->fd);
+        (void)dup3(pair[0], self->fd, O_CLOEXEC);
         close(pair[0]);
         close(pair[1]);
         self->plain.take(self->plain.context, moved);

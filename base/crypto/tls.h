@@ -47,9 +47,9 @@ void tls_set_members(struct tls *self, const struct tls_member *members, uint32_
 void tls_allow_plain(struct tls *self, bool allowed);
 /** @param self  NULL: `security: off`, so true */
 bool tls_allows_plain(const struct tls *self);
-/** No connection uses it any more. */
 /** When the certificate that it shows ends, in seconds since 1970; 0: it shows none. */
 uint64_t tls_end_s(struct tls *self);
+/** No connection uses it any more. */
 void tls_close(struct tls *self);
 /** A file with the certificate and its key, which lies nowhere: "/proc/self/fd/7", for libraries that want a
  * path. "" without a certificate. It stays readable after one renewal. */

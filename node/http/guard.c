@@ -27,6 +27,7 @@ struct guarded {
     _Atomic uint32_t patience_ms;    /* 0: the deadline stands */
     _Atomic uint64_t rests_since_ms; /* 0: it doesn't rest */
     bool displaced;                  /* under the guard's lock */
+    bool is_in_ends;
 };
 
 struct guard {
@@ -35,7 +36,7 @@ struct guard {
     pthread_t thread;
     struct guarded *list;
     bool stopping, idle;
-    int ends; /* an epoll set of all sockets: whose client has shut down its side */
+    int ends; /* an epoll set that tells whose client has shut down its side */
     _Atomic uint64_t cut_total, displaced_total;
 };
 
@@ -135,12 +136,10 @@ void guard_free(struct guard *self)
 struct guarded *guard_enter(struct guard *self, int socket, const void *group, uint64_t deadline_ms)
 {
     struct guarded *connection = memory_zero(1, sizeof(*connection));
-    struct epoll_event end = {.events = EPOLLRDHUP, .data.ptr = connection};
     connection->socket = socket;
     connection->group = group;
     atomic_init(&connection->deadline_ms, deadline_ms);
     pthread_mutex_lock(&self->lock);
-    (void)epoll_ctl(self->ends, EPOLL_CTL_ADD, socket, &end); /* if that fails, it ends at its deadline */
     connection->next = self->list;
     if (self->list != NULL)
         self->list->previous = connection;
@@ -152,10 +151,20 @@ struct guarded *guard_enter(struct guard *self, int socket, const void *group, u
     return connection;
 }
 
+void guard_watch_end(struct guard *self, struct guarded *connection)
+{
+    struct epoll_event end = {.events = EPOLLRDHUP, .data.ptr = connection};
+    pthread_mutex_lock(&self->lock);
+    /* If this fails, the connection ends at its deadline. */
+    connection->is_in_ends = epoll_ctl(self->ends, EPOLL_CTL_ADD, connection->socket, &end) == 0;
+    pthread_mutex_unlock(&self->lock);
+}
+
 void guard_leave(struct guard *self, struct guarded *connection)
 {
     pthread_mutex_lock(&self->lock);
-    (void)epoll_ctl(self->ends, EPOLL_CTL_DEL, connection->socket, NULL);
+    CHECK(!connection->is_in_ends || epoll_ctl(self->ends, EPOLL_CTL_DEL, connection->socket, NULL) == 0,
+          "descriptor %d is no longer the watched socket: errno %d", connection->socket, errno);
     if (connection->previous != NULL)
         connection->previous->next = connection->next;
     else

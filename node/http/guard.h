@@ -32,6 +32,9 @@ void guard_free(struct guard *self);
 /** @param group  of connections that share a bound: see guard_make_room() */
 struct guarded *guard_enter(struct guard *self, int socket, const void *group, uint64_t deadline_ms)
     __attribute__((returns_nonnull));
+/** Points out the client's end. The descriptor must name the same socket until guard_leave(): epoll keeps an
+ * entry that it can't find by its descriptor, and that entry would point to freed memory. */
+void guard_watch_end(struct guard *self, struct guarded *connection);
 void guard_leave(struct guard *self, struct guarded *connection);
 /** @param deadline_ms  of the machine's monotonic clock; 0: none, while the server itself is at work */
 void guard_deadline(struct guarded *connection, uint64_t deadline_ms);

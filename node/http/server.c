@@ -293,6 +293,8 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
             shutdown(fd, SHUT_RDWR);
         if (door->tls != NULL)
             fresh->tls = secure(door, connection, fd);
+        else /* a door with TLS polls, so it sees every end; and it may hand its socket over */
+            guard_watch_end(self->guard, fresh->guarded);
         *socket_context = fresh;
         return;
     }

@@ -746,6 +746,14 @@ def plainly(connection, path):
     return answer.status, answer.read()
 
 
+def wait_without_sending(node):
+    """A host without TLS shuts down its side while its request waits. The node must survive that end on a socket that it has moved."""
+    with socket.create_connection(("127.0.0.1", node.port), timeout=30) as plain:
+        plain.sendall(b"GET /v1/flags?index=999999&wait=1s HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        plain.shutdown(socket.SHUT_WR)
+        assert plain.recv(12) == b"HTTP/1.1 200"
+
+
 def test_a_cluster_is_turned_over_while_it_serves():
     """One node after the other gets encryption; writes go on, a repeated request is known, and at the end nobody comes without."""
     with Cluster(secure=False) as cluster:
@@ -768,6 +776,7 @@ def test_a_cluster_is_turned_over_while_it_serves():
                     assert again.status == 200 and again.headers.get("X-Autonomy-Repeated") == "true", (i, each.name, again)
                     assert each.ask("GET", "/v1/flags/SANDBOX_MODE").status == 200
                 if i == 0:
+                    wait_without_sending(node)
                     kept = http.client.HTTPConnection("127.0.0.1", node.port, timeout=10)
                     assert plainly(kept, "/v1/flags/SANDBOX_MODE")[0] == 200
                     assert plainly(kept, "/v1/internal/authority")[0] == 400, "the authority's key went over the wire in clear"

@@ -73,8 +73,10 @@ def test_quota_holds_on_a_link_that_hangs() -> None:
         link.pause = hang_once  # type: ignore[assignment]
         link.listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
         here.drop("large", bytes(1_500_000))
-        wait_for("the end of the quota", lambda: (peers_of(here)["hub"]["why"] or "").startswith("the quota is used up"))
-        assert hung.is_set() and link.passed < 1_050_000 and here.queue()["acked"] == 0, link.passed
+        wait_for("the link to hang", hung.is_set)  # the quota is charged before the bytes leave, so it may read as used up earlier
+        wait_for("the end of the quota",
+                 lambda: (peers_of(here)["hub"]["why"] or "").startswith("the quota is used up") and here.queue()["inflight"] == 0)
+        assert link.passed < 1_050_000 and here.queue()["acked"] == 0, link.passed
 
 
 def test_dead_letters_by_peer_by_stream_and_all() -> None:

@@ -58,6 +58,7 @@ NOT_COMPARED = {
     "its results were corrected": ("monitor simulate",),
 }
 CORRECTED = {"offers the previous version to": "offers an earlier version to", "Kill switches that are on": "On purpose",
+             "Mend or remove that file": "Correct or remove that file",
              "hosts are brought back only when the plan names artifact.previous_version":
                  "a host needs artifact.previous_version to go back to, or an agent and an older plan"}
 ADDED_LINES = {"ha status": r"\nHealth \(times in ms\):\n(?:.+\n)+"}

@@ -2,39 +2,66 @@
 
 Goal: no upgrade loses or changes anything that is on record. Method: the data folders that populate.py kept of each release, opened by
 real nodes; what they answer is compared with what the release answered (tests/released/VERSION/content.json).
+The folders hold timers that run out, so the programs' clocks are set back to the day on which each folder was made.
 """
 import contextlib
 import itertools
 import json
+import os
 import pathlib
 import re
 import shutil
 import subprocess
+import tarfile
 import tempfile
 import threading
+import time
 import urllib.request
 from typing import Any, Callable, Dict, Iterator, List
+from unittest import mock
 
 from edge import edgectl, get
-from harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
+from harness import BIN, PATIENCE_S, Cluster, Node, Skip, cli, cli_env, main, wait_for
 from released import ask, content, differences, look, look_at_level_3, pages, printed_fields, releases, trail, unpack
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
 
 THIS, NEXT = "autonomyd", "autonomyd-next"
 CHANGES_MAX = 400  # of one client while a state is migrated
 ALONE = "split_brain_search_ms: 0\n"  # the addresses of former members are somebody else's now
+FAKETIME = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+DAY_S = 24 * 3600
 
 
 @contextlib.contextmanager
-def opened(release: pathlib.Path, archive: str = "stopped.tar.xz", program: str = THIS) -> Iterator[Node]:
-    """A node of this build over a folder of that release, under the name that it had, with an address of its own."""
+def clock_after(release: pathlib.Path, seconds: int = 1) -> Iterator[None]:
+    """For the programs that are started meanwhile, that many seconds have passed since the release's node stopped."""
+    if not FAKETIME:
+        raise Skip("libfaketime is not installed")
+    with tarfile.open(release / "stopped.tar.xz") as tar:
+        stopped = max(member.mtime for member in tar)
+    linked = subprocess.run(["ldd", str(BIN / THIS)], capture_output=True, text=True, check=True).stdout
+    sanitizer = re.findall(r"=> (\S*/libasan\S*)", linked)  # it insists on being loaded first
+    libraries = " ".join([*sanitizer, *os.environ.get("LD_PRELOAD", "").split(), str(FAKETIME)])
+    with mock.patch.dict(os.environ, LD_PRELOAD=libraries, FAKETIME=f"{stopped + seconds - time.time():+.0f}", DONT_FAKE_MONOTONIC="1"):
+        yield
+
+
+def make_lone_node() -> Node:
     cluster = Cluster(1, extra=ALONE)
-    node = cluster.nodes[0]
-    assert node.name == content(release)["node"]
-    unpack(release, archive, node.data)
-    node.program = program
-    with cluster:
-        yield node
+    if cluster.security:
+        cluster.security.dates = False  # this process has today's clock
+    return cluster.nodes[0]
+
+
+@contextlib.contextmanager
+def opened(release: pathlib.Path, archive: str = "stopped.tar.xz", after_s: int = 1) -> Iterator[Node]:
+    """A node of this build over a folder of that release, under the name that it had, with an address of its own."""
+    with clock_after(release, after_s):
+        node = make_lone_node()
+        assert node.name == content(release)["node"]
+        unpack(release, archive, node.data)
+        with node.cluster:
+            yield node
 
 
 def restart(node: Node, program: str) -> None:
@@ -142,20 +169,29 @@ def test_a_killed_node_of_a_release_applies_its_log_again() -> None:
             go_on(node)
 
 
+def test_a_timer_that_ran_out_while_the_node_was_stopped_takes_effect() -> None:
+    """The rollback was told to wait a week for its dead host."""
+    with opened(releases()[-1], after_s=8 * DAY_S) as node:
+        wait_for("the rollback to stop waiting", lambda: ask(node, "/v1/rollouts/back-waits")["revert"]["silent"] == 1)
+        node.cluster.wait_settled()
+        hosts = {host["node_id"]: host for host in ask(node, "/v1/rollouts/back-waits")["nodes"]}
+        assert hosts["edge-1"]["silent"] and hosts["edge-3"]["state"] == "revert_offered", hosts
+
+
 def test_a_backup_of_a_release_is_restored() -> None:
     for release in releases():
-        cluster = Cluster(1, extra=ALONE)
-        node = cluster.nodes[0]
-        unpack(release, "stopped.tar.xz", node.folder / "before")
-        backup, = (node.folder / "before/backups").iterdir()
-        for words in (["verify", backup], ["restore", backup, "--new-cluster", node.data]):
-            subprocess.run([str(BIN / THIS), "backup", *map(str, words)], check=True, capture_output=True, timeout=PATIENCE_S)
-        with cluster:
-            check(node, release, "cluster_id", "members", "label")
-            if ask(node, "/v1/ha/level")["level"] >= 3:  # a restored copy does no work until it is activated
-                run(node, "ha", "backup", "activate", "--reason", "the old cluster is gone", "--yes")
-                check(node, release, "cluster_id", "members")
-            go_on(node)
+        with clock_after(release):
+            node = make_lone_node()
+            unpack(release, "stopped.tar.xz", node.folder / "before")
+            backup, = (node.folder / "before/backups").iterdir()
+            for words in (["verify", backup], ["restore", backup, "--new-cluster", node.data]):
+                subprocess.run([str(BIN / THIS), "backup", *map(str, words)], check=True, capture_output=True, timeout=PATIENCE_S)
+            with node.cluster:
+                check(node, release, "cluster_id", "members", "label")
+                if ask(node, "/v1/ha/level")["level"] >= 3:  # a restored copy does no work until it is activated
+                    run(node, "ha", "backup", "activate", "--reason", "the old cluster is gone", "--yes")
+                    check(node, release, "cluster_id", "members")
+                go_on(node)
 
 
 class Load:

@@ -14,7 +14,8 @@
 
 /* Not fuzzed. Input: the port of an address that the configuration has checked */
 
-#define BACKLOG 1024
+#define BACKLOG        1024
+#define ANY_PORT_TRIES 16u /* for port 0: the kernel picks one that is free at a name's first address only */
 
 static enum error_code split_address(const char *address, char host[ADDRESS_BYTES_MAX], const char **port,
                                      struct error *error)
@@ -120,12 +121,19 @@ enum error_code listen_open(const char *address, struct listen_sockets *out, str
     const int failed = getaddrinfo(host, port, &hints, &found);
     if (failed != 0)
         return error_set(error, ERROR_UNAVAILABLE, "listen address %s: %s", address, gai_strerror(failed));
-    code = listen_at_all(found, address, &opened, error);
-    freeaddrinfo(found);
-    if (code == ERROR_OK)
-        *out = opened;
-    else
+    uint32_t tries_left = *port_of(found->ai_addr) == 0 ? ANY_PORT_TRIES : 1;
+    struct error last = {0};
+    do {
         listen_close(&opened);
+        code = listen_at_all(found, address, &opened, &last);
+    } while (code == ERROR_LOCKED && --tries_left > 0);
+    freeaddrinfo(found);
+    if (code == ERROR_OK) {
+        *out = opened;
+    } else {
+        listen_close(&opened);
+        (void)error_set(error, code, "%s", last.message);
+    }
     return code;
 }
 

@@ -83,6 +83,8 @@ static bool find_unproven_host(void *context, const struct plan_node *node)
     const char *name = NULL;
     if (test_host_row(self, node, host_row_is_unhealthy))
         name = arena_printf(self->arena, "%s (unhealthy)", node->node_id);
+    else if (test_host_row(self, node, host_row_is_changing))
+        name = arena_printf(self->arena, "%s (changing)", node->node_id);
     else if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
              self->now_ms < node->activated_ms + seconds * 1000)
         name = arena_printf(self->arena, "%s (not yet healthy for %" PRIu64 " s)", node->node_id, seconds);

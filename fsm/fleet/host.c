@@ -237,15 +237,18 @@ bool host_row_is_interrupted(const struct host_artifact *row)
            !host_row_is_by_hand(row);
 }
 
+bool host_row_is_changing(const struct host_artifact *row)
+{
+    const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED &&
+                           !host_text_same(row->on, row->version) && !host_row_is_by_hand(row);
+    return (has_offer && host_waits(row) == NULL) || host_row_is_interrupted(row);
+}
+
 bool host_is_changing(const struct host *host)
 {
     bool is_changing = host->relay_order_count > 0;
-    for (size_t i = 0; i < host->artifact_count && !is_changing; i++) {
-        const struct host_artifact *row = &host->artifacts[i];
-        const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED &&
-                               !host_text_same(row->on, row->version) && !host_row_is_by_hand(row);
-        is_changing = (has_offer && host_waits(row) == NULL) || host_row_is_interrupted(row);
-    }
+    for (size_t i = 0; i < host->artifact_count && !is_changing; i++)
+        is_changing = host_row_is_changing(&host->artifacts[i]);
     return is_changing && host->silent_ms == 0;
 }
 

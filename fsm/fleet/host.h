@@ -259,6 +259,8 @@ bool host_row_is_uninstalled(const struct host_artifact *row);
 bool host_row_is_unhealthy(const struct host_artifact *row);
 /** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */
 bool host_row_is_interrupted(const struct host_artifact *row);
+/** Is it switching, or expected to be? Not if it waits for a window or a hold. */
+bool host_row_is_changing(const struct host_artifact *row);
 /** Is the host expected to be at work on an offer or a relay order? Not if it is silent, or waits for a window or a hold. */
 bool host_is_changing(const struct host *host);
 /** Is it the name of a staged flag change, which has a row like an artifact but isn't one for people? */

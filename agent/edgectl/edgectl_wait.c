@@ -107,6 +107,9 @@ enum exit edgectl_wait(const struct edgectl *self)
     enum exit exit;
     if (strcmp(self->words[1], self->words[2] ? "artifact" : "settled") != 0)
         return edgectl_wrong_usage("wait takes `settled`, or `artifact NAME [VERSION]`");
+    for (int i = 2; self->words[i] != NULL; i++)
+        if (!text_given(self->words[i]))
+            return edgectl_wrong_usage("the artifact's name or version is empty");
     do
         exit = look_at_agent(self, state);
     while ((exit == EXIT_UNDER_WAY || exit == EXIT_SILENT) && edgectl_pause(self, state));

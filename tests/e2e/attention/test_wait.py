@@ -116,6 +116,36 @@ def test_silent_host_never_completes_a_plan() -> None:
         run(cluster, "wait plan p1")
 
 
+def test_plan_is_not_done_while_its_hosts_change_to_a_newer_one() -> None:
+    with fleet() as (cluster, host):
+        run(cluster, create(host, "1") + " --publish --wait")
+        run(cluster, create(host, "2", check=blocked_check(host)) + " --publish")
+        with Terminal(["wait", "plan", "p1"], cli_env(cluster)) as waiting:
+            waiting.wait_for("web-1 (changing)")
+            (host.folder / "go").touch()
+            assert waiting.end() == 10
+
+
+def test_plan_without_hosts_says_what_it_lacks() -> None:
+    with fleet() as (cluster, host):
+        run(cluster, create(host, "1", "all:label=site=mistyped:soak=1s") + " --publish")
+        run(cluster, "rollout recover p1 skip_failed --reason stuck")
+        run(cluster, "wait settled")
+        assert "Check which hosts its stages select" in run(cluster, f"wait plan p1 --timeout {SHORT}", 11).stderr
+
+
+def test_dead_host_is_waited_for_before_the_cluster_calls_it_silent() -> None:
+    with fleet() as (cluster, host):
+        host.stop()
+        node = cluster.nodes[0]
+        node.stop()
+        node.start()
+        run(cluster, "wait settled")
+        assert "has heard from host web-1" in run(cluster, f"wait settled --hosts web-1 --timeout {SHORT}", 11).stderr
+        host.start()
+        run(cluster, "wait settled --hosts web-1")
+
+
 def test_wait_survives_the_loss_of_the_only_node_that_it_was_given() -> None:
     with fleet(3) as (cluster, host):
         run(cluster, create(host, "1", check=blocked_check(host)) + " --publish")
@@ -195,6 +225,7 @@ def test_edgectl_waits_for_the_agent() -> None:
         assert "is on version 1" in edgectl(host, "wait", "artifact", "web", "2", "--timeout", SHORT, code=11)
         edgectl(host, "restart", "--wait", "web")
         edgectl(host, "wait", "artifact", code=2)
+        edgectl(host, "wait", "artifact", "web", "", code=2)
 
         host.stop()
         edgectl(host, "wait", "settled", "--timeout", SHORT, code=3)

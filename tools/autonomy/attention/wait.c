@@ -15,6 +15,7 @@
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/flags/reach.h"
 #include "tools/autonomy/rollout/release.h"
 
 /* Not fuzzed. Input: the output of the command itself */
@@ -49,6 +50,7 @@ struct wait {
     bool was_answered; /* by any node, if only with a refusal */
     bool is_left;      /* under way, but there is no point in waiting */
     struct release_log log;
+    json_t *heard;      /* from reach_list_hosts(); NULL: not asked for yet */
     uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
     char message[2048]; /* what the last answer said */
     char trouble[1024]; /* why the last look got no answer; "": it got one */
@@ -149,12 +151,35 @@ static enum cli_exit judge_node(struct cli *cli, const json_t *status)
     return exit;
 }
 
+/* For some minutes after an election or the loss of a node, the cluster can't tell which hosts are silent. */
+static bool is_silence_known(struct cli *cli)
+{
+    struct cluster_answer answer;
+    cluster_client_send(cli->client, "GET", "/v1/attention", NULL, &answer);
+    const bool is_known = json_is_true(json_object_get(json_object_get(answer.json, "hosts"), "known"));
+    cluster_answer_done(&answer);
+    return is_known;
+}
+
+static bool is_host_heard(struct cli *cli, const char *name)
+{
+    struct cluster_answer status;
+    cluster_client_send(cli->client, "GET", "/v1/ha/status", NULL, &status);
+    json_decref(cli->wait->heard);
+    cli->wait->heard = reach_list_hosts(cli, json_object_get(status.json, "members"));
+    cluster_answer_done(&status);
+    return json_object_get(cli->wait->heard, name) != NULL;
+}
+
 static enum cli_exit judge_host(struct cli *cli, const json_t *host)
 {
-    return json_is_null(json_object_get(host, "silent_since"))
-               ? CLI_DONE
-               : note_state(cli, CLI_UNDER_WAY,
-                            arena_printf(&cli->arena, "host %s is silent", cli->wait->current->name));
+    const char *name = cli->wait->current->name;
+    if (!json_is_null(json_object_get(host, "silent_since")))
+        return note_state(cli, CLI_UNDER_WAY, arena_printf(&cli->arena, "host %s is silent", name));
+    if (json_object_get(cli->wait->heard, name) != NULL || is_silence_known(cli) || is_host_heard(cli, name))
+        return CLI_DONE;
+    return note_state(cli, CLI_UNDER_WAY,
+                      arena_printf(&cli->arena, "no node that answers has heard from host %s lately", name));
 }
 
 static enum cli_exit find_plan_exit(struct cli *cli, const json_t *plan)
@@ -188,7 +213,9 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
     if (json_is_true(json_object_get(plan, "pending")))
         detail = PENDING_TEXT;
     else if (member_is(cli, plan, "condition", "completed"))
-        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on other hosts." : "";
+        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts."
+                 : exit == CLI_UNDER_WAY && !*hosts        ? "Check which hosts its stages select."
+                                                           : "";
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
     return note_state(cli, exit,
@@ -380,6 +407,7 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
         exit = await_goal(cli);
     }
     (void)interrupt_release();
+    json_decref(self->heard);
     *out = report_outcome(cli, exit);
     return exit;
 }

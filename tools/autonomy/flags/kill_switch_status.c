@@ -13,62 +13,11 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/flags/reach.h"
 
-#define ASK_MS            1000u /* one node */
-#define BALANCER_ROUNDS   4u    /* so many times as many tries as there are members */
 #define PAUSE_MS          100u
 #define MISSING_PAUSE_MS  1000u /* the whole fleet is read each time */
 #define MISSING_NAMED_MAX 10u
-
-/* The URL that was named, unless it is a member's own. */
-static const char *balancer_url(struct cli *cli, const json_t *members)
-{
-    const char *named = cli_client(cli)->urls[0].url;
-    json_t *member;
-    size_t i;
-    json_array_foreach(members, i, member)
-    {
-        const char *url = json_string_value(json_object_get(member, "url"));
-        if (url != NULL && strcmp(url, named) == 0)
-            return NULL;
-    }
-    return named;
-}
-
-/* A load balancer may be the only way to the members: it is asked until this one answers. @return NULL: it didn't */
-static json_t *ask_balancer(struct cli *cli, const json_t *members, const json_t *member, const char *path)
-{
-    const char *url = balancer_url(cli, members);
-    json_t *row = NULL;
-    bool answers = url != NULL;
-    for (size_t i = 0; answers && row == NULL && i < BALANCER_ROUNDS * json_array_size(members); i++) {
-        struct cluster_answer answer;
-        cluster_client_done(cli_client(cli)); /* a connection that is kept may always lead to the same node */
-        cluster_client_send_to(cli_client(cli), url, "GET", path, NULL, ASK_MS, &answer);
-        answers = answer.status != 0;
-        if (answer.exit == CLI_DONE &&
-            json_equal(json_object_get(answer.json, "node"), json_object_get(member, "name")))
-            row = json_incref(answer.json);
-        cluster_answer_done(&answer);
-    }
-    return row;
-}
-
-/* What the member says, or a row that says why nobody knows. */
-static json_t *ask(struct cli *cli, const json_t *members, const json_t *member, const char *path)
-{
-    struct cluster_answer answer;
-    const char *url = json_string_value(json_object_get(member, "url"));
-    cluster_client_send_to(cli_client(cli), url != NULL ? url : "", "GET", path, NULL, ASK_MS, &answer);
-    json_t *row = answer.exit == CLI_DONE ? json_incref(answer.json)
-                  : answer.status == 0    ? ask_balancer(cli, members, member, path)
-                                          : NULL;
-    if (row == NULL)
-        row = json_pack("{s:s}", "problem", answer.message);
-    json_object_set(row, "node", json_object_get(member, "name"));
-    cluster_answer_done(&answer);
-    return row;
-}
 
 static bool has_it(const json_t *row, bool active)
 {
@@ -111,28 +60,13 @@ struct answers {
     bool everywhere;
 };
 
-/* Hosts by name: one that has changed nodes is heard by both for a while. */
-static json_t *hosts_heard(struct cli *cli, const json_t *members, const char *path)
-{
-    json_t *heard = json_object(), *member, *name;
-    size_t i, j;
-    json_array_foreach(members, i, member)
-    {
-        json_t *row = ask(cli, members, member, arena_printf(&cli->arena, "%s?names=true", path));
-        json_array_foreach(json_object_get(row, "heard"), j, name)
-            json_object_set_new(heard, json_string_value(name), json_true());
-        json_decref(row);
-    }
-    return heard;
-}
-
 /* Every host on record asks some node, but for the silent ones. */
-static void look_for_hosts(struct cli *cli, const json_t *members, const char *path, struct answers *out)
+static void look_for_hosts(struct cli *cli, const json_t *members, struct answers *out)
 {
     json_t *hosts = NULL, *host;
     size_t i;
     out->everywhere = cli_list(cli, "/v1/hosts?consistency=stale", 0, &hosts) == CLI_DONE;
-    json_t *heard = json_array_size(hosts) > 0 ? hosts_heard(cli, members, path) : NULL;
+    json_t *heard = json_array_size(hosts) > 0 ? reach_list_hosts(cli, members) : NULL;
     json_array_foreach(hosts, i, host)
     {
         json_t *name = json_object_get(host, "host_id");
@@ -159,9 +93,9 @@ static struct answers ask_all(struct cli *cli, const json_t *members, const char
         json_array_append_new(answers.rows, json_null());
     for (size_t i = first; i < first + count; i++)
         json_array_set_new(answers.rows, i % count,
-                           ask(cli, members, json_array_get(members, i % count), path));
+                           reach_ask_member(cli, members, json_array_get(members, i % count), path));
     if (nodes_have_it(answers.rows))
-        look_for_hosts(cli, members, path, &answers);
+        look_for_hosts(cli, members, &answers);
     return answers;
 }
 

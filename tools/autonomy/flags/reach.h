@@ -1,0 +1,11 @@
+/* Asks each node directly which clients are in contact with it, so that a dead or isolated node doesn't hide the others.
+ * `members` is the list from /v1/ha/status. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+/** @return a new reference: the member's answer, or {node, problem} if it gave none */
+struct json_t *reach_ask_member(struct cli *cli, const struct json_t *members, const struct json_t *member,
+                                const char *path);
+/** @return a new reference: an object whose keys are the hosts that have polled any node lately */
+struct json_t *reach_list_hosts(struct cli *cli, const struct json_t *members);

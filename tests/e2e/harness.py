@@ -41,6 +41,13 @@ class Skip(Exception):
     """The environment can't do this; the reason is printed."""
 
 
+def find_libfaketime() -> str:
+    """Fails rather than skips without the library, because the tests of stored data depend on it."""
+    found = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+    assert found, "libfaketime is not installed; tools/test installs it"
+    return str(found)
+
+
 def wait_for(what, condition, patience_s=PATIENCE_S):
     """Polls until condition() is true (and returns that), fails loudly otherwise."""
     end = time.monotonic() + patience_s

@@ -1,7 +1,6 @@
 """Keys, tokens and logins as years of use treat them: wrong clocks and names, open files, a host that is added again."""
 import json
 import os
-import pathlib
 import re
 import socket
 import subprocess
@@ -10,9 +9,7 @@ os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
 from edge import Host, edgectl  # noqa: E402
-from harness import BIN, PEOPLE, ROOT, Cluster, Skip, cli, cli_env, main, wait_for  # noqa: E402
-
-FAKETIME = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+from harness import BIN, PEOPLE, ROOT, Cluster, cli, cli_env, find_libfaketime, main, wait_for  # noqa: E402
 
 
 def autonomyd(*arguments: object, code: int = 0, stdin: str = "") -> str:
@@ -22,9 +19,7 @@ def autonomyd(*arguments: object, code: int = 0, stdin: str = "") -> str:
 
 
 def clock(offset: str) -> dict[str, str]:
-    if not FAKETIME:
-        raise Skip("libfaketime is not installed")
-    return {"LD_PRELOAD": str(FAKETIME), "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1",
+    return {"LD_PRELOAD": find_libfaketime(), "FAKETIME": offset, "DONT_FAKE_MONOTONIC": "1",
             "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
 
 

@@ -4,9 +4,8 @@ import json
 import pathlib
 import time
 
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
+from harness import Cluster, cli, cli_env, find_libfaketime, main, wait_for
 
-FAKETIME = pathlib.Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 SOAK_S = 80  # longer than the minute in which the node doubts its clock
 PLAN = {"plan_id": "p", "artifact": {"name": "app", "version": "2"}, "stages": [{"gates": [{"kind": "time_soak", "seconds": SOAK_S}]}],
         "publish": True, "reason": "r"}
@@ -14,9 +13,7 @@ PLAN = {"plan_id": "p", "artifact": {"name": "app", "version": "2"}, "stages": [
 
 def at(when: str) -> dict[str, str]:
     """The environment of a process whose wall clock is that far off: "+100d"."""
-    if not FAKETIME.exists():
-        raise Skip("libfaketime is not installed")
-    return {"LD_PRELOAD": str(FAKETIME), "FAKETIME": when, "DONT_FAKE_MONOTONIC": "1", "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
+    return {"LD_PRELOAD": find_libfaketime(), "FAKETIME": when, "DONT_FAKE_MONOTONIC": "1", "ASAN_OPTIONS": "detect_leaks=0:verify_asan_link_order=0"}
 
 
 def set_clock(file: pathlib.Path, when: str) -> None:

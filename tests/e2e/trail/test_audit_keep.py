@@ -3,12 +3,10 @@ import gzip
 import http.client
 import json
 import os
-import pathlib
 import typing
 
-from harness import Cluster, Node, Skip, cli, cli_env, main, make_records, wait_for
+from harness import Cluster, Node, cli, cli_env, find_libfaketime, main, make_records, wait_for
 
-FAKETIME = pathlib.Path("/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")
 DAY_S = 86400
 
 
@@ -16,14 +14,12 @@ class Clock:
     """The wall clock and the monotonic clock of one node."""
 
     def __init__(self, node: Node) -> None:
-        if not FAKETIME.exists():
-            raise Skip("libfaketime is not installed")
         self.node, self.file, self.ahead_s = node, node.folder / "clock", 0
 
     def restart(self, days_later: int) -> None:
         assert self.node.stop() == 0
         self.advance(days_later * DAY_S)
-        self.node.start(environment={"LD_PRELOAD": str(FAKETIME), "FAKETIME_TIMESTAMP_FILE": str(self.file), "FAKETIME_NO_CACHE": "1",
+        self.node.start(environment={"LD_PRELOAD": find_libfaketime(), "FAKETIME_TIMESTAMP_FILE": str(self.file), "FAKETIME_NO_CACHE": "1",
                                      "ASAN_OPTIONS": "detect_leaks=1:verify_asan_link_order=0"})
         self.node.cluster.wait_ready()
 

@@ -2,7 +2,7 @@
 
 Goal: no upgrade loses or changes anything that is on record. Method: the data folders that populate.py kept of each release, opened by
 real nodes; what they answer is compared with what the release answered (tests/released/VERSION/content.json).
-The folders hold timers that run out, so the programs' clocks are set back to the day on which each folder was made.
+The folders hold timers that run out, so the clocks of nodes and the command line are set back to the day on which each folder was made.
 """
 import contextlib
 import itertools
@@ -21,27 +21,24 @@ from typing import Any, Callable, Dict, Iterator, List
 from unittest import mock
 
 from edge import edgectl, get
-from harness import BIN, PATIENCE_S, Cluster, Node, Skip, cli, cli_env, main, wait_for
+from harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, find_libfaketime, main, wait_for
 from released import ask, content, differences, look, look_at_level_3, pages, printed_fields, releases, trail, unpack
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
 
 THIS, NEXT = "autonomyd", "autonomyd-next"
 CHANGES_MAX = 400  # of one client while a state is migrated
 ALONE = "split_brain_search_ms: 0\n"  # the addresses of former members are somebody else's now
-FAKETIME = next(pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
 DAY_S = 24 * 3600
 
 
 @contextlib.contextmanager
 def clock_after(release: pathlib.Path, seconds: int = 1) -> Iterator[None]:
     """For the programs that are started meanwhile, that many seconds have passed since the release's node stopped."""
-    if not FAKETIME:
-        raise Skip("libfaketime is not installed")
     with tarfile.open(release / "stopped.tar.xz") as tar:
         stopped = max(member.mtime for member in tar)
     linked = subprocess.run(["ldd", str(BIN / THIS)], capture_output=True, text=True, check=True).stdout
     sanitizer = re.findall(r"=> (\S*/libasan\S*)", linked)  # it insists on being loaded first
-    libraries = " ".join([*sanitizer, *os.environ.get("LD_PRELOAD", "").split(), str(FAKETIME)])
+    libraries = " ".join([*sanitizer, *os.environ.get("LD_PRELOAD", "").split(), find_libfaketime()])
     with mock.patch.dict(os.environ, LD_PRELOAD=libraries, FAKETIME=f"{stopped + seconds - time.time():+.0f}", DONT_FAKE_MONOTONIC="1"):
         yield
 

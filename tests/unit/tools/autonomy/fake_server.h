@@ -35,7 +35,7 @@ struct fake_server {
     int fd;
     char url[64];
     pthread_t thread;
-    atomic_bool stop;
+    atomic_bool started, stop;
     const struct fake_reply *replies;
     size_t reply_count, reply_at;
     const char *status_body;
@@ -98,9 +98,11 @@ static inline void fake_serve(struct fake_server *self, int fd)
     }
 }
 
+/* Must not allocate: see fake_start(). */
 static inline void *fake_loop(void *context)
 {
     struct fake_server *self = context;
+    atomic_store(&self->started, true);
     while (!atomic_load(&self->stop)) {
         struct pollfd event = {.fd = self->fd, .events = POLLIN};
         if (poll(&event, 1, 20) <= 0)
@@ -136,6 +138,9 @@ static inline struct fake_server *fake_start(const struct fake_reply *replies, s
     snprintf(self->url, sizeof self->url, "http://127.0.0.1:%d", fake_listen(&self->fd));
     if (pthread_create(&self->thread, NULL, fake_loop, self) != 0)
         abort();
+    /* A starting thread takes the lock of ASan's allocator. A child forked meanwhile would wait for it forever. */
+    while (!atomic_load(&self->started))
+        (void)poll(NULL, 0, 1);
     return self;
 }
 

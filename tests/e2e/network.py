@@ -1,7 +1,7 @@
 """A network of its own for each test program: it has only loopback, so every port is free and no packet leaves the machine.
 
 Where the kernel allows no namespace, the program stays in the machine's network, and tools/test runs such programs one at a time.
-Run as a script, this file exits with 0 if namespaces work.
+Run as a script, this file runs its arguments in a new network. Without any, it exits with 0 if namespaces work.
 """
 import ctypes
 import fcntl
@@ -9,6 +9,7 @@ import itertools
 import multiprocessing.connection
 import os
 import pathlib
+import signal
 import socket
 import struct
 import subprocess
@@ -93,5 +94,15 @@ def free_base_port() -> int:
     return next(BASE_PORTS)
 
 
+def exec_isolated(command: list[str]) -> None:
+    if not unshare_network():
+        raise OSError("can't enter a network namespace")
+    for ignored_by_python in signal.SIGPIPE, signal.SIGXFSZ:
+        signal.signal(ignored_by_python, signal.SIG_DFL)
+    os.execv(command[0], command)
+
+
 if __name__ == "__main__":
+    if sys.argv[1:]:
+        exec_isolated(sys.argv[1:])
     sys.exit(0 if can_isolate() else 1)

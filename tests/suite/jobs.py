@@ -15,6 +15,7 @@ DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer tha
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
 BUSY_SLOTS = 2  # for a short job that hardly waits
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
+NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 
 
@@ -58,7 +59,7 @@ def list_end_to_end_programs() -> list[str]:
 
 @functools.cache
 def has_namespaces() -> bool:
-    works = subprocess.run([sys.executable, ROOT / "tests/e2e/network.py"], check=False).returncode == 0
+    works = subprocess.run(NETWORK, check=False).returncode == 0
     if not works:
         print("== this kernel allows no network namespaces, so end-to-end tests run one at a time")
     return works
@@ -73,7 +74,9 @@ def schedule_job(job: Job, row: Row) -> Job:
     Jobs that only compute give way to those that run in real time."""
     timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks,
               "PROCESSORS": BUSY_SLOTS if row.program.startswith("unit/") and row.seconds < 10 else 1}
-    return job._replace(command=["nice"] * row.program.startswith(COMPUTING) + job.command, properties={**job.properties, **timing})
+    is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
+    command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + job.command
+    return job._replace(command=command, properties={**job.properties, **timing})
 
 
 def make_end_to_end_job(row: Row, rows: list[Row], preset: str, secure: bool, slow: bool) -> Job:

@@ -20,6 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#define SOCKETS_MAX 64u
+
 struct behaviour {
     const char *name, *say;
     long port, error_percent, exit_after_ms, exit_code, self_test_ms;
@@ -152,11 +154,31 @@ static void answer(const struct behaviour *behaviour, int client)
     (void)!send(client, body, strlen(body), MSG_NOSIGNAL);
 }
 
+/* A client that connects and sends nothing, such as a frozen agent, must not hold up the others.
+ * @param sockets  the listener, then the clients  @return how many there are now */
+static nfds_t serve_ready(const struct behaviour *behaviour, struct pollfd sockets[SOCKETS_MAX], nfds_t count)
+{
+    for (nfds_t i = count - 1; i > 0; i--) {
+        if (sockets[i].revents == 0)
+            continue;
+        answer(behaviour, sockets[i].fd);
+        (void)shutdown(sockets[i].fd, SHUT_WR);
+        close(sockets[i].fd);
+        sockets[i] = sockets[--count];
+    }
+    const int client = sockets[0].revents != 0 ? accept4(sockets[0].fd, NULL, NULL, SOCK_CLOEXEC) : -1;
+    if (client >= 0)
+        sockets[count++] = (struct pollfd){.fd = client, .events = POLLIN};
+    return count;
+}
+
 static void serve(const struct behaviour *behaviour)
 {
     const uint64_t end_ms =
         behaviour->exit_after_ms > 0 ? now_ms() + (uint64_t)behaviour->exit_after_ms : UINT64_MAX;
     const int listener = listen_on(behaviour->port);
+    struct pollfd sockets[SOCKETS_MAX];
+    nfds_t count = 1;
     sigset_t term, none;
     (void)sigemptyset(&none);
     (void)sigemptyset(&term);
@@ -165,19 +187,14 @@ static void serve(const struct behaviour *behaviour)
         (void)sigprocmask(SIG_BLOCK, &term, NULL);
         (void)signal(SIGTERM, note_end);
     }
-    for (uint64_t now = now_ms(); now < end_ms && !asked_to_end; now = now_ms()) {
-        struct pollfd ready = {.fd = listener, .events = POLLIN};
-        const uint64_t left = end_ms - now;
+    for (uint64_t now = now_ms(); count > 1 || (now < end_ms && !asked_to_end); now = now_ms()) {
+        const bool accepts = now < end_ms && !asked_to_end && count < SOCKETS_MAX;
+        sockets[0] = (struct pollfd){.fd = accepts ? listener : -1, .events = POLLIN};
+        const uint64_t left = now < end_ms ? end_ms - now : UINT64_MAX;
         const struct timespec pause = {.tv_sec = left > 1000 ? 1 : 0,
                                        .tv_nsec = left > 1000 ? 0 : (long)left * 1000000};
-        if (ppoll(&ready, 1, &pause, &none) <= 0)
-            continue;
-        const int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-        if (client < 0)
-            continue;
-        answer(behaviour, client);
-        (void)shutdown(client, SHUT_WR);
-        close(client);
+        if (ppoll(sockets, count, &pause, &none) > 0)
+            count = serve_ready(behaviour, sockets, count);
     }
 }
 

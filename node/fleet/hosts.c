@@ -468,30 +468,46 @@ static bool has_left(const struct heard *host, uint64_t now_ms)
            (host->sent_away_ms != 0 ? host->sent_away_ms + MOVED_MS : host->heard_ms + GONE_MS) < now_ms;
 }
 
+struct reach {
+    uint64_t now_ms;
+    bool all_behind;
+    json_int_t count, behind;
+    json_t *lagging;
+    json_t *heard; /* NULL: no names are wanted */
+};
+
+static void add_to_reach(const struct hosts *self, const struct heard *host, struct reach *reach)
+{
+    if (host == NULL || has_left(host, reach->now_ms))
+        return;
+    reach->count++;
+    if (reach->heard != NULL)
+        json_array_append_new(reach->heard, json_string(host->host_id));
+    if (!host->wants_flags || (host->flags_change == self->flags_change && !reach->all_behind))
+        return;
+    if (++reach->behind <= BEHIND_NAMED_MAX)
+        json_array_append_new(reach->lagging, json_string(host->host_id));
+}
+
 void hosts_reach_run(struct operation *operation)
 {
     struct hosts *self = operation_room(operation);
-    const uint64_t now_ms = clock_now_ms(&operation->service->clock);
-    json_int_t count = 0, behind = 0;
-    json_t *names = json_array(), *heard = json_array();
-    const bool all = json_is_true(json_object_get(operation->body, "names"));
-    const bool all_behind = json_is_true(json_object_get(operation->body, "all_behind"));
+    const char *only = json_string_value(json_object_get(operation->body, "host"));
+    struct reach reach = {.now_ms = clock_now_ms(&operation->service->clock),
+                          .all_behind = json_is_true(json_object_get(operation->body, "all_behind")),
+                          .lagging = json_array(),
+                          .heard =
+                              json_is_true(json_object_get(operation->body, "names")) ? json_array() : NULL};
     look_at_switches(self);
-    for (uint32_t i = 0; i < BUCKETS; i++)
-        for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next) {
-            if (has_left(host, now_ms))
-                continue;
-            count++;
-            if (all)
-                json_array_append_new(heard, json_string(host->host_id));
-            if (!host->wants_flags || (host->flags_change == self->flags_change && !all_behind))
-                continue;
-            if (++behind <= BEHIND_NAMED_MAX)
-                json_array_append_new(names, json_string(host->host_id));
-        }
+    if (only != NULL)
+        add_to_reach(self, find(self, span_hash(span_text(only)), only), &reach);
+    for (uint32_t i = 0; only == NULL && i < BUCKETS; i++)
+        for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next)
+            add_to_reach(self, host, &reach);
     operation_answer(operation, 200,
-                     json_pack("{s:I, s:I, s:o, s:o, s:I}", "hosts", count, "hosts_behind", behind, "lagging",
-                               names, "heard", heard, "index",
+                     json_pack("{s:I, s:I, s:o, s:o, s:I}", "hosts", reach.count, "hosts_behind",
+                               reach.behind, "lagging", reach.lagging, "heard",
+                               reach.heard != NULL ? reach.heard : json_array(), "index",
                                (json_int_t)operation->service->applied_index));
 }
 

@@ -46,7 +46,8 @@ void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context);
 void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms);
 /** Lets go of a host that nobody has heard since then. @param host_id  NULL: of all such hosts */
 void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms);
-/** SERVICE_REACH: {hosts, hosts_behind, lagging, heard, index}, of those that ask this node; `heard` with {names: true}. */
+/** SERVICE_REACH: {hosts, hosts_behind, lagging, heard, index}, of those that ask this node, or only of {host};
+ * `heard` with {names: true}. */
 void hosts_reach_run(struct operation *operation);
 /** SERVICE_TEST_REACH: which of the named hosts have confirmed the test switch here, or a sample of those that could. */
 void hosts_test_reach_run(struct operation *operation);

@@ -70,6 +70,10 @@ static const struct argument arguments[] = {
     {.name = "host",
      .type = ARGUMENT_TEXT,
      .help = "instead of the header Autonomy-Host: the host that the program runs on"},
+    {.name = "host",
+     .path = "/v1/kill-switches/{name}/reach",
+     .type = ARGUMENT_TEXT,
+     .help = "leave out all other hosts"},
 
     /* of lists */
     {.name = "limit", .type = ARGUMENT_NUMBER, .min = 1, .max = PAGE_LIMIT_MAX, .otherwise = "100"},

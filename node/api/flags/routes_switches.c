@@ -224,8 +224,8 @@ static void on_hosts(struct request *request)
 
 static void ask_hosts(struct request *request)
 {
-    json_t *body = json_pack("{s:b, s:b}", "names", (int)(request->parsed != NULL), "all_behind",
-                             (int)may_lack_switch(request->json));
+    json_t *body = json_pack("{s:b, s:b, s:s*}", "names", (int)(request->parsed != NULL), "all_behind",
+                             (int)may_lack_switch(request->json), "host", request_query(request, "host"));
     request_act(request, SERVICE_REACH, body, on_hosts);
     json_decref(body);
 }
@@ -329,7 +329,7 @@ const struct route switches_routes[] = {
      .kind = ROUTE_LOCAL,
      .serve = switch_reach,
      .permission = PERMISSION_READ,
-     .query = "names",
+     .query = "names host",
      .id = "get_kill_switch_reach",
      .about = "Whether a kill switch is active on this node, and how many of its clients know.",
      ANSWERS(&switch_reach_shape)},

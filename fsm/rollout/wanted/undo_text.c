@@ -113,6 +113,11 @@ static const char *say_stranded(const struct undo *self)
 {
     const struct plan *plan = self->last->plan;
     const uint64_t hosts = plan_exposed(plan) + plan_revert_stay(plan);
+    const uint64_t late = plan_sum(plan, NODE_REVERT_OFFERED);
+    if (!plan->artifact.no_rollback && late > 0)
+        return arena_printf(self->arena,
+                            "%" PRIu64 " %s answered that rollback; `--version %s` shows its progress. ",
+                            late, late == 1 ? "host hasn't" : "hosts haven't", self->last->version);
     if (!plan->artifact.no_rollback || hosts == 0)
         return "";
     return arena_printf(self->arena,

@@ -150,6 +150,10 @@ static void way_back_is_awaited(void **state)
     assert_result(run(*state, "host.silent", "{\"hosts\": [\"h0\"]}"), RESULT_OK);
     assert_string_equal(undo_says(&fleet, NULL, "plans"), "[\"p2\"]");
     assert_string_equal(undo_says(&fleet, NULL, "effect"), "\"7 hosts go from 2 to 1, 1 goes from 3 to 1\"");
+    assert_non_null(
+        strstr(undo_says(&fleet, NULL, "question"),
+               "1 host hasn't answered that rollback; `--version 3` shows its progress. Take back 2"));
+    assert_string_equal(undo_says(&fleet, "3", "taken_back.0.hosts_left"), "1");
 }
 
 /* Goal: hosts are awaited also if an older plan, and not the rollback, says where they go.

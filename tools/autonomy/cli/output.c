@@ -20,7 +20,7 @@ const char *printable(struct cli *cli, const char *text)
     char *copy = arena_text(&cli->arena, text, length);
     for (size_t i = 0; i < length;) {
         size_t steering = text_steering(text + i);
-        copy[kept++] = steering ? '?' : text[i];
+        copy[kept++] = text[i] == '\n' ? ' ' : steering ? '?' : text[i];
         i += steering ? steering : 1;
     }
     copy[kept] = '\0';

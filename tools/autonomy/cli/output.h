@@ -45,7 +45,7 @@ void put_wave_seconds(struct cli *cli, struct json_t *body);
 /** "1 of 3 voters is in contact, 2 are needed: bring back n1 or n3"; NULL while there is a majority.
  * @param role  the member of each that says "voter" */
 const char *quorum_advice(struct cli *cli, const struct json_t *members, const char *role);
-/** A text without control characters. */
+/** The text on one line: a line break becomes a space, and any other control character a question mark. */
 const char *printable(struct cli *cli, const char *text);
 /** Prints a text and fills up to `width` columns. @param colour  "31"; NULL: none */
 void padded_print(const struct cli *cli, const char *text, uint32_t width, const char *colour);

@@ -91,6 +91,17 @@ def test_address_in_use_is_named() -> None:
         assert get(port).startswith("web 1,")
 
 
+def test_sample_worker_answers_beside_a_client_that_sends_nothing() -> None:
+    """The demo freezes agents, possibly between the connect and the request of a probe."""
+    with Host([]) as host:
+        port = free_port()
+        edgectl(host, "activate", str(Archive(host.folder, manifest("web", "1", port)).path))
+        with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE_S) as idle:
+            wait_for("an answer beside the idle client", lambda: get(port))
+            idle.sendall(b"GET / HTTP/1.0\r\n\r\n")
+            assert b"web 1," in idle.makefile("rb").read()
+
+
 def connects(port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0

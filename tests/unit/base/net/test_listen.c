@@ -20,7 +20,7 @@
 
 #include "base/net/listen.h"
 
-/* Other tests run beside this one, and may take any port of 127.0.0.1. */
+/* Where the kernel gives tests no network of their own, the others may take any port of 127.0.0.1. */
 #define FIRST  "127.77.0.1"
 #define SECOND "127.77.0.2"
 

@@ -152,7 +152,8 @@ static const struct field plan_fields[] = {
                         "resume, retry, skip_failed"),
     SHAPE_WORD("outcome", release_outcome_names, .help = "null: the plan or its hosts haven't finished",
                OR_NULL),
-    SHAPE_TEXT("awaited", .help = "the first hosts that haven't finished, in words", OR_NULL),
+    SHAPE_TEXT("awaited", .help = "in words: the first hosts that haven't finished, or that it has none",
+               OR_NULL),
 };
 const struct schema plan_answer_shape = SHAPE("plan", plan_fields);
 

@@ -16,7 +16,7 @@ extern const char *const release_outcome_names[RELEASE_OUTCOME_COUNT];
 
 struct release_end {
     enum release_outcome outcome;
-    const char *awaited; /* the hosts that it waits for, in the arena; NULL: none */
+    const char *awaited; /* the hosts that it waits for, or that it has none; in the arena, or NULL */
 };
 /** @param condition  from release_find() */
 struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,

@@ -74,21 +74,36 @@ static bool find_interrupted_host(void *context, const struct plan_node *node)
     return note_match(context, test_host_row(context, node, host_row_is_interrupted) ? node->node_id : NULL);
 }
 
-/* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry. */
+/* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry.
+ * @return NULL: nothing speaks against the host */
+static const char *name_doubt(const struct search *self, const struct plan_node *node, struct arena *arena)
+{
+    const uint64_t seconds =
+        node->stage == PLAN_STAGE_NONE ? 0 : self->plan->stages[node->stage].spec.healthy_seconds;
+    struct host host;
+    const struct host_artifact *row = host_read(view_reader(self->view), node->node_id, arena, &host)
+                                          ? host_artifact(&host, self->plan->artifact.name)
+                                          : NULL;
+    if (row != NULL && host_row_is_unhealthy(row))
+        return "unhealthy";
+    if (row != NULL && host_row_is_changing(row))
+        return host.silent_ms != 0 ? "silent, and may have changed its version" : "changing";
+    if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
+        self->now_ms < node->activated_ms + seconds * 1000)
+        return arena_printf(arena, "not yet healthy for %" PRIu64 " s", seconds);
+    return NULL;
+}
+
 static bool find_unproven_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
-    const uint64_t seconds =
-        node->stage == PLAN_STAGE_NONE ? 0 : self->plan->stages[node->stage].spec.healthy_seconds;
-    const char *name = NULL;
-    if (test_host_row(self, node, host_row_is_unhealthy))
-        name = arena_printf(self->arena, "%s (unhealthy)", node->node_id);
-    else if (test_host_row(self, node, host_row_is_changing))
-        name = arena_printf(self->arena, "%s (changing)", node->node_id);
-    else if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
-             self->now_ms < node->activated_ms + seconds * 1000)
-        name = arena_printf(self->arena, "%s (not yet healthy for %" PRIu64 " s)", node->node_id, seconds);
-    return note_match(self, name);
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const char *doubt = name_doubt(self, node, &one);
+    const bool continues =
+        note_match(self, doubt != NULL ? arena_printf(&one, "%s (%s)", node->node_id, doubt) : NULL);
+    arena_done(&one);
+    return continues;
 }
 
 static bool owes_answer(const struct host_artifact *row)
@@ -174,8 +189,10 @@ static enum release_outcome judge_rollout(struct search *self)
         return RELEASE_OUTCOME_NONE;
     if (plan_sum(plan, NODE_FAILED) > 0)
         return RELEASE_OUTCOME_FAILED;
+    if (plan_exposed(plan) == 0)
+        (void)note_match(self, "no host runs its version, so check which hosts its stages select");
     release_hosts(self->view, plan, NODE_ACTIVATED, find_unproven_host, self);
-    return plan_exposed(plan) > 0 && self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
+    return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
 }
 
 struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,

@@ -45,8 +45,8 @@ def create(host: Host, version: str, stage: str = "all:100%", **more: Any) -> st
 
 
 def blocked_check(host: Host) -> list[str]:
-    """A check that passes once the test has created the file `go`."""
-    return ["/bin/sh", "-c", f"until test -e {host.folder}/go; do sleep 0.05; done"]
+    """A check that creates the file `checking`, and passes once the test has created `go`."""
+    return ["/bin/sh", "-c", f"touch {host.folder}/checking; until test -e {host.folder}/go; do sleep 0.05; done"]
 
 
 def test_changes_return_when_the_host_has_done_them() -> None:
@@ -114,6 +114,7 @@ def test_silent_host_never_completes_a_plan() -> None:
         run(cluster, f"wait settled --hosts web-1 --timeout {SHORT}", 11)
         host.start()
         run(cluster, "wait plan p1")
+        run(cluster, "wait settled --hosts web-1")
 
 
 def test_plan_is_not_done_while_its_hosts_change_to_a_newer_one() -> None:
@@ -126,12 +127,34 @@ def test_plan_is_not_done_while_its_hosts_change_to_a_newer_one() -> None:
             assert waiting.end() == 10
 
 
+def test_plan_names_a_silent_host_that_was_offered_a_newer_one() -> None:
+    with fleet(extra="fleet:\n  stale_after: 1s\n") as (cluster, host):
+        run(cluster, create(host, "1") + " --publish --wait")
+        run(cluster, create(host, "2", check=blocked_check(host)) + " --publish")
+        wait_for("the host to begin the change", (host.folder / "checking").exists)
+        with Terminal(["wait", "plan", "p1"], cli_env(cluster)) as waiting:
+            waiting.wait_for("Not finished: web-1 (")
+            host.stop()
+            waiting.wait_for("web-1 (silent")
+            (host.folder / "go").touch()
+            host.start()
+            assert waiting.end() == 10
+
+
 def test_plan_without_hosts_says_what_it_lacks() -> None:
     with fleet() as (cluster, host):
         run(cluster, create(host, "1", "all:label=site=mistyped:soak=1s") + " --publish")
         run(cluster, "rollout recover p1 skip_failed --reason stuck")
         run(cluster, "wait settled")
-        assert "Check which hosts its stages select" in run(cluster, f"wait plan p1 --timeout {SHORT}", 11).stderr
+        assert "check which hosts its stages select" in run(cluster, f"wait plan p1 --timeout {SHORT}", 11).stderr
+
+
+def test_skipping_every_host_says_that_none_runs_the_version() -> None:
+    with fleet() as (cluster, host):
+        run(cluster, create(host, "1", "all:100%:soak=1h", check=["/bin/sh", "-c", "echo no db; exit 1"]) + " --publish")
+        run(cluster, "wait settled")
+        assert "last lines: no db" in run(cluster, "rollout plan describe p1").stdout
+        assert "is on 0 hosts" in run(cluster, "rollout recover p1 skip_failed --reason stuck --wait").stdout
 
 
 def test_dead_host_is_waited_for_before_the_cluster_calls_it_silent() -> None:
@@ -144,6 +167,26 @@ def test_dead_host_is_waited_for_before_the_cluster_calls_it_silent() -> None:
         assert "has heard from host web-1" in run(cluster, f"wait settled --hosts web-1 --timeout {SHORT}", 11).stderr
         host.start()
         run(cluster, "wait settled --hosts web-1")
+
+
+def test_host_is_found_beside_a_dead_node_which_is_named_if_it_is_not() -> None:
+    with fleet(3) as (cluster, host):
+        cluster.nodes[0].kill()
+        run(cluster, "wait settled --hosts web-1")
+        host.stop()
+        for node in cluster.nodes[1:]:
+            node.stop()
+            node.start()
+        run(cluster, "wait settled")
+        assert "web-1 lately; n1 can't tell" in run(cluster, f"wait settled --hosts web-1 --timeout {SHORT}", 11).stderr
+
+
+def test_node_says_whether_one_host_polls_it() -> None:
+    with fleet() as (cluster, _):
+        path = "/v1/kill-switches/DISABLE_NEW/reach?names=true&host="
+        answers = [cluster.nodes[0].ask("GET", path + name).json() for name in ("web-1", "web-2")]
+        assert [(answer["hosts"], answer["heard"]) for answer in answers] == [(1, ["web-1"]), (0, [])]
+        assert cluster.nodes[0].ask("GET", path + "%ff").status in (400, 422)
 
 
 def test_wait_survives_the_loss_of_the_only_node_that_it_was_given() -> None:

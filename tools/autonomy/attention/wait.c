@@ -50,7 +50,6 @@ struct wait {
     bool was_answered; /* by any node, if only with a refusal */
     bool is_left;      /* under way, but there is no point in waiting */
     struct release_log log;
-    json_t *heard;      /* from reach_list_hosts(); NULL: not asked for yet */
     uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
     char message[2048]; /* what the last answer said */
     char trouble[1024]; /* why the last look got no answer; "": it got one */
@@ -161,25 +160,20 @@ static bool is_silence_known(struct cli *cli)
     return is_known;
 }
 
-static bool is_host_heard(struct cli *cli, const char *name)
-{
-    struct cluster_answer status;
-    cluster_client_send(cli->client, "GET", "/v1/ha/status", NULL, &status);
-    json_decref(cli->wait->heard);
-    cli->wait->heard = reach_list_hosts(cli, json_object_get(status.json, "members"));
-    cluster_answer_done(&status);
-    return json_object_get(cli->wait->heard, name) != NULL;
-}
-
 static enum cli_exit judge_host(struct cli *cli, const json_t *host)
 {
     const char *name = cli->wait->current->name;
+    json_t *status = NULL;
     if (!json_is_null(json_object_get(host, "silent_since")))
         return note_state(cli, CLI_UNDER_WAY, arena_printf(&cli->arena, "host %s is silent", name));
-    if (json_object_get(cli->wait->heard, name) != NULL || is_silence_known(cli) || is_host_heard(cli, name))
+    if (is_silence_known(cli))
         return CLI_DONE;
-    return note_state(cli, CLI_UNDER_WAY,
-                      arena_printf(&cli->arena, "no node that answers has heard from host %s lately", name));
+    const enum cli_exit exit = ask_cluster(cli, "/v1/ha/status", &status);
+    if (exit != CLI_DONE)
+        return exit;
+    const char *absence = reach_explain_absence(cli, json_object_get(status, "members"), name);
+    json_decref(status);
+    return absence == NULL ? CLI_DONE : note_state(cli, CLI_UNDER_WAY, absence);
 }
 
 static enum cli_exit find_plan_exit(struct cli *cli, const json_t *plan)
@@ -213,9 +207,7 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
     if (json_is_true(json_object_get(plan, "pending")))
         detail = PENDING_TEXT;
     else if (member_is(cli, plan, "condition", "completed"))
-        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts."
-                 : exit == CLI_UNDER_WAY && !*hosts        ? "Check which hosts its stages select."
-                                                           : "";
+        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts." : "";
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
     return note_state(cli, exit,
@@ -407,7 +399,6 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
         exit = await_goal(cli);
     }
     (void)interrupt_release();
-    json_decref(self->heard);
     *out = report_outcome(cli, exit);
     return exit;
 }

@@ -3,13 +3,14 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
 
 #define ASK_MS          1000u /* for one node */
 #define BALANCER_ROUNDS 4u    /* tries for each member */
 
 /* Every switch lists the same hosts, and this one can't be deleted. */
-#define HOSTS_PATH "/v1/kill-switches/DISABLE_NEW/reach?names=true"
+#define HOSTS_PATH "/v1/kill-switches/DISABLE_NEW/reach"
 
 /* The URL that was named, unless it is a member's own. */
 static const char *balancer_url(struct cli *cli, const json_t *members)
@@ -67,10 +68,27 @@ json_t *reach_list_hosts(struct cli *cli, const json_t *members)
     size_t i, j;
     json_array_foreach(members, i, member)
     {
-        json_t *row = reach_ask_member(cli, members, member, HOSTS_PATH);
+        json_t *row = reach_ask_member(cli, members, member, HOSTS_PATH "?names=true");
         json_array_foreach(json_object_get(row, "heard"), j, name)
             json_object_set_new(heard, json_string_value(name), json_true());
         json_decref(row);
     }
     return heard;
+}
+
+const char *reach_explain_absence(struct cli *cli, const json_t *members, const char *host_id)
+{
+    const char *path = arena_printf(&cli->arena, HOSTS_PATH "?host=%s", cli_escape(cli, host_id));
+    const char *text =
+        arena_printf(&cli->arena, "no node that answers has heard from host %s lately", host_id);
+    for (size_t i = 0; text != NULL && i < json_array_size(members); i++) {
+        json_t *row = reach_ask_member(cli, members, json_array_get(members, i), path);
+        if (json_integer_value(json_object_get(row, "hosts")) > 0)
+            text = NULL;
+        else if (json_object_get(row, "problem") != NULL)
+            text = arena_printf(&cli->arena, "%s; %s can't tell: %s", text, member_text(cli, row, "node"),
+                                member_text(cli, row, "problem"));
+        json_decref(row);
+    }
+    return text;
 }

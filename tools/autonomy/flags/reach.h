@@ -9,3 +9,5 @@ struct json_t *reach_ask_member(struct cli *cli, const struct json_t *members, c
                                 const char *path);
 /** @return a new reference: an object whose keys are the hosts that have polled any node lately */
 struct json_t *reach_list_hosts(struct cli *cli, const struct json_t *members);
+/** @return a sentence in the command's arena; NULL: the host has polled a node lately */
+const char *reach_explain_absence(struct cli *cli, const struct json_t *members, const char *host_id);

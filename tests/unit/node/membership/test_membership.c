@@ -28,7 +28,7 @@ typedef void transfer_done_fn(void *context, uint64_t new_leader, uint64_t new_t
 static struct {
     uint64_t now_ms, removed_id;
     unsigned transfers, removals, changes;
-    char command[64], detail[600];
+    char command[64], detail[1024];
     bool refuses; /* the state machine, every command */
     struct member_change open;
     transfer_done_fn *transferred; /* a handover is under way */

@@ -221,8 +221,7 @@ static void read_advance(struct waiter *waiter)
         return;
     if (self->quorum.out) {
         char message[ERROR_MESSAGE_BYTES];
-        snprintf(message, sizeof message,
-                 "no quorum, so the newest state is unknown (use consistency=stale to read anyway): %s",
+        snprintf(message, sizeof message, "no quorum, so the newest state is unknown: %s",
                  self->quorum.missing);
         read_fail(read, ERROR_UNAVAILABLE, message);
         return;

@@ -135,6 +135,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_REVERTED]      = {"rolled_back", RANK_NONE, false, "was rolled back {by}; {hosts} went back to {version}", "{why}"},
     [RELEASE_WITHDRAWN]     = {"withdrawn", RANK_NONE, false, "was rolled back {by}; no host runs it", "{why}"},
     [RELEASE_REPEATED]      = {"released_again", RANK_NONE, false, "was rolled back {by}; plan {names} has released it again", "{why}"},
+    [RELEASE_UNCONFIRMED]   = {"unconfirmed", RANK_NONE, false, "was {by}, but may still run on {names}",
+        "{It was|They were} switching at the time, and {hasn't|haven't} reported a version since. {why}"},
 };
 /* clang-format on */
 

@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -13,8 +14,9 @@
 #include "fsm/rollout/wanted/wanted.h"
 
 #define WAITS_BYTES 1024u
-#define SAMPLE_MAX  64u /* failed hosts that are looked at for one to quote */
-#define STAGE_BYTES 2u  /* in the key of a host's state */
+#define SAMPLE_MAX  64u   /* failed hosts that are looked at for one to quote */
+#define LOOKS_MAX   1024u /* hosts that are looked at for an unfinished switch */
+#define STAGE_BYTES 2u    /* in the key of a host's state */
 
 struct release {
     struct view *view;
@@ -314,6 +316,53 @@ static void find_at_rest(struct release *self)
         found->condition = RELEASE_REPEATED;
 }
 
+struct switchers {
+    struct release *release;
+    const char *names[NAMES_SHOWN];
+    uint32_t count, looks;
+};
+
+/* A switch that began before the plan, or after a later plan's offer, is to another version. */
+static bool is_switching_for(const struct host_artifact *row, const struct plan *plan)
+{
+    return host_row_is_interrupted(row) && row->since_ms >= plan->published_ms &&
+           (version_same(row->plan_id, plan->plan_id) || row->since_ms < row->offered_ms);
+}
+
+static bool add_switcher(void *context, const struct plan_node *node)
+{
+    struct switchers *self = context;
+    const struct release *release = self->release;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(release->view), node->node_id, release->plan->artifact.name, &one);
+    if (row != NULL && is_switching_for(row, release->plan) && self->count++ < NAMES_SHOWN)
+        self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
+    arena_done(&one);
+    return ++self->looks < LOOKS_MAX;
+}
+
+/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
+static void find_unconfirmed(struct release *self)
+{
+    const uint64_t *tally = reader_meta(view_reader(self->view))->tally;
+    struct finding *found = &self->found;
+    struct switchers switchers = {.release = self};
+    if (!self->names_destination || found->condition == RELEASE_KEPT || plan_stages_flags(self->plan) ||
+        tally[TALLY_HOSTS_CHANGING] + tally[TALLY_HOSTS + HEALTH_SILENT] == 0)
+        return;
+    release_hosts(self->view, self->plan, NODE_SUPERSEDED, add_switcher, &switchers);
+    if (switchers.count == 0)
+        return;
+    found->by = found->condition == RELEASE_CANCELLED
+                    ? "cancelled"
+                    : arena_printf(self->arena, "rolled back %s", found->by);
+    found->condition = RELEASE_UNCONFIRMED;
+    found->count = switchers.count;
+    found->names = words_names(switchers.names, switchers.count, self->arena);
+}
+
 static void find_taken_back(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -331,6 +380,7 @@ static void find_taken_back(struct release *self)
     found->total = failed + leaving + staying + plan_sum(plan, NODE_REVERTED);
     if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
         find_at_rest(self);
+        find_unconfirmed(self);
     } else if (failed > 0) {
         found->condition = RELEASE_REVERT_FAILED;
         found->count = failed;

@@ -114,7 +114,7 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
         const struct finding finding = release_find(view, &plan, &time, &arena);
         json_object_update_new(shown, release_verdict_json(view, &plan, &finding, &arena));
         json_object_set_new(shown, "failures", failures_json(view, &plan, &arena));
-        const struct release_end end = settled_judge_plan(view, &plan, finding.condition, now_ms, &arena);
+        const struct release_end end = settled_judge_plan(view, &plan, &finding, now_ms, &arena);
         json_object_set_new(
             shown, "outcome",
             json_of_text(end.outcome == RELEASE_OUTCOME_NONE ? NULL : release_outcome_names[end.outcome]));

@@ -18,9 +18,9 @@ struct release_end {
     enum release_outcome outcome;
     const char *awaited; /* the hosts that it waits for, or that it has none; in the arena, or NULL */
 };
-/** @param condition  from release_find() */
-struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,
-                                      uint64_t now_ms, struct arena *arena);
+/** @param finding  from release_find() */
+struct release_end settled_judge_plan(struct view *view, const struct plan *plan,
+                                      const struct finding *finding, uint64_t now_ms, struct arena *arena);
 
 /** Are hosts changing or restarting, or about to be told to? */
 bool settled_hosts_are_busy(struct view *view);

@@ -56,24 +56,6 @@ static bool find_superseded_host(void *context, const struct plan_node *node)
                                 : NULL);
 }
 
-static bool test_host_row(const struct search *self, const struct plan_node *node,
-                          bool (*test)(const struct host_artifact *row))
-{
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
-    const bool matches = row != NULL && test(row);
-    arena_done(&one);
-    return matches;
-}
-
-/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
-static bool find_interrupted_host(void *context, const struct plan_node *node)
-{
-    return note_match(context, test_host_row(context, node, host_row_is_interrupted) ? node->node_id : NULL);
-}
-
 /* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry.
  * @return NULL: nothing speaks against the host */
 static const char *name_doubt(const struct search *self, const struct plan_node *node, struct arena *arena)
@@ -106,14 +88,21 @@ static bool find_unproven_host(void *context, const struct plan_node *node)
     return continues;
 }
 
-static bool owes_answer(const struct host_artifact *row)
+static bool owes_answer(const struct search *self, const char *host_id)
 {
-    return row->evidence.asked != 0;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(self->view), host_id, self->plan->artifact.name, &one);
+    const bool owes = row != NULL && row->evidence.asked != 0;
+    arena_done(&one);
+    return owes;
 }
 
-static enum release_outcome judge_rollback(struct search *self, enum condition condition)
+static enum release_outcome judge_rollback(struct search *self, const struct finding *finding)
 {
     const struct plan *plan = self->plan;
+    const enum condition condition = finding->condition;
     const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
     if (plan_stages_flags(plan)) {
         release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
@@ -123,8 +112,7 @@ static enum release_outcome judge_rollback(struct search *self, enum condition c
         return plan->guard.lost_canary || self->now_ms > plan->ended_ms + DROP_MS ? RELEASE_OUTCOME_FAILED
                                                                                   : RELEASE_OUTCOME_NONE;
     }
-    if (plan->guard.lost_canary &&
-        test_host_row(self, &(struct plan_node){.node_id = plan->guard.canary}, owes_answer)) {
+    if (plan->guard.lost_canary && owes_answer(self, plan->guard.canary)) {
         (void)note_match(self, plan->guard.canary);
         return RELEASE_OUTCOME_FAILED;
     }
@@ -135,8 +123,10 @@ static enum release_outcome judge_rollback(struct search *self, enum condition c
         return RELEASE_OUTCOME_FAILED;
     if (condition == RELEASE_KEPT)
         return RELEASE_OUTCOME_KEPT;
-    release_hosts(self->view, plan, NODE_SUPERSEDED, find_interrupted_host, self);
-    return self->count > 0 ? RELEASE_OUTCOME_NONE : RELEASE_OUTCOME_ROLLED_BACK;
+    if (condition != RELEASE_UNCONFIRMED)
+        return RELEASE_OUTCOME_ROLLED_BACK;
+    (void)note_match(self, finding->names);
+    return self->now_ms > plan->ended_ms + plan_wave_ms(plan) ? RELEASE_OUTCOME_FAILED : RELEASE_OUTCOME_NONE;
 }
 
 /* A completed plan still makes offers: after a retry, and to hosts that were away. */
@@ -195,8 +185,8 @@ static enum release_outcome judge_rollout(struct search *self)
     return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
 }
 
-struct release_end settled_judge_plan(struct view *view, const struct plan *plan, enum condition condition,
-                                      uint64_t now_ms, struct arena *arena)
+struct release_end settled_judge_plan(struct view *view, const struct plan *plan,
+                                      const struct finding *finding, uint64_t now_ms, struct arena *arena)
 {
     struct search search = {.view = view, .arena = arena, .plan = plan, .now_ms = now_ms};
     struct release_end end = {.outcome = RELEASE_OUTCOME_NONE};
@@ -206,7 +196,7 @@ struct release_end settled_judge_plan(struct view *view, const struct plan *plan
     if (plan->superseded_by != NULL)
         return (struct release_end){.outcome = RELEASE_OUTCOME_SUPERSEDED};
     const bool is_taken_back = plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED;
-    end.outcome = is_taken_back           ? judge_rollback(&search, condition)
+    end.outcome = is_taken_back           ? judge_rollback(&search, finding)
                   : plan_is_guarded(plan) ? judge_release(&search)
                                           : judge_rollout(&search);
     end.awaited = plan_awaited_names(view, plan, &looks, arena);

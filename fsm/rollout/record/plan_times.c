@@ -61,14 +61,18 @@ uint64_t plan_wave_awaited_until(const struct plan *plan)
     return until;
 }
 
+uint64_t plan_wave_ms(const struct plan *plan)
+{
+    return 1000 * (plan->revert.wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : plan->revert.wave_seconds);
+}
+
 uint64_t plan_wave_limit_ms(const struct plan *plan)
 {
     const struct plan_revert *revert = &plan->revert;
     if (revert->state != REVERT_RUNNING || plan_wave_awaited_until(plan) == 0)
         return 0;
-    /* one that level 1 began has neither */
-    const uint64_t seconds = revert->wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : revert->wave_seconds;
-    return (revert->offered_ms == 0 ? revert->started_ms : revert->offered_ms) + seconds * 1000;
+    /* one that level 1 began has no offered_ms */
+    return (revert->offered_ms == 0 ? revert->started_ms : revert->offered_ms) + plan_wave_ms(plan);
 }
 
 /* When the open stage's clock reaches so much, if nothing stops it; it may lie in the past. */

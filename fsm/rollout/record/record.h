@@ -72,6 +72,8 @@ uint64_t stage_soak_end_ms(const struct plan_stage *stage, uint64_t now_ms);
 uint64_t stage_healthy_seconds(const struct plan_stage *stage);
 /** When the next node counts, or before; 0: none is waited for. */
 uint64_t plan_proof_ms(const struct plan *plan);
+/** How long a rollback waits for a host's answer. */
+uint64_t plan_wave_ms(const struct plan *plan);
 /** When it stops to wait for nodes that don't answer; 0: it waits for none. */
 uint64_t plan_wave_limit_ms(const struct plan *plan);
 /** The first of two times, where 0 means never. */

@@ -141,6 +141,32 @@ def test_plan_names_a_silent_host_that_was_offered_a_newer_one() -> None:
             assert waiting.end() == 10
 
 
+def test_rollback_is_not_done_while_a_host_is_lost_in_its_switch() -> None:
+    with fleet() as (cluster, host):
+        port = free_port()
+        run(cluster, create(host, "1", port=port) + " --publish --wait")
+        probe = {"command": ["/bin/test", "-e", f"{host.folder}/go"], "every": "200ms"}
+        run(cluster, create(host, "2", port=port, probe=probe, start_within="1h") + " --previous-version 1 --publish")
+        wait_for("the host to report its switch", lambda: cluster.nodes[0].ask("GET", "/v1/hosts/web-1").json()["artifacts"][0]["version"] is None)
+        host.kill()
+        said = run(cluster, "rollout recover p2 rollback --reason errors --wave-timeout 1s --wait", 9).stderr
+        assert "may still run on web-1" in said and "No answer in time" in said, said
+        (host.folder / "go").touch()
+        host.start()
+        run(cluster, "wait settled --hosts web-1")
+        run(cluster, "wait plan p2", 8)
+        assert host.about("web")["version"] == "1"
+
+
+def test_undo_without_a_quorum_says_that_nothing_happened() -> None:
+    with Cluster(3) as cluster:
+        cluster.nodes[1].kill()
+        cluster.nodes[2].kill()
+        wait_for("the loss of the quorum", lambda: "no quorum" in cluster.nodes[0].ask("GET", "/v1/settled").json().get("detail", ""))
+        done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="2s"), "rollout", "undo", "web", "--reason", "errors", "--wait", check=False)
+        assert done.returncode != 0 and "nothing was rolled back" in done.stderr, done
+
+
 def test_plan_without_hosts_says_what_it_lacks() -> None:
     with fleet() as (cluster, host):
         run(cluster, create(host, "1", "all:label=site=mistyped:soak=1s") + " --publish")

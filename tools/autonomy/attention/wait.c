@@ -210,8 +210,10 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
         detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts." : "";
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
-    return note_state(cli, exit,
-                      *hosts ? arena_printf(&cli->arena, "%s Not finished: %s.", text, hosts) : text);
+    const bool is_late = exit == CLI_HOSTS_FAILED && (member_is(cli, plan, "condition", "rolling_back") ||
+                                                      member_is(cli, plan, "condition", "unconfirmed"));
+    const char *label = is_late ? "No answer in time from" : "Not finished:";
+    return note_state(cli, exit, *hosts ? arena_printf(&cli->arena, "%s %s %s.", text, label, hosts) : text);
 }
 
 static enum cli_exit judge_release(struct cli *cli, const json_t *plan)

@@ -274,6 +274,8 @@ static enum cli_exit run_undo(struct cli *cli)
                  NULL, &plan);
     if (exit == CLI_DONE)
         exit = find_undo(cli, artifact, version, &undo);
+    if (exit != CLI_DONE)
+        fputs("nothing was rolled back\n", cli->err);
     if (exit == CLI_DONE && json_is_string(json_object_get(undo, "question"))) {
         version = ask_version(cli, undo);
         json_decref(undo);

@@ -130,6 +130,23 @@ static void rollback_that_leaves_hosts_where_they_are(void **state)
                 "oncall@example.com: r.");
 }
 
+static void cancelled_plan_names_a_host_that_was_switching(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", MANUAL);
+    while (next_deadline(self) == FSM_DEADLINE_SWEEP)
+        tick(self);
+    fleet.hosts[1].unwell = true; /* it has stopped the old worker */
+    (void)fleet_sync(&fleet, &fleet.hosts[1]);
+    fleet.hosts[1].silent = true;
+    assert_done(verb(self, "cancel"));
+    fleet_settle(&fleet);
+    assert_plan("null: web 2 was cancelled, but may still run on h1 | It was switching at the time, and "
+                "hasn't reported a version since. oncall@example.com: because.");
+}
+
 static void release_stands_still(void **state)
 {
     struct fixture *self = *state;
@@ -713,6 +730,7 @@ int main(void)
         attention_test(host_that_left_the_version_by_hand_lacks_it),
         attention_test(rollback_is_a_problem_until_the_last_host_is_back),
         attention_test(rollback_that_leaves_hosts_where_they_are),
+        attention_test(cancelled_plan_names_a_host_that_was_switching),
         attention_test(release_stands_still),
         attention_test(drills_that_are_due_or_running_are_rows),
         attention_test(failures_are_grouped_by_their_reason),

@@ -233,6 +233,50 @@ static void rollback_waits_for_a_host_that_was_switching(void **state)
     assert_shown("plan.outcome", "rolled_back");
 }
 
+/* h1 stops its worker for the plan's version, and is never heard again. */
+static void lose_host_in_switch(struct fixture *fixture, const char *plan_id)
+{
+    publish(fixture, plan_id, "3", "2", ALL);
+    run_ticks();
+    fleet.hosts[1].unwell = true;
+    (void)fleet_sync(&fleet, &fleet.hosts[1]);
+    fleet.hosts[1].silent = true;
+    pass_time(fixture, 1000);
+    act(fixture, plan_id, "rollout.recover", ROLLBACK ", \"wave_seconds\": 20");
+    fleet_settle(&fleet);
+}
+
+static void roll_back_later_plan(struct fixture *fixture, const char *plan_id)
+{
+    publish(fixture, plan_id, "4", "2", ALL);
+    fleet_settle(&fleet);
+    act(fixture, plan_id, "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+}
+
+static void host_that_is_lost_in_its_switch_fails_the_rollback(void **state)
+{
+    lose_host_in_switch(*state, "p");
+    assert_shown("plan.text", "was rolled back by oncall@example.com, but may still run on h1");
+    assert_shown("plan.outcome", "null");
+    pass_time(*state, 21000);
+    assert_result(run(*state, "host.silent", "{\"hosts\": [\"h1\"]}"), RESULT_OK);
+    assert_shown("plan.outcome", "failed");
+    roll_back_later_plan(*state, "later");
+    assert_shown("plan.outcome", "failed");
+    assert_shown("plan.awaited", "h1");
+    fleet.hosts[1].silent = fleet.hosts[1].unwell = false;
+    fleet_settle(&fleet);
+    assert_shown("plan.outcome", "rolled_back");
+}
+
+static void host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback(void **state)
+{
+    lose_host_in_switch(*state, "earlier");
+    roll_back_later_plan(*state, "p");
+    assert_shown("plan.outcome", "rolled_back");
+}
+
 static void host_that_never_answers_fails_the_rollback(void **state)
 {
     publish(*state, "p", "3", "2", ALL);
@@ -299,6 +343,8 @@ int main(void)
         AT_BOTH(first_release_adds_a_row_to_the_host),
         AT_BOTH(new_label_is_work),
         AT_BOTH(rollback_waits_for_a_host_that_was_switching),
+        AT_BOTH(host_that_is_lost_in_its_switch_fails_the_rollback),
+        AT_BOTH(host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback),
         AT_BOTH(host_that_never_answers_fails_the_rollback),
         AT_LEVEL(4, hosts_beyond_the_budget_are_pending),
     };

@@ -147,7 +147,8 @@ def test_rollback_is_not_done_while_a_host_is_lost_in_its_switch() -> None:
         run(cluster, create(host, "1", port=port) + " --publish --wait")
         probe = {"command": ["/bin/test", "-e", f"{host.folder}/go"], "every": "200ms"}
         run(cluster, create(host, "2", port=port, probe=probe, start_within="1h") + " --previous-version 1 --publish")
-        wait_for("the host to report its switch", lambda: cluster.nodes[0].ask("GET", "/v1/hosts/web-1").json()["artifacts"][0]["version"] is None)
+        wait_for("the host to report its switch",
+                 lambda: cluster.nodes[0].ask("GET", "/v1/hosts/web-1").json()["artifacts"][0]["version"] is None)
         host.kill()
         said = run(cluster, "rollout recover p2 rollback --reason errors --wave-timeout 1s --wait", 9).stderr
         assert "may still run on web-1" in said and "No answer in time" in said, said

@@ -123,6 +123,7 @@ async function readScreen() {
   if (here === shown) update(screen, children);
   else enter(children, tab);
   [shown, whole] = [here, !failure];
+  screen.dataset.address = address; // tells a script when a navigation has finished
   if (sound) [doubt, knownAt] = [null, holds];
 }
 

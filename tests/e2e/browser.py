@@ -86,6 +86,8 @@ class Browser:
 
     def go(self, place: str, words: str) -> None:
         self.run("location.hash = arguments[0]", f"#/{place}")
+        # The previous screen stays until the new one is read, and may have the same words.
+        wait_for(f"the screen {place}", lambda: self.run("return document.querySelector('#screen').dataset.address === location.hash"))
         self.sees(words)
 
     def text(self, selector: str = "main") -> str:

@@ -150,6 +150,10 @@ class Terminal:
         """What came since, without escape sequences."""
         return SEQUENCE.sub("", self.raw[mark:])
 
+    def lasting_lines(self):
+        """All lines without what was overwritten, such as the progress that appears when a node is slow."""
+        return re.sub(r"[^\n]*\r", "", self.plain().replace("\r\n", "\n")).splitlines()
+
     def wait_for_raw(self, text, what, mark=0):
         """Reads until the program has written `text`, cut by nothing but escape sequences."""
         end = time.monotonic() + PATIENCE_S

@@ -36,7 +36,7 @@ def on_terminal(env, *arguments, code=0, typed=None):
             terminal.wait_for_raw(wanted, "a question")
             terminal.type(answer + "\n")
         assert terminal.end() == code, terminal.raw
-        return terminal.plain().replace("\r\n", "\n").splitlines()
+        return terminal.lasting_lines()
 
 
 def answered_look(env):
@@ -44,7 +44,7 @@ def answered_look(env):
     with Terminal(["top", "--count", "1"], env, ROWS, COLUMNS) as terminal:
         code = terminal.end()
         assert code == 0 or (code == 3 and "no node answers" in terminal.plain()), terminal.raw
-        return None if code else terminal.plain().splitlines()
+        return None if code else terminal.lasting_lines()
 
 
 def test_three_commands_from_a_bad_version_to_hosts_on_the_way_back():

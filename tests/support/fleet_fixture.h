@@ -14,7 +14,7 @@ struct fleet_host {
     char offer_id[HOST_OFFER_BYTES + 1];
     bool failed;
     bool by_hand;      /* it has what somebody gave it */
-    bool unwell;       /* and that doesn't run well */
+    bool unhealthy;    /* its worker is down, or fails its probe */
     bool silent;       /* it asks nobody */
     uint32_t restarts; /* of its worker, which keeps ending */
 };
@@ -44,7 +44,7 @@ FIXTURE_FN void fleet_report_json(const struct fleet_host *host, char *out, size
     if (host->version[0] != '\0' || host->offer_id[0] != '\0')
         snprintf(artifact, sizeof artifact,
                  "{\"name\": \"web\", \"%s\": \"%s\", \"offer_id\": \"%s\", \"failed\": %s%s%s%s}",
-                 host->unwell ? "on" : "version", host->unwell && !host->by_hand ? "" : host->version,
+                 host->unhealthy ? "on" : "version", host->unhealthy && !host->by_hand ? "" : host->version,
                  host->offer_id, host->failed ? "true" : "false",
                  host->failed ? ", \"detail\": \"it didn't come up\"" : "",
                  host->by_hand ? ", \"by_hand\": true" : "", restarts);
@@ -129,10 +129,10 @@ FIXTURE_FN bool fleet_count_share(struct fleet *self)
 /* The version that a host runs ends again and again. Its agent goes back, and for a moment nothing runs well. */
 FIXTURE_FN void fleet_die(struct fleet *self, struct fleet_host *host, const char *before)
 {
-    host->failed = host->unwell = true;
+    host->failed = host->unhealthy = true;
     snprintf(host->version, sizeof host->version, "%s", before);
     (void)fleet_sync(self, host);
-    host->unwell = false;
+    host->unhealthy = false;
 }
 
 /* Lets hosts and the leader's work go on until nothing changes any more. */

@@ -138,7 +138,7 @@ static void cancelled_plan_names_a_host_that_was_switching(void **state)
     publish(self, "p", "2", "1", MANUAL);
     while (next_deadline(self) == FSM_DEADLINE_SWEEP)
         tick(self);
-    fleet.hosts[1].unwell = true; /* it has stopped the old worker */
+    fleet.hosts[1].unhealthy = true; /* it has stopped the old worker */
     (void)fleet_sync(&fleet, &fleet.hosts[1]);
     fleet.hosts[1].silent = true;
     assert_done(verb(self, "cancel"));
@@ -363,7 +363,7 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     fleet_prove(&fleet);
     assert_string_equal(answer_at(self, "items"), "[]");
     fleet.hosts[0].restarts = fleet.hosts[1].restarts = 3;
-    fleet.hosts[2].unwell = true;
+    fleet.hosts[2].unhealthy = true;
     fleet_settle(&fleet);
     assert_row(
         "hosts/crashing",

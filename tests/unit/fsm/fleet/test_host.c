@@ -247,7 +247,7 @@ static void unwell_host_is_told_nothing(void **state)
     act(*state, "p3", "rollout.cancel", "");
     while (next_deadline(*state) == FSM_DEADLINE_SWEEP)
         tick(*state);
-    fleet.hosts[0].unwell = true;
+    fleet.hosts[0].unhealthy = true;
     (void)fleet_sync(&fleet, &fleet.hosts[0]);
     json_t *offers = fleet_ask(&fleet, &fleet.hosts[0], &differs);
     assert_int_equal(json_array_size(offers), 0);

@@ -75,7 +75,7 @@ static void unwell_version_by_hand_is_trouble(void **state)
     fleet_start(&fleet, *state);
     change_by_hand(&fleet, &fleet.hosts[4], "7");
     assert_int_equal(count_troubled(*state), 0);
-    fleet.hosts[4].unwell = true;
+    fleet.hosts[4].unhealthy = true;
     fleet_settle(&fleet);
     assert_int_equal(count_troubled(*state), 1);
 }
@@ -92,7 +92,7 @@ static void change_by_hand_stays_and_is_on_record(void **state)
     fleet_settle(&fleet);
     change_by_hand(&fleet, host, "1");
     for (uint32_t i = 0; i < 4; i++) {
-        host->unwell = i % 2 == 0;
+        host->unhealthy = i % 2 == 0;
         fleet_settle(&fleet);
         assert_string_equal(state_of(*state, "h4"), "by_hand");
     }
@@ -138,13 +138,13 @@ static void worker_that_keeps_ending_is_named(void **state)
         json_decref(plan);
     }
     assert_int_equal(fixture_count(*state, "host.worker.ending", AUDIT_SUCCESS), 1);
-    fleet.hosts[4].unwell = true;
+    fleet.hosts[4].unhealthy = true;
     fleet_settle(&fleet);
     pass_time(*state, 7200000);
     tick(*state);
     assert_non_null(
         strstr(stuck_reason(*state), "no answer yet from h4 (its worker keeps ending: 4 times since 2026-"));
-    fleet.hosts[4].unwell = false;
+    fleet.hosts[4].unhealthy = false;
     fleet.hosts[4].restarts = 0;
     fleet_settle(&fleet);
     json_t *plan = plan_get(*state, "p2");

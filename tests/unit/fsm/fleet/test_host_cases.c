@@ -81,7 +81,7 @@ static void finish(struct story *self, struct actor *actor)
     if (!host->failed) {
         set(actor->before, bad != NULL ? host->version : "");
         set(host->version, actor->next);
-        host->by_hand = host->unwell = false;
+        host->by_hand = host->unhealthy = false;
     }
     actor->next[0] = '\0';
 }
@@ -245,15 +245,15 @@ static void happen_to_host(struct story *self, char **words)
     } else if (strcmp(what, "back") == 0) {
         host->silent = false;
     } else if (strcmp(what, "sick") == 0) {
-        host->unwell = true;
+        host->unhealthy = true;
     } else if (strcmp(what, "lose") == 0) { /* installed anew */
         host->version[0] = host->offer_id[0] = actor->next[0] = '\0';
-        host->failed = host->by_hand = host->unwell = false;
+        host->failed = host->by_hand = host->unhealthy = false;
     } else if (strcmp(what, "byhand") == 0) {
         set(host->version, version_of(words[2]));
         host->by_hand = true;
         host->failed = host->offer_id[0] != '\0';
-        host->unwell = false;
+        host->unhealthy = false;
         actor->next[0] = '\0';
     } else if (strcmp(what, "remove") == 0) {
         assert_result(

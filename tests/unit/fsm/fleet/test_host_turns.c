@@ -27,13 +27,13 @@ static void host_that_went_on_takes_no_turn(void **state)
             "\"health\"}]}]");
     struct fleet_host *first = first_on(&fleet, "2");
     (void)fleet_sync(&fleet, first);
-    first->unwell = true;
+    first->unhealthy = true;
     (void)fleet_sync(&fleet, first);
     publish(*state, "p3", "3", "1",
             arena_printf(&((struct fixture *)*state)->arena,
                          "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"%s\"]}}]", first->name));
     assert_ptr_equal(first_on(&fleet, "3"), first);
-    first->unwell = false;
+    first->unhealthy = false;
     act(*state, "p3", "rollout.recover", ROLLBACK);
     for (uint32_t i = 0; i < fleet.count; i++)
         fleet_prove(&fleet);

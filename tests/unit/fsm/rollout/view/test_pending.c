@@ -163,11 +163,11 @@ static void unhealthy_host_keeps_a_completed_plan_open(void **state)
     publish(*state, "p", "3", NULL, ALL);
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "completed");
-    fleet.hosts[1].unwell = true;
+    fleet.hosts[1].unhealthy = true;
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "null");
     assert_shown("plan.awaited", "h1 (unhealthy)");
-    fleet.hosts[1].unwell = false;
+    fleet.hosts[1].unhealthy = false;
     fleet.hosts[1].restarts = 2;
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "null");
@@ -220,7 +220,7 @@ static void rollback_waits_for_a_host_that_was_switching(void **state)
 {
     publish(*state, "p", "3", NULL, ALL);
     run_ticks();
-    fleet.hosts[1].unwell = true; /* it has stopped the old worker */
+    fleet.hosts[1].unhealthy = true; /* it has stopped the old worker */
     (void)fleet_sync(&fleet, &fleet.hosts[1]);
     act(*state, "p", "rollout.recover", ROLLBACK);
     run_ticks();
@@ -228,7 +228,7 @@ static void rollback_waits_for_a_host_that_was_switching(void **state)
     assert_null(strstr(shown("plan.revert"), "stays on"));
     assert_shown("plan.outcome", "null");
     assert_shown("plan.awaited", "h1");
-    fleet.hosts[1].unwell = false;
+    fleet.hosts[1].unhealthy = false;
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "rolled_back");
 }
@@ -238,7 +238,7 @@ static void lose_host_in_switch(struct fixture *fixture, const char *plan_id)
 {
     publish(fixture, plan_id, "3", "2", ALL);
     run_ticks();
-    fleet.hosts[1].unwell = true;
+    fleet.hosts[1].unhealthy = true;
     (void)fleet_sync(&fleet, &fleet.hosts[1]);
     fleet.hosts[1].silent = true;
     pass_time(fixture, 1000);
@@ -265,7 +265,7 @@ static void host_that_is_lost_in_its_switch_fails_the_rollback(void **state)
     roll_back_later_plan(*state, "later");
     assert_shown("plan.outcome", "failed");
     assert_shown("plan.awaited", "h1");
-    fleet.hosts[1].silent = fleet.hosts[1].unwell = false;
+    fleet.hosts[1].silent = fleet.hosts[1].unhealthy = false;
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "rolled_back");
 }

@@ -322,10 +322,13 @@ struct switchers {
     uint32_t count, looks;
 };
 
-/* A switch that began before the plan, or after a later plan's offer, is to another version. */
-static bool is_switching_for(const struct host_artifact *row, const struct plan *plan)
+/* A switch that began before the plan, or after a later plan's offer, is to another version. In a view, a plan's times follow
+ * the wall clock, and a host's don't. */
+static bool is_switching_for(const struct release *self, const struct host_artifact *row)
 {
-    return host_row_is_interrupted(row) && row->since_ms >= plan->published_ms &&
+    const struct plan *plan = self->plan;
+    return host_row_is_interrupted(row) &&
+           store_wall_ms(reader_meta(view_reader(self->view)), row->since_ms) >= plan->published_ms &&
            (version_same(row->plan_id, plan->plan_id) || row->since_ms < row->offered_ms);
 }
 
@@ -337,7 +340,7 @@ static bool add_switcher(void *context, const struct plan_node *node)
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(release->view), node->node_id, release->plan->artifact.name, &one);
-    if (row != NULL && is_switching_for(row, release->plan) && self->count++ < NAMES_SHOWN)
+    if (row != NULL && is_switching_for(release, row) && self->count++ < NAMES_SHOWN)
         self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
     arena_done(&one);
     return ++self->looks < LOOKS_MAX;

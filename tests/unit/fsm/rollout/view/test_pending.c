@@ -277,6 +277,16 @@ static void host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback(void **
     assert_shown("plan.outcome", "rolled_back");
 }
 
+static void setting_the_clock_does_not_hide_a_host_that_is_lost_in_its_switch(void **state)
+{
+    lose_host_in_switch(*state, "p");
+    assert_result(run(*state, "clock.set", "{\"ahead_ms\": -3600000}"), RESULT_OK);
+    assert_shown("plan.condition", "unconfirmed");
+    roll_back_later_plan(*state, "later");
+    assert_result(run(*state, "clock.set", "{\"ahead_ms\": 3600000}"), RESULT_OK);
+    assert_shown("plan.condition", "unconfirmed");
+}
+
 static void host_that_never_answers_fails_the_rollback(void **state)
 {
     publish(*state, "p", "3", "2", ALL);
@@ -345,6 +355,7 @@ int main(void)
         AT_BOTH(rollback_waits_for_a_host_that_was_switching),
         AT_BOTH(host_that_is_lost_in_its_switch_fails_the_rollback),
         AT_BOTH(host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback),
+        AT_BOTH(setting_the_clock_does_not_hide_a_host_that_is_lost_in_its_switch),
         AT_BOTH(host_that_never_answers_fails_the_rollback),
         AT_LEVEL(4, hosts_beyond_the_budget_are_pending),
     };

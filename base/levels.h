@@ -16,7 +16,7 @@
  * - The audit index has blocks. Followers forward several changes in one request. */
 #define LEVEL_3 3u
 
-/** Release 0.4.0, in development: all new behaviour belongs here.
+/** Release 0.4.0.
  * - The answers, records and stored state of a rollback follow its destinations.
  * - Monitors use the strict rule (monitor_rule.h). Setting their threshold flag defines it, and its value must be a rate.
  * - A record that names failed hosts has the outcome `failure`.
@@ -24,3 +24,6 @@
  * - New names of people are stored in lower case, and commands reach every spelling of a name.
  * - A request whose id is too old to be remembered is refused. */
 #define LEVEL_4 4u
+
+/** Release 0.5.0, in development: all new behaviour belongs here. docs/runbooks/upgrade.md lists it. */
+#define LEVEL_5 5u

@@ -105,16 +105,19 @@ def sketch(text: str) -> str:
     return "".join(f"{number:06x}" for number in sorted(sums)[:SKETCH_LINES])
 
 
-def alike(sketch_a: str, sketch_b: str) -> bool:
-    a, b = ({text[i:i + 6] for i in range(0, len(text), 6)} for text in (sketch_a, sketch_b))
+def split_sketch(digits: str) -> set[str]:
+    return {digits[i:i + 6] for i in range(0, len(digits), 6)}
+
+
+def alike(a: set[str], b: set[str]) -> bool:
     return 3 * len(a & b) >= max(len(a), len(b), 1)
 
 
 def new_files(texts: dict[str, str], before: dict[str, str]) -> list[str]:
     """Those that neither stood before nor were moved from where a file stood."""
-    gone = [old for path, old in before.items() if path not in texts]
-    return [path for path, text in texts.items()
-            if path not in before and not any(alike(sketch(text), old) for old in gone)]
+    gone = [split_sketch(old) for path, old in before.items() if path not in texts]
+    unknown = {path: split_sketch(sketch(text)) for path, text in texts.items() if path not in before}
+    return [path for path, sums in unknown.items() if not any(alike(sums, old) for old in gone)]
 
 
 def read_before() -> dict[str, str]:

@@ -163,7 +163,10 @@ class Download(Agent):
         self.outcome = f"{first}: {self.plane.artifact('files').get('detail', '')[:200]}"
         self.restart()
         self.must(self.until(lambda: self.told(offer) != "unknown", 20), f"NEVER TOLD: {self.host.log()[-900:]}")
-        there = current.exists() and current.read_bytes() == content
+        try:
+            there = current.read_bytes() == content
+        except FileNotFoundError:
+            there = False
         self.must((self.told(offer) == "done") == there, f"{'HAPPENED' if there else 'LOST'}: told {first}, then {self.told(offer)}")
 
 

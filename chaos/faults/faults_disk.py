@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from catalog import fault
 from common import Environment, Violation, wait_for
@@ -20,7 +20,12 @@ SMALL_MAX = 2 << 30      # a node that has more is not moved into memory
 
 
 def folder_bytes(path):
-    return sum(f.stat().st_size for f in path.rglob("*") if f.is_file())
+    total = 0
+    for folder, _, names in os.walk(path):
+        for name in names:
+            with suppress(FileNotFoundError):  # a running node removes files
+                total += os.path.getsize(os.path.join(folder, name))
+    return total
 
 
 def move_to(node, mount):

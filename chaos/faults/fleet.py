@@ -73,8 +73,10 @@ class Host:
 
     def authority(self) -> str:
         """Which one the agent believes; "" before it has met any."""
-        path = self.state / "authority"
-        return path.read_text() if path.exists() else ""
+        try:
+            return (self.state / "authority").read_text()
+        except FileNotFoundError:
+            return ""
 
     def start(self) -> None:
         with open(self.folder / "log", "ab") as log:

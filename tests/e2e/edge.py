@@ -21,6 +21,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from harness import BIN, PATIENCE_S, wait_for
+from live_files import text_of  # noqa: F401 (for the tests that read a worker's files)
 
 Json = dict[str, Any]
 
@@ -178,11 +179,6 @@ def has_ended(pid: int) -> bool:
         return pathlib.Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0] == b"Z"
     except OSError:
         return True
-
-
-def text_of(path: pathlib.Path) -> str:
-    """What a worker has written there so far, which may be nothing."""
-    return path.read_text() if path.exists() else ""
 
 
 def listens(path: pathlib.Path) -> bool:

@@ -16,6 +16,7 @@ from typing import Any
 
 from edge import Host, edgectl
 from harness import BIN, wait_for
+from live_files import files_under
 from network import free_port
 
 Json = dict[str, Any]
@@ -87,13 +88,13 @@ class Site(Host):
 
     def copies(self) -> list[pathlib.Path]:
         """What the relay keeps of segments."""
-        return [path for path in (self.state / "relay/segments").rglob("*") if path.is_file()]
+        return files_under(self.state / "relay/segments")
 
     def wait_outbox(self, *left: str) -> None:
         """Until it holds only these, besides folders. A file is removed after it is on record, and may have arrived by then."""
         outbox = self.state / "outbox"
         wait_for(f"an outbox with {left or 'nothing'}",
-                 lambda: {str(path.relative_to(outbox)) for path in outbox.rglob("*") if not path.is_dir()} == set(left))
+                 lambda: {str(path.relative_to(outbox)) for path in files_under(outbox)} == set(left))
 
     def wait_delivered(self, count: int, patience_s: float = 60) -> None:
         """`count` segments are acknowledged, and nothing waits."""

@@ -27,6 +27,7 @@ from edge import Json  # noqa: E402
 from gauges import wait_gauge  # noqa: E402
 from harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, main,  # noqa: E402
                      wait_for)
+from live_files import bytes_of, files_under  # noqa: E402
 from network import free_base_port, free_port  # noqa: E402
 from released import pages  # noqa: E402
 from cluster.test_clock import clock_of, set_clock  # noqa: E402
@@ -200,8 +201,8 @@ def test_log_in_work_and_lose_a_laptop():
         assert ask(node, issued)[0] == 401, "another token than the one that login has kept was revoked"
         secrets = [word.encode() for word in (issued, security.admin, json.loads((home / ".config/autonomy/credentials").read_text())["token"])]
         secrets.append((node.folder / "security/authority.key").read_bytes().split(b"\n")[1])
-        written = [p for p in cluster.folder.rglob("*") if p.is_file() and p.name not in ("authority.key", "credentials", "node.key")]
-        content = b"".join(gzip.decompress(p.read_bytes()) if p.suffix == ".gz" else p.read_bytes() for p in written)
+        written = [p for p in files_under(cluster.folder) if p.is_file() and p.name not in ("authority.key", "credentials", "node.key")]
+        content = b"".join(gzip.decompress(bytes_of(p)) if p.suffix == ".gz" else bytes_of(p) for p in written)
         assert len(written) > 10 and b"SANDBOX_MODE" in content
         assert not [word for word in secrets if word in content], "a secret was written"
 

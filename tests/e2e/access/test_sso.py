@@ -16,6 +16,7 @@ from typing import Any
 
 from gauges import wait_gauge
 from harness import BIN, Answer, Cluster, Node, cli, cli_env, main, wait_for
+from live_files import bytes_of, files_under
 from issuer import Provider, Signer, fetch, sign_in
 
 DEPLOY, PULL_REQUEST = "repo:shop/checkout:environment:production", "repo:shop/checkout:pull_request"
@@ -247,11 +248,8 @@ def secrets_are_kept_nowhere(world: World) -> str:
     token = session(world.nodes[1], ann)
     cli(cli_env(world.cluster, AUTONOMY_JWT=ann["jwt"]), "support-bundle", "generate", "--output", str(bundle))
     world.cluster.wait_equal()
-    files = [path for node in world.nodes for path in (node.log_path, *node.data.rglob("*")) if path.is_file()]
-    kept = gzip.decompress(bundle.read_bytes())
-    for path in files:
-        with contextlib.suppress(FileNotFoundError):
-            kept += path.read_bytes()
+    files = [path for node in world.nodes for path in (node.log_path, *files_under(node.data)) if path.is_file()]
+    kept = gzip.decompress(bundle.read_bytes()) + b"".join(map(bytes_of, files))
     assert b"ann@example.com" in kept
     for secret in (token[4:], ann["access_token"], *ann["jwt"].split(".")):
         assert secret.encode() not in kept, secret

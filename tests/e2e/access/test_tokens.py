@@ -20,6 +20,7 @@ from typing import Any
 
 from edge import Host, edgectl
 from harness import PATIENCE_S, PEOPLE, Cluster, Security, Skip, cli, cli_env, main, wait_for
+from live_files import text_of
 from trail.test_alerts import Receiver
 from cluster.test_clock import at
 
@@ -153,7 +154,7 @@ def token_file(host: Host) -> pathlib.Path:
 def token_of(host: Host) -> str:
     """The newest that it has."""
     configured, kept = token_file(host).read_text().split()[0], host.state / "token"
-    words = kept.read_text().split() if kept.exists() else [""]
+    words = text_of(kept).split() or [""]
     return words[1] if words[0] == digest(configured) else configured
 
 

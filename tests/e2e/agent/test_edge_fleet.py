@@ -9,6 +9,7 @@ from typing import Any
 
 from edge import Archive, Host, Json, add_file, edgectl, get, manifest
 from harness import Cluster, cli, cli_env, main, wait_for
+from live_files import text_of
 from network import free_port
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
@@ -99,7 +100,7 @@ def test_rollout_reaches_hosts_and_its_rollback_too() -> None:
 
         def on(number: str) -> bool:
             links = [host.artifact("tools") / "current" for host in hosts]
-            return all(link.exists() and f'"version": "{number}"' in (link / "artifact.yaml").read_text() for link in links)
+            return all(f'"version": "{number}"' in text_of(link / "artifact.yaml") for link in links)
 
         publish(cluster, versions[0], None)
         wait_for("version 1 on both", lambda: on("1"))

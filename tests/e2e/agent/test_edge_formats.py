@@ -15,6 +15,7 @@ from typing import Any
 
 from edge import ControlPlane, Host, Json, add_file, edgectl, fleet, get
 from harness import BIN, main, wait_for
+from live_files import text_of
 from network import free_port
 
 Entry = tuple[str, int, bytes]  # name, mode with its kind, content or where a link leads
@@ -77,7 +78,7 @@ def refusal(plane: ControlPlane, offer: Json) -> str:
 
 def wait_ran(host: Host, version: str) -> None:
     ran = host.artifact("tools") / "data/ran"
-    wait_for(f"the script of {version}", lambda: ran.exists() and ran.read_text() == f"{version}\n")
+    wait_for(f"the script of {version}", lambda: text_of(ran) == f"{version}\n")
 
 
 def check_files_are_put_back(host: Host, *names: str) -> None:

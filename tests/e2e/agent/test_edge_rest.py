@@ -20,9 +20,9 @@ def count_wakes(pids: list[int]) -> int:
     """How often their threads have gone to sleep."""
     count = 0
     for pid in pids:
-        for status in pathlib.Path(f"/proc/{pid}/task").glob("*/status"):
+        for thread in pathlib.Path(f"/proc/{pid}/task").glob("*"):
             with contextlib.suppress(OSError):
-                count += int(status.read_text().split("\nvoluntary_ctxt_switches:")[1].split()[0])
+                count += int((thread / "status").read_text().split("\nvoluntary_ctxt_switches:")[1].split()[0])
     return count
 
 

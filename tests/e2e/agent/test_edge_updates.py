@@ -13,6 +13,7 @@ from typing import Any
 import edge
 from edge import Archive, Host, Json, Probes, edgectl, manifest, steady
 from harness import Cluster, Skip, cli, cli_env, main, wait_for
+from live_files import text_of
 from agent.test_edge_fleet import enrol, fleet, on_record, publish
 
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.
@@ -31,7 +32,7 @@ def data(host: Host, name: str) -> pathlib.Path:
 
 
 def lines(host: Host, name: str) -> list[str]:
-    return data(host, name).read_text().splitlines() if data(host, name).exists() else []
+    return text_of(data(host, name)).splitlines()
 
 
 def say_busy(host: Host, text: str) -> None:

@@ -4,11 +4,12 @@ import pathlib
 import signal
 
 from harness import Cluster, Node, main, wait_for
+from live_files import text_of
 
 
 def is_stopped(node: Node) -> bool:
-    threads = pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/stat")
-    return all(stat.read_text().rpartition(") ")[2].startswith("T") for stat in threads)
+    threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+    return all(text_of(thread / "stat").rpartition(") ")[2].startswith("T") for thread in threads)
 
 
 def test_a_burst_is_answered_although_nothing_follows_it() -> None:

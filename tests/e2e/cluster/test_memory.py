@@ -10,6 +10,7 @@ import shutil
 import subprocess
 
 from harness import ROOT, Cluster, Node, Skip, main, wait_for
+from live_files import size_of
 from replicas import wait_joined
 
 RELEASE = ROOT / "build/release/bin"
@@ -64,7 +65,7 @@ def test_nodes_stay_within_the_smallest_limit() -> None:
         peaks = [peak_mib(node) for node in cluster.nodes]
         leader = cluster.wait_leader()
         node = next(node for node in cluster.nodes if node is not leader)
-        size = sum(file.stat().st_size for file in node.data.glob("state.*/*.sst")) >> 20
+        size = sum(size_of(file) for file in node.data.glob("state.*/*.sst")) >> 20
         node.stop()
         for folder in node.data.glob("state.*"):
             shutil.rmtree(folder)

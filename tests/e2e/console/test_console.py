@@ -8,6 +8,7 @@ from typing import Any
 
 from browser import Browser
 from harness import ROOT, Cluster, Node, in_parallel, main, wait_for
+from live_files import text_of
 from hosts import Fleet, Host
 from rollout.test_monitor import Host as Counter
 
@@ -206,7 +207,7 @@ def failures_and_the_record_are_shown(browser: Browser, cluster: Cluster, fleet:
     browser.sees("The chain is whole")
     browser.look("record")
     browser.tap("Export this page")
-    wait_for("the file", lambda: (file := browser.folder / "audit.csv").exists() and "killswitch.activated" in file.read_text())
+    wait_for("the file", lambda: "killswitch.activated" in text_of(browser.folder / "audit.csv"))
     browser.go("release/none", "That isn't here")
 
 

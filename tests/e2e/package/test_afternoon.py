@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from examples import example_files
 from harness import ROOT, main, wait_for
+from live_files import text_of
 from machine import Base, Machine, connect
 from package.test_edge_package import build
 
@@ -128,7 +129,7 @@ def test_examples_of_existing_services():
 def time_switch(laptop, host, name):
     """From the start of the command until the host has the safe value on its disk, in seconds."""
     def default():
-        return json.loads(flags.read_text())["flags"].get(name, {}).get("defaultVariant") if flags.exists() else None
+        return json.loads(text)["flags"].get(name, {}).get("defaultVariant") if (text := text_of(flags)) else None
     flags = host.path("/var/lib/edged/flags.json")
     shell(laptop, f"autonomy flags define {name} --type bool --default true --safe false; autonomy kill-switch define {name} --flags {name}")
     before = wait_for("the flag", default)

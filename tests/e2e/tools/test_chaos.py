@@ -43,10 +43,10 @@ def words(out, *more):
 def processes_of(folder):
     """Those that name the folder on their command line."""
     found = []
-    for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+    for path in pathlib.Path("/proc").glob("[0-9]*"):
         try:
-            if str(folder).encode() in path.read_bytes():
-                found.append(path.parent.name)
+            if str(folder).encode() in (path / "cmdline").read_bytes():
+                found.append(path.name)
         except OSError:
             pass
     return found

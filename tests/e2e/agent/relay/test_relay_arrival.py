@@ -8,6 +8,7 @@ import time
 
 from edge import edgectl, steady
 from harness import Skip, main, wait_for
+from live_files import size_of
 from relay import Json, Link, Site, pair
 from released import last_released
 
@@ -159,7 +160,7 @@ def test_pauses_grow_when_connections_end_and_nothing_gets_through() -> None:
         here.restart()
         here.drop("n" * 250, bytes(100_000))
         expect_growing_pauses(here)
-        assert not any(path.stat().st_size for path in (there.inbox / ".partial").iterdir())
+        assert not any(size_of(path) for path in (there.inbox / ".partial").iterdir())
         link.cut = None
         here.relay("resume")
         here.wait_delivered(1)

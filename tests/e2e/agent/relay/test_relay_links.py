@@ -16,6 +16,7 @@ from collections.abc import Iterator
 
 from edge import steady
 from harness import Skip, main, wait_for
+from live_files import size_of
 from network import free_port
 from relay import Link, Site, pair
 
@@ -193,7 +194,7 @@ def test_disk_that_fills_up_under_a_transfer_ends_it() -> None:
     with pair() as (here, there, link), small_disks(there):
         link.rate = 200_000
         here.drop("large", bytes(size))
-        wait_for("its beginning", lambda: any(path.stat().st_size for path in (there.inbox / ".partial").iterdir()))
+        wait_for("its beginning", lambda: any(size_of(path) for path in (there.inbox / ".partial").iterdir()))
         filler = fill(there)
         link.rate = 0
         wait_for("the reason", lambda: "disk is full" in (here.status()["peers"][0]["why"] or ""))

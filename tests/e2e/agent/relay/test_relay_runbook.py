@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from harness import BIN, ROOT, UP_BUILD, Skip, main, wait_for
+from live_files import text_of
 from network import free_base_port
 from relay import Endpoint, with_endpoint
 
@@ -94,7 +95,7 @@ def test_agents_of_tools_up_relay_to_each_other() -> None:
             (outbox / ".x").write_text(f"from {here}")
             (outbox / ".x").rename(outbox / "x")
             arrived = where / there / f"state/inbox/{here}/logs/x"
-            wait_for("the file", lambda path=arrived: path.exists() and path.read_text())
+            wait_for("the file", lambda path=arrived: text_of(path))
             assert arrived.read_text() == f"from {here}"
 
             def ask(*arguments: str, at: pathlib.Path = socket) -> str:

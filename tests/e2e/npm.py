@@ -1,4 +1,4 @@
-"""The official clients of tests/npm/package.json, installed once into build/npm."""
+"""The official clients and the linters of tests/npm/package.json, installed once into build/npm."""
 import fcntl
 import os
 import pathlib

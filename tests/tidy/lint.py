@@ -2,10 +2,10 @@
 """The usual linters pass on every file that is new since before.txt was written.
 
   tests/tidy/lint.py [FILE...]            only these files, new or not
-  tests/tidy/lint.py --changed PATH...    only new files that are among these paths, or include one of them
-  tests/tidy/lint.py --all                all new files, at the analyzer's full depth: once for each release
+  tests/tidy/lint.py --changed PATH...    only new files that are among these paths; all of them if .clang-tidy is
+  tests/tidy/lint.py --all                all new files
 
-Without arguments, and with --changed, clang's analyzer follows fewer paths through each function, in a third of the time.
+Without arguments, it checks all new files, but clang's analyzer follows fewer paths through each function, in a third of the time.
 
 A C file that passed isn't looked at again until it, a header of the tree that it includes, the linter or its settings change.
 What passed is noted in ~/.cache/autonomy/lint, so that a fresh clone knows it, too.
@@ -34,8 +34,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("AUTONOMY_BUILD", ROOT / "build/dev"))
 BEFORE = ROOT / "tests/tidy/before.txt"
 PASSED = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "autonomy/lint")
-NO_SOURCE = {"build", "run"}  # folders at the top that git ignores; names with a dot are left out everywhere
-SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell"}
+NO_SOURCE = {"build", "run"}  # folders at the top that git ignores; names with a dot are left out everywhere, except .ci
+SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell", ".js": "JavaScript", ".mjs": "JavaScript", ".cjs": "JavaScript"}
 SKETCH_LINES = 12
 CHANGED = {ROOT / path for path in sys.argv[2:]} if sys.argv[1:2] == ["--changed"] else None
 ARGUMENTS = sys.argv[1:] if CHANGED is None else []
@@ -52,7 +52,7 @@ class Linter(NamedTuple):
 
 
 LINTERS = [
-    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if ARGUMENTS else FEWER_PATHS)],
+    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if sys.argv[1:] else FEWER_PATHS)],
            '#include <string.h>\nint f(const char *a);\nint f(const char *a)\n{\n    return strcmp(a, "b") == -1;\n}\n',
            "bugprone-suspicious-string-compare"),
     # It reads no headers from outside the tree, and must be told which of their macros are loops.
@@ -68,7 +68,18 @@ LINTERS = [
     Linter("mypy", "Python", [
         "--disallow-untyped-defs", "--no-implicit-optional", "--ignore-missing-imports", "--follow-imports=silent",
         "--no-error-summary", f"--cache-dir={BUILD}/mypy"], "def f(a):\n    return a\n", "no-untyped-def", tests=False),
+    Linter("eslint", "JavaScript", ["--config=tests/npm/eslint.config.mjs", "--max-warnings=0"], "missing();\n", "no-undef"),
+    Linter("tsc", "JavaScript", [
+        "--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "preserve",
+        "--moduleDetection", "force", "--typeRoots", "build/npm/node_modules/@types"], 'Math.abs("a");\n', "TS2345", tests=False),
 ]
+
+
+def install_npm_linters() -> None:
+    """Puts ESLint and tsc on the PATH, in the versions of tests/npm."""
+    sys.path.append(str(ROOT / "tests/e2e"))
+    from npm import node_modules
+    os.environ["PATH"] = f"{node_modules()}/.bin:{os.environ['PATH']}"
 
 
 def kind_of(path: pathlib.Path) -> str | None:
@@ -87,7 +98,7 @@ def source_files() -> dict[str, str]:
     found = {}
     for folder, folders, names in os.walk(ROOT):
         unwanted = NO_SOURCE if folder == str(ROOT) else set()
-        folders[:] = sorted(name for name in folders if name[0] != "." and name not in unwanted)
+        folders[:] = sorted(name for name in folders if (name[0] != "." or name == ".ci") and name not in unwanted)
         for name in sorted(names):
             path = pathlib.Path(folder, name)
             if name[0] != "." and path.is_file() and (kind := kind_of(path)):
@@ -157,6 +168,12 @@ def mark_of(settings: bytes, path: pathlib.Path) -> pathlib.Path:
     return PASSED / digest.hexdigest()
 
 
+def drop_imported_errors(output: str, path: pathlib.Path) -> str:
+    """tsc also checks the JavaScript that a file imports, which is either exempt or checked separately."""
+    own = re.escape(str(path.relative_to(ROOT)))
+    return re.sub(rf"^(?!{own}\()\S+js\(\d+,\d+\): error .*\n(?: .*\n)*", "", output, flags=re.MULTILINE)
+
+
 def findings(linter: Linter, path: pathlib.Path) -> str:
     """What the linter has against a file; empty when it passes. For a header, clang-tidy guesses the include folders from a file of a
     similar name, and may miss that of the tests."""
@@ -164,14 +181,16 @@ def findings(linter: Linter, path: pathlib.Path) -> str:
                            check=False, env=dict(os.environ, MYPYPATH=str(path.parent), CPATH=str(ROOT / "tests")))
     if ended.returncode == 0:
         return ""
+    if linter.name == "tsc" and ended.stdout and not ended.stderr:
+        return drop_imported_errors(ended.stdout, path).strip()
     return (ended.stdout + ended.stderr).replace(f"{ROOT}/", "").strip() or f"{path}: exit {ended.returncode}"
 
 
-def self_test() -> Iterator[str]:
+def self_test(linters: list[Linter]) -> Iterator[str]:
     """Each linter refuses what is planted for it; a moved file is known, and a new one isn't taken for it."""
     (ROOT / "build").mkdir(exist_ok=True)  # within the tree, whose .clang-tidy counts
     with tempfile.TemporaryDirectory(prefix="lint-", dir=ROOT / "build") as folder:
-        for linter in LINTERS:
+        for linter in linters:
             suffix = next(suffix for suffix, kind in SUFFIXES.items() if kind == linter.kind)
             path = pathlib.Path(folder, linter.name.replace("-", "_") + suffix)
             path.write_text(linter.planted)
@@ -205,29 +224,34 @@ def check(linter: Linter, paths: list[str]) -> bool:
     return not said
 
 
+def choose_files(files: dict[str, str], before: dict[str, str]) -> list[str]:
+    if named := [argument for argument in ARGUMENTS if argument != "--all"]:
+        return [str(pathlib.Path(path).resolve().relative_to(ROOT)) for path in named]
+    new = new_files({path: (ROOT / path).read_text() for path in files}, before)
+    return new if CHANGED is None or ROOT / ".clang-tidy" in CHANGED else [path for path in new if ROOT / path in CHANGED]
+
+
 def main() -> int:
-    missing = [linter.name for linter in LINTERS if not shutil.which(linter.name)]
-    errors = [f"{name} isn't installed; tools/test installs it" for name in missing]
+    files, before = source_files(), read_before()
+    chosen = choose_files(files, before)
+    linters = [linter for linter in LINTERS if linter.kind in map(files.get, chosen)]
+    if any(linter.kind == "JavaScript" for linter in linters) and shutil.which("npm"):
+        install_npm_linters()
+    errors = [f"{linter.name} isn't installed; tools/test installs it" for linter in linters if not shutil.which(linter.name)]
     if not (BUILD / "compile_commands.json").exists():
         errors.append(f"{BUILD} isn't configured: cmake --preset dev")
-    files, before = source_files(), read_before()
     errors += [f"there is no {kind} file in the tree" for kind in set(SUFFIXES.values()) - set(files.values())]
     if not before:
         errors.append(f"{BEFORE} names no file")
-    errors = errors or list(self_test())
+    errors = errors or list(self_test(linters))
     if errors:
         print(*errors, sep="\n")
         print(f"not ok - lint: {len(errors)} errors, and no file was looked at")
         return 1
-    print(f"ok - each of {len(LINTERS)} linters finds what is planted for it")
-    texts = {path: (ROOT / path).read_text() for path in files}
-    named = [argument for argument in ARGUMENTS if argument != "--all"]
-    chosen = [str(pathlib.Path(path).resolve().relative_to(ROOT)) for path in named] or new_files(texts, before)
-    if CHANGED is not None and not CHANGED & {ROOT / ".clang-tidy", BEFORE, ROOT / "tests/tidy/lint.py"}:
-        chosen = [path for path in chosen if CHANGED.intersection(seen_with(ROOT / path))]
+    print(f"ok - {len(chosen)} of {len(files)} files are due, and each of their {len(linters)} linters finds what is planted for it")
     PASSED.mkdir(parents=True, exist_ok=True)
     good = [check(linter, [path for path in chosen if files.get(path) == linter.kind
-                           and (linter.tests or not path.startswith("tests/"))]) for linter in LINTERS]
+                           and (linter.tests or not path.startswith("tests/"))]) for linter in linters]
     return 0 if all(good) else 1
 
 

@@ -1,0 +1,78 @@
+# Tests each push and pull request, runs the scheduled tier weekly, and builds a release on request. It publishes nothing.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+    inputs:
+      task:
+        description: What to run
+        type: choice
+        options: [test, scheduled, release]
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    name: ${{ inputs.task || (github.event_name == 'schedule' && 'scheduled') || 'test' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    container:
+      # Debian 12, with the newer Node.js that the tests' OpenID provider needs.
+      image: node:20-bookworm
+      # The tests make namespaces and mounts, leave orphans to be reaped, and keep whole systems in /tmp.
+      options: --privileged --init --volume /tmp
+    env:
+      TASK: ${{ inputs.task || (github.event_name == 'schedule' && 'scheduled') || 'test' }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # earlier releases are built from the history
+          persist-credentials: false
+      - name: Prepare the container
+        run: |
+          git config --system --add safe.directory '*'
+          echo 28 >/proc/sys/vm/mmap_rnd_bits # the most that GCC 12's sanitizers can handle
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/autonomy/lint
+          key: debian12-${{ env.TASK }}-${{ github.sha }}
+          restore-keys: debian12-
+
+      - if: env.TASK == 'test'
+        run: .ci/run
+        env:
+          AUTONOMY_TEST_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+
+      - if: env.TASK == 'scheduled'
+        run: tools/test --scheduled
+
+      - if: env.TASK == 'release'
+        name: Run the gate and build the release
+        run: |
+          git config user.name "$GITHUB_ACTOR"
+          git config user.email "$GITHUB_ACTOR_ID+$GITHUB_ACTOR@users.noreply.github.com"
+          apt-get -q update
+          DEBIAN_FRONTEND=noninteractive apt-get -qy upgrade # the tarballs bundle this system's libraries
+          tools/test --release
+          tools/release
+          git bundle create build/dist/tag.bundle "$(git describe --exact-match)" --not HEAD^
+      - if: env.TASK == 'release'
+        uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: build/dist/
+          if-no-files-found: error
+
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: build/suite/*/*.log

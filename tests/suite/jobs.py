@@ -7,16 +7,20 @@ import re
 import shutil
 import subprocess
 import sys
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from tiers import ROOT, Row, function_arguments
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
-BUSY_SLOTS = 2  # for a short job that hardly waits
+SLOTS_PER_CORE = 6
+BUSY_FACTOR = 2  # on the slots of a short job that hardly waits
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
 NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
+SKIPPED = re.compile(r"^(?:skip - |\[ +SKIPPED +\] (?=\w+$))(.*)", re.M)
+FAILED = re.compile(r"not ok - |\[ +FAILED +\] \w+$")
 
 
 class Job(NamedTuple):
@@ -69,11 +73,12 @@ def deadline_s(row: Row) -> int:
     return max(DEADLINE_S_MIN, DEADLINE_FACTOR * row.seconds)
 
 
-def schedule_job(job: Job, row: Row) -> Job:
-    """Long jobs start first. The short unit tests come last, when no waiting test is left to share a processor with.
-    Jobs that only compute give way to those that run in real time."""
-    timing = {"COST": row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": "alone" in row.marks,
-              "PROCESSORS": BUSY_SLOTS if row.program.startswith("unit/") and row.seconds < 10 else 1}
+def schedule_job(job: Job, row: Row, slots: int) -> Job:
+    """Long jobs start first. The short unit tests come late, when no waiting test is left to share a processor with.
+    Jobs that run alone come last, so that most failures show early. Jobs that only compute give way to those that run in real time."""
+    is_alone = "alone" in row.marks
+    timing = {"COST": 0 if is_alone else row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": is_alone,
+              "PROCESSORS": slots * BUSY_FACTOR if row.program.startswith("unit/") and row.seconds < 10 else slots}
     is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
     command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + job.command
     return job._replace(command=command, properties={**job.properties, **timing})
@@ -112,24 +117,39 @@ def has_passed(log: str) -> bool:
 
 def count_all(jobs: list[Job], logs: dict[str, str]) -> Counts:
     """Also prints what was skipped. A job without a log has failed."""
-    log = "".join(logs.values())
-    print("".join(re.findall(r"^skip - .*\n", log, re.M)), end="")
-    return count_cases(log, not all(has_passed(logs.get(job.name, "")) for job in jobs))
+    skips = [f"skip - {name}: {case}\n" for name, log in logs.items() for case in dict.fromkeys(SKIPPED.findall(log))]
+    print(*skips, sep="", end="")
+    counts = count_cases("".join(logs.values()), not all(has_passed(logs.get(job.name, "")) for job in jobs))
+    return counts._replace(skipped=max(counts.skipped, len(skips)))
 
 
-def run_jobs(jobs: list[Job], name: str, per_core: int) -> dict[str, str]:
+def follow_ctest(lines: Iterable[str], jobs: list[Job], folder: pathlib.Path) -> None:
+    """Prints results, failed cases and skips as they happen. Each job's output, which ctest prefixes with its number, goes to its own file."""
+    def log_of(number: str) -> pathlib.Path:
+        return folder / (re.sub("[/:]", ".", jobs[int(number) - 1].name) + ".log")
+
+    for line in lines:
+        if output := re.match(r"(\d+): (.*)", line):
+            with log_of(output[1]).open("a") as log:
+                print(output[2], file=log)
+            if FAILED.match(output[2]) or SKIPPED.match(output[2]):
+                print(f"!! {jobs[int(output[1]) - 1].name}: {output[2][:300]}")
+        elif result := re.match(r" *\d+/\d+ Test +#(\d+)", line):
+            print(re.sub(r"\.{4,}", "...", line), end="")
+            if " Passed " not in line:
+                print(f"!! see {log_of(result[1])}")
+
+
+def run_jobs(jobs: list[Job], name: str) -> dict[str, str]:
     """Prints each job's result and time, then why anything failed. Returns each job's log; they also stay in build/suite/NAME."""
-    if not jobs:
-        return {}
+    assert len({job.name for job in jobs}) == len(jobs), "two jobs have the same name, so one log would hide the other"
     folder = ROOT / "build/suite" / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
-    at_once = per_core * len(os.sched_getaffinity(0))
-    with subprocess.Popen(["ctest", "-j", str(at_once)], cwd=folder, stdout=subprocess.PIPE, text=True) as ctest:
-        for line in ctest.stdout or ():
-            if re.match(r" *\d+/\d+ Test", line):
-                print(re.sub(r"\.{4,}", "...", line), end="")
+    at_once = SLOTS_PER_CORE * len(os.sched_getaffinity(0))
+    with subprocess.Popen(["ctest", "--verbose", "-j", str(at_once)], cwd=folder, stdout=subprocess.PIPE) as ctest:
+        follow_ctest((line.decode(errors="replace") for line in ctest.stdout or ()), jobs, folder)
     path = folder / "Testing/Temporary/LastTest.log"
     call_shell("show_failures", str(path))
     return {log.split()[0]: log for log in re.split(r"^\d+/\d+ Testing: ", path.read_text(errors="replace"), flags=re.M)[1:]}

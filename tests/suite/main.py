@@ -8,16 +8,16 @@ import time
 import zlib
 from typing import NamedTuple
 
+import changes
 import jobs
-import passed
-import resume
 from jobs import Counts, Job, call_shell
-from tiers import ORDINARY, RELEASE_TIERS, ROOT, TABLE, Row, assign_tiers, is_pulled_in
+from tiers import ORDINARY, RELEASE_TIERS, ROOT, SCHEDULED_TIERS, TABLE, Row, assign_tiers, list_pulled_in
 
 SEED_FOLDERS = ["agent", "base", "consensus", "fsm", "node", "tools/autonomy"]
 QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
 RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "sim-whole", "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench",
-                    "state_edit", "slow-disk"]
+                    "state_edit", "slow-disk", "failing-calls"]
+GATE_PASSED = ROOT / "build/gate-passed"  # holds the commit, for tools/release
 
 
 class Run(NamedTuple):
@@ -28,15 +28,18 @@ class Run(NamedTuple):
     preset: str = "dev"
     only: str = ""
     lint_all: bool = False
+    base: str = ""  # the commit that changes are counted from; "" is the newest release
 
 
-PARTS = {
-    "ordinary": Run(ORDINARY, secure="quarter", tsan=True),
+GATE = Run((*ORDINARY, *RELEASE_TIERS), secure="quarter", tsan=True)
+GATE_PARTS = {"ordinary": GATE._replace(tiers=ORDINARY), **{tier: Run((tier,)) for tier in RELEASE_TIERS}}
+SCHEDULED_PARTS = {
     "secure": Run((*ORDINARY, "console", "interop", "long", "upgrades"), secure="all"),
     "slow-calls": Run((*ORDINARY, "console", "interop", "long", "chaos"), slow=True),
-    **{tier: Run((tier,)) for tier in RELEASE_TIERS},
+    **{tier: Run((tier,)) for tier in SCHEDULED_TIERS},
     "lint": Run(ORDINARY, only="^tidy/lint$", lint_all=True),
 }
+PARTS = GATE_PARTS | SCHEDULED_PARTS
 
 
 def choose_rows(run: Run, rows: list[Row]) -> list[Row]:
@@ -53,7 +56,8 @@ def can_be_secure(row: Row) -> bool:
 
 
 def choose_secure_rows(run: Run, chosen: list[Row], seed: int) -> list[Row]:
-    able = sorted(filter(can_be_secure, chosen), key=lambda row: random.Random(f"{seed} {row.name}").random())
+    able = [row for row in chosen if can_be_secure(row) and (run.secure == "all" or row.tier in ORDINARY)]
+    able.sort(key=lambda row: random.Random(f"{seed} {row.name}").random())
     return {"none": [], "quarter": able[:(len(able) + 3) // 4], "all": able}[run.secure]
 
 
@@ -63,9 +67,9 @@ def choose_preset(run: Run, row: Row, secure: bool) -> str:
     return "release" if saves_time or "optimised" in row.marks else run.preset
 
 
-def choose_jobs_per_core(run: Run) -> int:
+def choose_slots(run: Run, row: Row) -> int:
     """An end-to-end test computes for half of its time under the sanitizers, and for less than a quarter on the optimised build."""
-    return 3 if run.secure == "quarter" else 2
+    return jobs.SLOTS_PER_CORE // (3 if run.secure == "quarter" and row.tier in ORDINARY else 2)
 
 
 def build_for(run: Run, chosen: list[Row]) -> None:
@@ -85,7 +89,7 @@ def build_for(run: Run, chosen: list[Row]) -> None:
 def narrow_lint(job: Job, run: Run) -> Job:
     if run.lint_all:
         return job._replace(command=[*job.command, "--all"])
-    changed = passed.changed_since_passed("ordinary")
+    changed = changes.changed_since(run.base)
     return job if changed is None else job._replace(command=[*job.command, "--changed", *changed])
 
 
@@ -111,58 +115,65 @@ def prepare_jobs(run: Run, seed: int) -> list[Job]:
     made = []
     for row in chosen:
         preset = choose_preset(run, row, row in secure)
-        made.append(jobs.schedule_job(known.get(row.program) or jobs.make_end_to_end_job(row, rows, preset, row in secure, run.slow), row))
+        job = known.get(row.program) or jobs.make_end_to_end_job(row, rows, preset, row in secure, run.slow)
+        made.append(jobs.schedule_job(job, row, choose_slots(run, row)))
     add_fixtures(made, known)
     if run.tsan:
         threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
         assert threaded, "no test has the label tsan"
         row_of = {row.program: row for row in rows}
-        made += [jobs.schedule_job(job._replace(name=f"tsan/{job.name}"), row_of[job.name]) for job in threaded]
+        made += [jobs.schedule_job(job._replace(name=f"tsan/{job.name}"), row_of[job.name], choose_slots(run, row_of[job.name]))
+                 for job in threaded]
     return made
 
 
-def run_tests(name: str, run: Run, seed: int, record: bool = False) -> Counts:
+def run_tests(name: str, run: Run, seed: int, refuses_skips: bool = False) -> Counts:
     print(f"== {name}: building")
-    began, commit = time.monotonic(), passed.committed_head()
+    began = time.monotonic()
     made = prepare_jobs(run, seed)
     print(f"== {name}: built in {(time.monotonic() - began) / 60:.1f} minutes; running {len(made)} programs with seed {seed}")
-    results = resume.Results(name, made, seed) if record and commit else None
-    logs = dict(results.logs) if results else {}
-    if logs:
-        print(f"== {name}: {len(logs)} of them have passed on the same files. To run them again, remove build/suite/{name}.json")
-    logs |= jobs.run_jobs([job for job in made if job.name not in logs], name, choose_jobs_per_core(run))
-    counts, minutes = jobs.count_all(made, logs), (time.monotonic() - began) / 60
-    print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {minutes:.1f} minutes")
-    if results and commit and passed.changed_since(commit) == []:
-        results.save(logs, minutes)
-        if not counts.failed:
-            passed.record_pass(name, commit, results.minutes, counts.skipped)
-    elif record:
-        print(f"== {name}: not recorded, because the tree has changes that aren't committed")
+    counts = jobs.count_all(made, jobs.run_jobs(made, name))
+    if refuses_skips and counts.skipped:
+        print(f"== {name}: a skipped check fails this run. Provide what the lines above ask for, and run it again")
+        counts = counts._replace(failed=counts.failed or 1)
+    print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {(time.monotonic() - began) / 60:.1f} minutes")
     return counts
 
 
-def print_ages() -> None:
-    print("== the parts of tools/test --release:")
-    for part in PARTS:
-        print(f"   {part:14}{passed.describe_age(part)}")
+def run_gate(seed: int) -> Counts:
+    GATE_PASSED.unlink(missing_ok=True)
+    if not (commit := changes.committed_head()):
+        print("== release: tools/release won't accept this run, because the tree has changes that aren't committed")
+    counts = run_tests("release", GATE, seed, refuses_skips=True)
+    if commit and commit != changes.committed_head():
+        print("== release: tools/release won't accept this run, because the tree changed during it")
+    elif commit and not counts.failed:
+        GATE_PASSED.write_text(f"{commit}\n")
+    return counts
+
+
+def print_status() -> None:
+    print("the parts of --release:  ", *GATE_PARTS)
+    print("the parts of --scheduled:", *SCHEDULED_PARTS)
+    print(f"the gate passed on {GATE_PASSED.read_text()[:12]}" if GATE_PASSED.exists() else "the gate hasn't passed in this checkout")
 
 
 def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
+    base = os.environ.get("AUTONOMY_TEST_BASE", "")
     if options.quick:
         return "quick", Run(("quick",), preset="release", only=options.only)
     if options.part:
         return options.part, PARTS[options.part]._replace(only=options.only, slow=options.slow_calls)
     if options.only:
-        tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier not in ("sizes", "machines", "containers")))
-        return "only", Run(tiers, only=options.only, slow=options.slow_calls)
+        tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier != "containers"))
+        return "only", Run(tiers, only=options.only, slow=options.slow_calls, base=base)
     if options.slow_calls:
         return "slow-calls", Run(ORDINARY, secure="quarter", slow=True)
-    print_ages()
-    pulled = [tier for tier in RELEASE_TIERS if is_pulled_in(tier, passed.changed_since_baseline(tier))]
-    if pulled:
-        print(f"== also running {', '.join(pulled)}: no pass is recorded for these files. To record one: tools/test --release PART")
-    return "ordinary", Run((*ORDINARY, *pulled), secure="quarter", tsan=not options.no_tsan)
+    changed = changes.changed_since(base)
+    if pulled := list_pulled_in(changed, with_costly=bool(base)):
+        why = "git can't tell what has changed" if changed is None else "the code that they test has changed"
+        print(f"== also running {', '.join(pulled)}: {why} since {base or 'the last release'}")
+    return "ordinary", Run((*ORDINARY, *pulled), secure="quarter", tsan=not options.no_tsan, base=base)
 
 
 def parse_options() -> argparse.Namespace:
@@ -170,6 +181,7 @@ def parse_options() -> argparse.Namespace:
     kinds = parser.add_mutually_exclusive_group()
     kinds.add_argument("--quick", action="store_true")
     kinds.add_argument("--release", nargs="*", choices=list(PARTS), metavar="PART")
+    kinds.add_argument("--scheduled", action="store_true")
     kinds.add_argument("--status", action="store_true")
     for part in ("secure", "machines", "containers"):
         kinds.add_argument(f"--{part}", dest="part", action="store_const", const=part)
@@ -177,8 +189,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--slow-calls", action="store_true")
     parser.add_argument("--no-tsan", action="store_true")
     options = parser.parse_args()
-    if options.release is not None and (options.only or options.slow_calls or options.no_tsan):
-        parser.error("--release runs whole parts, and takes no other option")
+    if (options.release is not None or options.scheduled) and (options.only or options.slow_calls or options.no_tsan):
+        parser.error("--release and --scheduled run whole parts, and take no other option")
     if options.quick and options.slow_calls:
         parser.error("--quick can't be combined with --slow-calls")
     try:
@@ -193,7 +205,7 @@ def parse_options() -> argparse.Namespace:
 
 def choose_seed() -> int:
     """The seed follows from the product's committed source, so each change to it meets new cases, and a corrected test meets the same."""
-    trees = passed.git_lines("rev-parse", *(f"HEAD:{folder}" for folder in SEED_FOLDERS))
+    trees = changes.git_lines("rev-parse", *(f"HEAD:{folder}" for folder in SEED_FOLDERS))
     seed = int(os.environ.get("AUTONOMY_SEED") or (zlib.crc32("".join(trees).encode()) >> 4 if trees else random.randrange(1 << 28)))
     os.environ["AUTONOMY_SEED"] = str(seed)
     return seed
@@ -202,16 +214,16 @@ def choose_seed() -> int:
 def main() -> int:
     options = parse_options()
     if options.status:
-        print_ages()
+        print_status()
         return 0
     call_shell("need_packages" if options.quick else "need_test_tools")
     seed = choose_seed()
-    if options.release is None:
-        results = [run_tests(*choose_run(options), seed)]
+    if options.release or options.scheduled:
+        results = [run_tests(part, PARTS[part], seed, refuses_skips=True) for part in options.release or SCHEDULED_PARTS]
+    elif options.release is not None:
+        results = [run_gate(seed)]
     else:
-        parts = options.release or [part for part in PARTS if passed.changed_since_passed(part) != []]
-        results = [run_tests(part, PARTS[part], seed, record=True) for part in parts]
-        print_ages()
+        results = [run_tests(*choose_run(options), seed)]
     total = Counts(*map(sum, zip(Counts(0, 0, 0), *results)))
     print(f"{total.passed} passed, {total.failed} failed, {total.skipped} skipped")
     return 1 if total.failed else 0

@@ -6,23 +6,24 @@ from typing import NamedTuple
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "tests/suite/tiers.txt"
 ORDINARY = ("quick", "ordinary")
+CORE = ["consensus/*", "fsm/*", "agent/*"]
 # Each of these is a part of --release. A change to one of its paths pulls it into the ordinary run.
 RELEASE_TIERS = {
     "console": ["node/console/*", "tests/e2e/browser.py", "tests/e2e/console/test_console*"],
     "interop": ["docs/metrics/*", "docs/examples/client.*", "docs/proxy.md", "docs/sso.md", "node/api/openapi*"],
     "long": [],
-    "chaos": [],
-    "failing-calls": [],
-    "upgrades": [],
+    "chaos": CORE,
+    "failing-calls": CORE,
+    "upgrades": CORE,
     "speed": [],
     "packages": ["cmake/debian/*", "cmake/*package*", "cmake/install.cmake", "tools/package", "tests/e2e/package/test_*package.py",
                  "cmake/portable/*", "tools/portable.sh", "base/process/portable.*", "tests/e2e/package/test_tarball.py",
                  "tests/e2e/package/bare_root.sh"],
     "containers": ["tools/Containerfile", "tools/image", "docs/examples/containers/*", "tests/e2e/package/test_containers*"],
     "sites": [],
-    "sizes": [],
-    "machines": [],
 }
+COSTLY_TIERS = ("packages", "containers")  # too slow to join every run until the next release
+SCHEDULED_TIERS = ("sizes", "machines")
 MARKS = {"plain", "alone", "optimised"}
 
 
@@ -45,7 +46,7 @@ def parse_row(line: str) -> Row:
         raise ValueError(f"a row needs a test, a tier and seconds: {line}")
     program, _, function = words[0].partition(":")
     marks = frozenset(word for word in words[3:] if "=" not in word)
-    if words[1] not in (*ORDINARY, *RELEASE_TIERS) or marks - MARKS:
+    if words[1] not in (*ORDINARY, *RELEASE_TIERS, *SCHEDULED_TIERS) or marks - MARKS:
         raise ValueError(f"unknown tier or mark: {line}")
     if program.startswith("e2e/") and "*" in program:
         raise ValueError(f"each end-to-end test needs a row of its own: {line}")
@@ -74,6 +75,7 @@ def function_arguments(row: Row, rows: list[Row]) -> list[str]:
     return [f"-{other.function}" for other in rows if other.program == row.program and other.function and not other.variables]
 
 
-def is_pulled_in(tier: str, changed: list[str] | None) -> bool:
-    """`changed` has the paths that differ from the commit at which the tier last passed, or is None if they are unknown."""
-    return any(changed is None or fnmatch.filter(changed, pattern) for pattern in RELEASE_TIERS[tier])
+def list_pulled_in(changed: list[str] | None, with_costly: bool) -> list[str]:
+    """The tiers that these paths add to the ordinary run. None means that any path may have changed."""
+    return [tier for tier, patterns in RELEASE_TIERS.items() if (with_costly or tier not in COSTLY_TIERS)
+            and any(changed is None or fnmatch.filter(changed, pattern) for pattern in patterns)]

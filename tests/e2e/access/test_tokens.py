@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from edge import Host, edgectl
-from harness import PATIENCE_S, PEOPLE, Cluster, Security, Skip, cli, cli_env, main, wait_for
+from harness import PATIENCE_S, PEOPLE, Cluster, Security, cli, cli_env, main, wait_for
 from live_files import text_of
 from trail.test_alerts import Receiver
 from cluster.test_clock import at
@@ -226,8 +226,7 @@ def test_clock_leaps_a_year_while_the_cluster_is_off() -> None:
 
 
 def test_clocks_leap_a_year_while_the_cluster_runs() -> None:
-    if not os.environ.get("TOKEN_LEAPS"):
-        raise Skip("nodes doubt each leap for a real minute: TOKEN_LEAPS=1 waits for that")
+    """Nodes doubt each leap for a real minute."""
     with world(3, wall_only=True) as w:
         check_leap(w, lambda: w.set_clock(365 * DAY_S), lambda: w.set_clock(0))
 

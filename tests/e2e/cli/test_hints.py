@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from harness import BIN, PATIENCE_S, ROOT, Cluster, Skip, cli, cli_env, hinted_commands, in_parallel, main, wait_for
+from harness import BIN, PATIENCE_S, ROOT, Cluster, cli, cli_env, hinted_commands, in_parallel, main, wait_for
 from hosts import Host
 from terminal import Terminal
 
@@ -161,9 +161,7 @@ def test_the_hint_for_a_slow_node_allows_more_time() -> None:
 # --- what holds ---
 
 def test_fleet_commands_say_what_holds() -> None:
-    with Cluster(1) as cluster:
-        if cluster.security:
-            raise Skip("these hosts have no tokens")
+    with Cluster(1, secure=False) as cluster:  # these hosts have no tokens
         env, node, host = cli_env(cluster, AUTONOMY_TIMEOUT="30s"), cluster.nodes[0], Host(cluster, "h1")
         assert "install an agent" in cli(env, "fleet", "status").stderr
         wait_for("the host to be known", lambda: host.ask(node, "0s") and node.ask("GET", "/v1/hosts/h1").status == 200)

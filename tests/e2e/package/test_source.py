@@ -13,8 +13,9 @@ from machine import need
 from pods import configure_podman
 
 VERSION = re.findall(r"project\(autonomy VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
-RECORD_PASSES = """(cd tests/suite && python3 -c 'import main, passed
-for part in main.PARTS: passed.record_pass(part, passed.committed_head(), 1, 0)')"""
+PASS_GATE = """mkdir -p build; (cd tests/suite && python3 -c 'import main
+main.run_tests = lambda *_, **__: main.Counts(1, 0, 0)
+main.run_gate(0)')"""
 
 
 def shell(folder, script, code=0):
@@ -32,19 +33,18 @@ def clone():
         yield pathlib.Path(folder, "clone")
 
 
-def test_a_release_needs_every_part_to_have_passed_on_its_commit():
+def test_a_release_needs_the_gate_to_have_passed_on_its_commit():
     with clone() as tree:
-        shell(tree, f"{RECORD_PASSES}; git commit -am passed; git branch good; tools/release --check")
+        shell(tree, f"echo '## {VERSION}' >>CHANGELOG.md; git commit -am notes; {PASS_GATE}; git branch good; tools/release --check")
         for change, reason in (
                 ("touch stray", "commit or remove"),
-                ("echo >>tests/suite/passed.txt", "commit or remove"),
-                ("sed -i /^chaos/d tests/suite/passed.txt; git commit -am forget", "tools/test --release chaos$"),
-                ("echo >>node/main.c; git commit -am change", "tools/test --release ordinary .* lint$"),
+                ("rm build/gate-passed", "tools/test --release$"),
+                ("echo >>node/main.c; git commit -am change", "tools/test --release$"),
                 ("echo >CHANGELOG.md; git commit -am empty", "CHANGELOG.md has no section"),
                 (f"git tag v{VERSION} HEAD^", "is already the tag of")):
-            assert shell(tree, "git reset -q --hard good; git clean -qf; git tag") == ""
+            assert shell(tree, f"git reset -q --hard good; git clean -qf; {PASS_GATE}; git tag") == ""
             said = shell(tree, f"{change}; tools/release", code=1)
-            assert re.search(reason, said) and not (tree / "build").exists(), said
+            assert re.search(reason, said) and not list(tree.glob("build/dist*")), said
 
 
 def test_a_release_has_everything_from_one_commit():
@@ -55,7 +55,7 @@ def test_a_release_has_everything_from_one_commit():
         configure_podman(tree.parent)
         if (ROOT / "build/sysroot-arm64").exists():  # saves fetching it again
             shell(tree, f"mkdir build; cp -a {ROOT}/build/sysroot-arm64 build")
-        commit = shell(tree, f"{RECORD_PASSES}; git commit -qam passed; git rev-parse HEAD")
+        commit = shell(tree, f"echo '## {VERSION}' >>CHANGELOG.md; git commit -qam notes; {PASS_GATE}; git rev-parse HEAD")
         release = pathlib.Path(shell(tree, "unshare --mount tools/release"))
         print(shell(release, "wc -c *"))
         wanted = {f"autonomy-{VERSION}-{kind}.tar.gz" for kind in ("source", "image-amd64")}

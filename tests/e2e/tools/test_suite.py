@@ -1,6 +1,7 @@
 """The suite loses no test, takes no failure for a pass, and keeps test programs apart."""
 import contextlib
 import io
+import json
 import os
 import pathlib
 import socket
@@ -9,13 +10,13 @@ import sys
 import tempfile
 from unittest import mock
 
-from harness import ROOT, Skip, main
+from harness import BIN, ROOT, Skip, main
 from network import can_isolate, free_port
 
 sys.path.insert(0, str(ROOT / "tests/suite"))
+import changes  # noqa: E402
 import jobs  # noqa: E402
 import main as suite  # noqa: E402
-import passed  # noqa: E402
 import tiers  # noqa: E402
 
 TABLE = "unit/* ordinary 1\ne2e/test_a quick 5\ne2e/test_a:test_slow long 50\ne2e/test_a:test_big sizes 90 N=9\n"
@@ -37,13 +38,13 @@ def run_program(text, *arguments, **variables):
 
 
 def write(path, text="# new\n"):
-    (passed.ROOT / path).parent.mkdir(parents=True, exist_ok=True)
-    (passed.ROOT / path).write_text(text)
+    (changes.ROOT / path).parent.mkdir(parents=True, exist_ok=True)
+    (changes.ROOT / path).write_text(text)
 
 
 def commit():
-    for words in ("init", "add .", "-c user.name=Test -c user.email=test@example.com commit --allow-empty -m change"):
-        assert passed.git_lines(*words.split()) is not None, words
+    for words in ("add .", "-c user.name=Test -c user.email=test@example.com commit --allow-empty -m change"):
+        assert changes.git_lines(*words.split()) is not None, words
 
 
 def test_table_and_tests_must_agree():
@@ -72,58 +73,100 @@ def test_seed_chooses_the_secure_quarter():
     assert {row for some in drawn for row in some} == set(rows[:20])
 
 
-def test_change_pulls_a_part_in_until_it_has_passed():
-    with tempfile.TemporaryDirectory() as name, mock.patch.object(passed, "ROOT", pathlib.Path(name)):
-        def is_pulled_in():
-            return tiers.is_pulled_in("console", passed.changed_since_baseline("console"))
-
-        write(passed.RECORD)
-        assert is_pulled_in(), "without a history, anything may have changed"
-        commit()
-        assert not is_pulled_in()
-        write("node/console/page.js")
-        commit()
-        assert is_pulled_in() and passed.describe_age("console") == "has never passed"
-        passed.record_pass("console", passed.committed_head(), 1, 0)
-        commit()
-        assert "(this code)" in passed.describe_age("console")
-        write("node/node.c")
-        assert passed.committed_head() is None
-        commit()
-        assert not is_pulled_in() and "(2 commits ago)" in passed.describe_age("console")
-        write("node/console/app.js")
-        assert is_pulled_in()
-
-
-def test_part_resumes_only_after_a_correction_to_a_test():
-    def run_after(path, text):
-        """Returns the programs that ran, and whether the part passed."""
-        write(path, text)
-        commit()
-        write("build/ran", "")
-        with contextlib.redirect_stdout(io.StringIO()):
-            suite.run_tests("long", suite.PARTS["long"], 1, record=True)
-        return "".join(sorted((root / "build/ran").read_text())), passed.changed_since_passed("long") == []
-
-    def program(name, last_line=""):
-        return f"if __name__ == '__main__': open('../../ran', 'a').write('{name}')\nprint('ok - it')\n{last_line}\n"
-
+@contextlib.contextmanager
+def checkout():
+    """A repository whose first commit is its newest release."""
     with tempfile.TemporaryDirectory() as folder:
         root = pathlib.Path(folder)
-        a, b, c = paths = [f"tests/e2e/some/test_{name}.py" for name in "abc"]
-        made = [jobs.Job(path.removeprefix("tests/"), [sys.executable, str(root / path)], {}) for path in paths]
-        with mock.patch.object(passed, "ROOT", root), mock.patch.object(jobs, "ROOT", root), mock.patch.object(suite, "prepare_jobs") as prepare:
-            prepare.return_value = made
-            write("tools/lib.sh", "show_failures() { true; }")
-            write(".gitignore", "build\n__pycache__\n")
-            write(passed.RECORD)
-            write(a, program("a"))
-            write(b, program("b", "import test_a"))
-            assert run_after(c, program("c", "exit(1)")) == ("abc", False)
-            assert run_after(c, program("c", "exit(1)")) == ("abc", False), "a test was retried by itself"
-            assert run_after(c, program("c")) == ("c", True)
-            assert run_after(a, program("a", "pass")) == ("ab", True)
-            assert run_after("node/main.c", "changed") == ("abc", True)
+        with (mock.patch.object(changes, "ROOT", root), mock.patch.object(jobs, "ROOT", root),
+              mock.patch.object(suite, "GATE_PASSED", root / "build/gate-passed")):
+            subprocess.run(["git", "init", "-q", folder], check=True)
+            write("tools/lib.sh", "show_failures() { true; }; need_test_tools() { true; }")
+            write(".gitignore", "build\n")
+            commit()
+            for version, built_from in ("0.9.0", "0" * 12), ("0.10.0", changes.committed_head()):
+                write(f"tests/released/{version}/content.json", json.dumps({"build": f"autonomyd {version} ({built_from})"}))
+            commit()
+            yield root
+
+
+def call_suite(*arguments, base="", output=None):
+    with (mock.patch.object(sys, "argv", ["test", *arguments]), mock.patch.dict(os.environ, AUTONOMY_TEST_BASE=base, AUTONOMY_SEED="7"),
+          contextlib.redirect_stdout(output or io.StringIO())):
+        return suite.main()
+
+
+def run_scripts(scripts, *arguments, output=None):
+    """Has the real ctest run shell scripts instead of the tests."""
+    made = [jobs.Job(f"e2e/test_{number}", ["sh", "-c", script], {"TIMEOUT": 60}) for number, script in enumerate(scripts)]
+    with mock.patch.object(suite, "prepare_jobs", return_value=made):
+        return call_suite(*arguments, output=output)
+
+
+def plan_runs(*arguments):
+    """The jobs of each ctest run, from the real table. Nothing is built or run, and the build under test stands in for each preset."""
+    known = jobs.list_cmake_jobs(BIN.parent.name)
+    with (mock.patch.object(suite, "call_shell"), mock.patch.object(suite, "GATE_PASSED"),
+          mock.patch.object(jobs, "list_cmake_jobs", return_value=known), mock.patch.object(jobs, "run_jobs", return_value={}) as run_jobs):
+        call_suite(*arguments)
+    return [call.args[0] for call in run_jobs.call_args_list]
+
+
+def test_gate_is_its_parts_in_one_run():
+    gate, = plan_runs("--release")
+    parts = [job for run in plan_runs("--release", *suite.GATE_PARTS) for job in run]
+    assert len(gate) == len(parts) and {job.name: job for job in gate} == {job.name: job for job in parts}
+    assert {job.name.split("/")[0] for job in gate} == {"unit", "tsan", "fuzz", "tidy", "sim", "e2e"}
+    assert not [job.name for job in gate if job.name == "e2e/package/test_clean_machine" or "LD_PRELOAD" in str(job.properties)]
+
+
+def test_every_kind_of_run_has_unique_names_and_its_fixtures():
+    for line in "", "--quick", "--release", "--scheduled", "--secure", "--slow-calls", "--machines", "--containers", "--only fuzz/decoders":
+        runs = plan_runs(*line.split())
+        assert len(runs) == (len(suite.SCHEDULED_PARTS) if line == "--scheduled" else 1), line
+        for run in runs:
+            needed, made = ({name for job in run for name in job.properties.get(f"FIXTURES_{key}", [])} for key in ("REQUIRED", "SETUP"))
+            assert len({job.name for job in run}) == len(run) > 0 and needed <= made, line
+
+
+def test_changes_pull_parts_in():
+    def pulled(base=""):
+        with mock.patch.object(suite, "run_tests", return_value=jobs.Counts(1, 0, 0)) as run_tests:
+            call_suite(base=base)
+        return set(run_tests.call_args.args[1].tiers) - set(tiers.ORDINARY)
+
+    core = {"chaos", "upgrades", "failing-calls"}
+    with checkout() as root:
+        assert pulled() == set()
+        for folder in "consensus", "fsm/rollout", "agent":
+            write(f"{folder}/new.c")
+            assert pulled("HEAD") == core
+            commit()
+        write("tools/package")
+        commit()
+        assert (pulled(), pulled("HEAD^"), pulled("HEAD")) == (core, {"packages"}, set())
+        assert pulled("0" * 40) == core | {"console", "interop", "packages", "containers"}
+        (root / ".git").rename(root / "history")
+        assert pulled() == core | {"console", "interop"}
+
+
+def test_gate_passes_only_whole_and_on_one_commit():
+    good = "echo 'ok - a'"
+    with checkout() as root:
+        for bad, ordinary_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1):
+            assert run_scripts([good], "--release") == 0 and suite.GATE_PASSED.read_text().strip() == changes.committed_head()
+            assert run_scripts([good, bad], "--release") == 1 and not suite.GATE_PASSED.exists(), bad
+            assert run_scripts([good, bad]) == ordinary_code, bad
+        assert run_scripts([good], "--release", "chaos") == 0 and not suite.GATE_PASSED.exists()
+        for change in "touch", "rm":
+            assert run_scripts([good, f"{change} {root}/stray"], "--release") == 0 and not suite.GATE_PASSED.exists()
+
+
+def test_failure_shows_while_its_program_runs():
+    with checkout() as root, open(root / "shown", "w", buffering=1) as shown:
+        script = f"printf 'the reason \\377\\nnot ok - b\\n'; until grep -q 'test_1: not ok - b' {shown.name}; do sleep 0.1; done; echo seen"
+        assert run_scripts(["true", script], output=shown) == 1
+        assert (root / "build/suite/ordinary/e2e.test_1.log").read_text().endswith("the reason \ufffd\nnot ok - b\nseen\n")
 
 
 def test_silence_is_no_pass():

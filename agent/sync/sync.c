@@ -54,6 +54,7 @@ struct sync {
     uint64_t pause_ms;      /* that the home node asked for last */
     uint64_t pause_ends_ms; /* until then, the node holds the next request unless a kill switch comes */
     uint64_t paced_ms;      /* when the next request would start if there were no bursts */
+    uint64_t owed_since_ms; /* when the first request began that the node hasn't answered; 0: there is none */
     struct contact contact; /* the exchange under way */
     bool in_touch;          /* the last request was answered: the next one may wait */
     struct host_token token;
@@ -135,6 +136,20 @@ static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *resu
     return over;
 }
 
+/** How much of `limit_ms` the node has left. A request that replaces another gets no new time: otherwise a host whose health keeps
+ * changing would stay at a frozen node. */
+static uint64_t time_left_ms(const struct sync *self, uint64_t limit_ms)
+{
+    const uint64_t waited_ms = clock_monotonic_ms() - self->owed_since_ms;
+    return waited_ms < limit_ms ? limit_ms - waited_ms : 0;
+}
+
+/** Once an answer is due, the next report waits for it, however fast things change here. */
+static bool is_replaced(const struct sync *self, uint64_t changes)
+{
+    return agent_changes(self->agent) != changes && time_left_ms(self, WAIT_S * 1000) > 0;
+}
+
 /** Until it is answered, its report isn't true any more, or its token is renewed. */
 static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CURLcode *result)
 {
@@ -143,7 +158,7 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
     bool over;
     CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
     while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
-           !agent_is_stopping(self->agent) && agent_changes(self->agent) == changes) {
+           !agent_is_stopping(self->agent) && !is_replaced(self, changes)) {
         const uint64_t max_ms = self->renewal.report.ends_ms != 0 ? TURN_MS : WAIT_S * 1000 + MARGIN_MS;
         (void)curl_multi_poll(self->multi, &wake, 1, sleep_ms(self, max_ms), NULL);
         edge_flags_turn(agent_flags(self->agent));
@@ -152,6 +167,7 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
     (void)curl_multi_remove_handle(self->multi, curl);
     if (!over || self->token.changes != token_changes)
         return OUTCOME_GIVEN_UP;
+    self->owed_since_ms = 0;
     return *result == CURLE_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
 }
 
@@ -160,7 +176,15 @@ static uint32_t wait_s(const struct sync *self)
 {
     if (!self->in_touch || node_choice_is_visit(&self->choice))
         return 0;
-    return sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : WAIT_S;
+    const uint32_t left_s = (uint32_t)((time_left_ms(self, WAIT_S * 1000) + 999) / 1000);
+    return left_s > OFFERED_WAIT_S && sync_is_at_work(self->agent, &self->answer) ? OFFERED_WAIT_S : left_s;
+}
+
+static uint64_t timeout_ms(const struct sync *self)
+{
+    const uint64_t left_ms =
+        time_left_ms(self, node_choice_is_visit(&self->choice) ? VISIT_MS : WAIT_S * 1000 + MARGIN_MS);
+    return left_ms > 0 ? left_ms : 1; /* 0 would be unlimited */
 }
 
 /** Only one request carries the pause, so whatever makes the agent ask again also ends it. */
@@ -197,6 +221,8 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     http_call_show(base, self->contact.url);
     bytes_init(&body, 0);
     (void)sync_write(self->agent, &self->answer, &self->seen, self->incarnation, ++self->seq, &body);
+    if (self->owed_since_ms == 0)
+        self->owed_since_ms = clock_monotonic_ms();
     struct curl_slist *headers = NULL;
     http_call_header(&headers, "Content-Type: application/json");
     if (shows_token(self))
@@ -212,7 +238,7 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
         .connect_ms = node_choice_is_visit(&self->choice)
                           ? VISIT_MS / 2
                           : CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
-        .timeout_ms = node_choice_is_visit(&self->choice) ? VISIT_MS : WAIT_S * 1000 + MARGIN_MS,
+        .timeout_ms = timeout_ms(self),
         .answer = answer};
     set_trust(self, &pinned, &call);
     CURL *curl = pinned.curl = http_call_prepare(NULL, &call);

@@ -306,7 +306,8 @@ static void take_over(struct unit *self)
     journal->step = STEP_RESTING;
     journal->now = journal->next;
     journal->activated_ms = clock_utc_ms();
-    journal->on_trial = !journal->next_is_back;
+    journal->on_trial =
+        !journal->next_is_back && !journal->goes_back; /* a failed trial would undo the rollback */
     self->up_ms = clock_monotonic_ms();
     journal_keep(journal, &journal->now, self->owner.settings->limits.versions);
     for (size_t i = 1; i < JOURNAL_KEPT_MAX; i++)

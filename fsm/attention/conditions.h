@@ -28,6 +28,7 @@ enum condition {
     HOSTS_SILENT,
     HOSTS_CRASHING,
     HOSTS_UNWELL,
+    HOSTS_LACKING,
     HOSTS_TWINS,
 
     NODE_IS_BEHIND,
@@ -92,6 +93,7 @@ struct finding {
     uint64_t since_ms; /* 0: not known */
     uint64_t count;    /* {count}, {hosts}; it chooses in {one|many} */
     uint64_t total;    /* {of}: "2 of 5 hosts" */
+    uint64_t stranded; /* hosts that a plan counts as going back, and that won't move */
     const char *names, *version, *stage, *rate, *limit, *by, *time;
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;

@@ -8,6 +8,7 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/view/view.h"
 
 #define SAMPLE_HOSTS     1000u
 #define HOST_ARENA_BYTES (16u * 1024u * 1024u)
@@ -69,8 +70,9 @@ struct fleet_survey {
     struct reader reader;
     struct attention_time *time;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, crashing, unwell, changed, foreign, relay, twins, pinned, too_old;
+    struct trouble silent, crashing, unwell, lacking, changed, foreign, relay, twins, pinned, too_old;
     uint64_t total;
+    uint32_t vain_lookups; /* in plans, for hosts that rightly have no version */
 };
 
 /* @return whether it is the first host with this trouble */
@@ -136,6 +138,36 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
             quote_row(self, host, changed, changed->told.failed ? NULL : changed->told.detail);
 }
 
+/* Nothing is known to be installed or on its way, and no person has chosen that. */
+static bool has_no_version(const struct host_artifact *row)
+{
+    const char *version = host_version_on(row);
+    return (version == NULL || strcmp(version, "unknown") == 0) &&
+           (row->told.failed || host_row_is_uninstalled(row)) && row->told.restarts == 0 &&
+           !host_row_is_changing(row) && !row->told.by_hand && row->pin == NULL &&
+           !host_name_is_staged(row->told.name);
+}
+
+static void survey_installed(struct fleet_survey *self, const struct host *host, struct arena *arena)
+{
+    for (size_t i = 0; i < host->artifact_count && self->vain_lookups < SAMPLE_HOSTS; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        struct plan_wish wish;
+        if (!has_no_version(row) || !plan_wanted(self->reader, host->host_id, row->told.name, arena, &wish))
+            continue;
+        if (wish.released_by == NULL) {
+            self->vain_lookups++;
+            continue;
+        }
+        if (count_host(self, &self->lacking, host, store_wall_ms(reader_meta(self->reader), row->since_ms))) {
+            self->lacking.finding.why =
+                quote_row(self, host, row, row->told.failed ? row->told.detail : "a rollback uninstalled it");
+            self->lacking.finding.by = arena_printf(&self->arena, "%s", wish.released_by);
+        }
+        return;
+    }
+}
+
 static void survey_relay(struct fleet_survey *self, const struct host *host)
 {
     const struct host_relay *relay = &host->relay;
@@ -160,6 +192,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         return;
     }
     survey_workers(self, host, arena);
+    if (reader_meta(self->reader)->level >= LEVEL_3)
+        survey_installed(self, host, arena);
     survey_relay(self, host);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);
@@ -229,6 +263,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
     report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
+    report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
     report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);

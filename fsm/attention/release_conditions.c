@@ -10,6 +10,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -366,6 +367,37 @@ static void find_unconfirmed(struct release *self)
     found->names = words_names(switchers.names, switchers.count, self->arena);
 }
 
+struct stranded {
+    struct release *release;
+    uint32_t count, looks;
+};
+
+static bool add_stranded(void *context, const struct plan_node *node)
+{
+    struct stranded *self = context;
+    struct release *release = self->release;
+    const struct reader reader = view_reader(release->view);
+    const char *artifact = release->plan->artifact.name;
+    struct plan_wish wish;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row = host_read_artifact(reader, node->node_id, artifact, &one);
+    if (row != NULL && (row->told.failed || host_row_is_removal(row)) &&
+        plan_wanted(reader, node->node_id, artifact, &one, &wish) && wish.is_stranded && self->count++ == 0)
+        release->found.why = arena_printf(release->arena, "%s: %s", node->node_id, wish.why);
+    arena_done(&one);
+    return ++self->looks < SAMPLE_MAX;
+}
+
+/* Hosts whose offers the nodes withhold (rule 5 of wanted.h). Such offers were stored below level 5, and may outlast the raise. */
+static uint32_t count_stranded(struct release *self)
+{
+    struct stranded stranded = {.release = self};
+    if (self->plan->level >= LEVEL_3)
+        release_hosts(self->view, self->plan, NODE_REVERT_OFFERED, add_stranded, &stranded);
+    return stranded.count;
+}
+
 static void find_taken_back(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -381,13 +413,16 @@ static void find_taken_back(struct release *self)
     const uint64_t staying = must_leave ? plan_revert_stay(plan) + (sends ? 0 : plan_exposed(plan)) : 0;
     blame_last_actor(self, RELEASE_REVERTING, plan->ended_ms);
     found->total = failed + leaving + staying + plan_sum(plan, NODE_REVERTED);
+    found->stranded = count_stranded(self);
     if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
         find_at_rest(self);
         find_unconfirmed(self);
-    } else if (failed > 0) {
+    } else if (failed + found->stranded > 0) {
         found->condition = RELEASE_REVERT_FAILED;
-        found->count = failed;
+        found->count = failed + found->stranded;
         (void)sample_hosts(self, NODE_REVERT_FAILED, false);
+        if (failed > 0)
+            found->why = arena_printf(self->arena, "%s Repeat the rollback to try again.", found->why);
     } else if (leaving > 0) {
         found->count = leaving + staying;
     } else {

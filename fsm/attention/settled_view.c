@@ -116,7 +116,7 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
         (void)note_match(self, plan->guard.canary);
         return RELEASE_OUTCOME_FAILED;
     }
-    if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent ||
+    if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent + finding->stranded ||
                           (plan->revert.state == REVERT_RUNNING && plan_exposed(plan) > 0)))
         return RELEASE_OUTCOME_NONE;
     if (is_unfinished || condition == RELEASE_NO_WAY_BACK)

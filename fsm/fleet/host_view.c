@@ -58,7 +58,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
 }
 
 static json_t *offer_json(struct reader reader, const struct host *host, const struct host_artifact *row,
-                          struct arena *arena)
+                          enum host_action action, struct arena *arena)
 {
     const struct plan_artifact *file = plan_artifact_of(reader, host, row->told.name, row->version, arena);
     char digest[2 * DIGEST_BYTES + 1] = "";
@@ -67,7 +67,7 @@ static json_t *offer_json(struct reader reader, const struct host *host, const s
     json_t *json = json_pack("{s:s, s:s, s:s, s:s?, s:s?, s:s?, s:s}", "offer_id", row->offer_id, "name",
                              row->told.name, "version", row->version, "url", file == NULL ? NULL : file->url,
                              "sha256", digest[0] == '\0' ? NULL : digest, "signature",
-                             file == NULL ? NULL : file->signature, "action", host_action_names[row->action]);
+                             file == NULL ? NULL : file->signature, "action", host_action_names[action]);
     return view_shown(reader.view, json, "offer", row->offer_id);
 }
 
@@ -81,24 +81,29 @@ static bool is_still_wanted(struct reader reader, const char *host_id, const str
            host_text_same(wish->version, row->version);
 }
 
-/* A rollback may send a host on to another plan's version. That is an activation, and mustn't wait for a window either.
- * @return whether there is an offer */
-static bool add_offer(struct reader reader, const struct host *host, const struct host_artifact *row,
-                      const struct host_told *now, struct arena *arena, struct host_orders *out,
-                      bool *at_once)
+enum offer_kind {
+    OFFER_NONE,
+    OFFER_UPDATE,
+    OFFER_AT_ONCE, /* an update from a version that was taken back, which waits for no window */
+    OFFER_ROLLBACK /* sent as a revert, also where an older level has stored an activation */
+};
+
+static enum offer_kind add_offer(struct reader reader, const struct host *host,
+                                 const struct host_artifact *row, const struct host_told *now,
+                                 struct arena *arena, struct host_orders *out)
 {
     const struct host_told nothing = {0};
     struct plan_wish wish = {0};
     /* A row that was written before level 3 has no `on`. */
     const char *on = row->on == NULL && reader_meta(reader)->level >= LEVEL_3 ? row->told.version : row->on;
     if (text_given(on) && host_text_same(on, row->version))
-        return false; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
+        return OFFER_NONE; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host->host_id, row, arena, &wish))
-        return false;
-    json_t *offer = offer_json(reader, host, row, arena);
-    *at_once = wish.leaves_bad && row->action == HOST_ACTIVATE;
-    if (*at_once)
+        return OFFER_NONE;
+    const bool is_rollback = row->action == HOST_REVERT || wish.is_rollback;
+    json_t *offer = offer_json(reader, host, row, is_rollback ? HOST_REVERT : HOST_ACTIVATE, arena);
+    if (wish.leaves_bad && !is_rollback)
         json_object_set_new(offer, "at_once", json_true());
     if (wish.is_older && reader_meta(reader)->level >= LEVEL_4)
         json_object_set_new(offer, "is_older", json_true());
@@ -107,7 +112,7 @@ static bool add_offer(struct reader reader, const struct host *host, const struc
     if (host_text_same(row->version, HOST_NO_VERSION))
         json_object_set_new(offer, "remove", json_true());
     json_array_append_new(out->offers, offer);
-    return true;
+    return is_rollback ? OFFER_ROLLBACK : wish.leaves_bad ? OFFER_AT_ONCE : OFFER_UPDATE;
 }
 
 static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
@@ -127,9 +132,9 @@ static bool add_restart(struct reader reader, const struct host_artifact *row, c
 static void add_order(struct reader reader, const struct host *host, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
-    bool at_once = false;
-    const bool is_offer = add_offer(reader, host, row, now, arena, out, &at_once);
-    const char *id = is_offer                                    ? row->offer_id
+    const enum offer_kind offer = add_offer(reader, host, row, now, arena, out);
+    const bool at_once = offer == OFFER_AT_ONCE || offer == OFFER_ROLLBACK;
+    const char *id = offer != OFFER_NONE                         ? row->offer_id
                      : add_restart(reader, row, now, arena, out) ? row->restart_id
                                                                  : NULL;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;
@@ -138,7 +143,7 @@ static void add_order(struct reader reader, const struct host *host, const struc
         return;
     }
     out->withdrawn = out->withdrawn || text_given(waiting_id);
-    out->news = out->news || (id != NULL && (!is_offer || row->action == HOST_ACTIVATE));
+    out->news = out->news || (id != NULL && offer != OFFER_ROLLBACK);
 }
 
 static void add_watching(struct reader reader, const struct host *host, const struct host_artifact *row,

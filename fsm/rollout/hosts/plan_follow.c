@@ -77,6 +77,11 @@ static bool gave_up(const struct host_artifact *row)
     return row != NULL && row->version != NULL && host_end_of(row, &row->told) == HOST_GAVE_UP;
 }
 
+static bool has_failed_to_revert(const struct party *self)
+{
+    return !self->is_asked && gave_up(self->seats.row) && self->seats.row->action == HOST_REVERT;
+}
+
 static void note_refusal(struct party *self)
 {
     const struct host_artifact *row = self->seats.row;
@@ -238,7 +243,7 @@ static void renew_offer(const struct party *self)
         (plan != NULL && wanted_taken_back(plan) && (is_well || wanted->version == NULL)))
         (void)host_offer(self->apply, self->seats.host.host_id, self->artifact,
                          is_well ? wanted->version : NULL, is_well ? wanted->by->plan_id : NULL,
-                         seats_action(wanted));
+                         seats_action(&self->seats, wanted));
 }
 
 static void offer(struct party *self)
@@ -255,7 +260,7 @@ static void offer(struct party *self)
         return;
     if (!seats_offered(&self->seats, wanted))
         self->is_asked = host_offer(self->apply, host_id, artifact, wanted->version, wanted->by->plan_id,
-                                    seats_action(wanted));
+                                    seats_action(&self->seats, wanted));
 }
 
 /* --- its rows --- */
@@ -315,8 +320,7 @@ static void seat_running(struct party *self, struct seat *seat)
     const bool leaves =
         ended && self->wanted.version != NULL && !version_same(self->wanted.version, self->seats.is.on);
     const bool waits = leaves && waits_for_wave(self);
-    const bool is_first = !node->ran && node->state != NODE_ACTIVATED,
-               stays = !self->is_asked && row->action == HOST_REVERT && gave_up(row);
+    const bool is_first = !node->ran && node->state != NODE_ACTIVATED, stays = has_failed_to_revert(self);
     if (leaves && !waits) {
         seat_leave(self, seat, stays);
         node->detail = stays ? row->told.detail : NULL;
@@ -382,7 +386,9 @@ static void seat_idle(struct party *self, struct seat *seat)
                             : !late && self->seats.host.silent_ms == 0);
         seat->changed |= queued != node->queued;
     } else if (by != NULL && by == plan && version_same(wanted->version, by->version)) {
-        seat_move(self, seat, seat_is_late(seat) ? NODE_FAILED : NODE_OFFERED);
+        const bool stays_away = self->apply->level >= LEVEL_5 && has_failed_to_revert(self) &&
+                                seats_offered(&self->seats, wanted);
+        seat_move(self, seat, seat_is_late(seat) ? NODE_FAILED : stays_away ? NODE_SUPERSEDED : NODE_OFFERED);
     } else if (node->state == NODE_PENDING || node->state == NODE_OFFERED || seat_is_late(seat) ||
                goes_past(wanted, plan)) {
         seat_move(self, seat, NODE_SUPERSEDED);
@@ -397,8 +403,8 @@ static void place(struct party *self, size_t i)
     const bool is_on = version_same(self->seats.is.on, plan->version);
     const bool brings = wanted->why == WANTED_RUNS_IT && wanted->by == plan;
     const bool decides = is_on && (brings || decider(self, self->seats.is.on) == plan);
-    const bool is_meant =
-        wanted->why != WANTED_TAKEN_BACK && wanted->why != WANTED_NO_ROLLBACK && wanted->by == plan;
+    const bool is_meant = wanted->why != WANTED_TAKEN_BACK && wanted->why != WANTED_NO_ROLLBACK &&
+                          wanted->why != WANTED_WAY_BACK_FAILED && wanted->by == plan;
     if (!seat->there && !decides && !is_meant && wanted->waits_for != plan)
         return;
     if (!take_seat(self, seat))

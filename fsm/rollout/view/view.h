@@ -104,6 +104,10 @@ struct plan_wish {
     bool is_older;    /* its plan is, than that of what the host runs */
     bool no_rollback; /* the way there crosses such a version */
     bool leaves_bad;  /* what it runs now was taken back */
+    bool is_rollback; /* the way there is one */
+    bool is_stranded; /* it keeps a version that was taken back, because it has nowhere to go */
+    const char
+        *released_by; /* the newest completed plan for the host; NULL: there is none, or it is a removal */
 };
 
 /** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */

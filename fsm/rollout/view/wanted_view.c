@@ -33,6 +33,11 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
     case WANTED_NO_ROLLBACK:
         return arena_printf(arena, "it stays on %s, because %s has no_rollback",
                             seats->is.on != NULL ? seats->is.on : HOST_NO_VERSION, wanted->by->version);
+    case WANTED_WAY_BACK_FAILED:
+        return arena_printf(
+            arena,
+            "it failed to go back to %s, and gets nothing older; to try again: autonomy rollout retry %s",
+            wanted->by->version, wanted->by->plan_id);
     case WANTED_PINNED:
         return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
     case WANTED_NO_PLAN:
@@ -40,6 +45,15 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
         break;
     }
     return "no plan has anything for it";
+}
+
+static const char *find_release(const struct seats *seats, struct arena *arena)
+{
+    for (const struct wanted_plan *plan = seats->plans; plan < seats->plans + seats->count; plan++)
+        if (plan->has && plan->phase == PLAN_COMPLETED)
+            return version_same(plan->version, HOST_NO_VERSION) ? NULL
+                                                                : arena_printf(arena, "%s", plan->plan_id);
+    return NULL;
 }
 
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
@@ -62,6 +76,9 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
         *out = (struct plan_wish){
             .version = version == NULL ? NULL : arena_printf(arena, "%s", version),
             .why = say_why(&seats, &wanted, arena),
+            .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
+            .is_stranded = wanted.why == WANTED_WAY_BACK_FAILED || wanted.why == WANTED_NO_WAY_BACK,
+            .released_by = find_release(&seats, arena),
             .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
             .no_rollback = seats.is.on != NULL &&
                            wanted_find_barrier(seats.plans, seats.count, version, seats.is.on) != NULL,

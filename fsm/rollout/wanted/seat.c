@@ -89,12 +89,13 @@ static bool keeps_failed_first_version(const struct seats *self, const struct wa
 bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
                 size_t plan_count, const char *host_id, struct seats *out)
 {
-    *out = (struct seats){.count = plan_count};
+    *out = (struct seats){.count = plan_count, .level = reader_meta(reader)->level};
     if (!host_read(reader, host_id, arena, &out->host))
         return false;
     out->row = host_artifact(&out->host, artifact);
-    out->is =
-        (struct wanted_host){.has_agent = true, .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
+    out->is = (struct wanted_host){.has_agent = true,
+                                   .has_one_destination = out->level >= LEVEL_5 || reader.view != NULL,
+                                   .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {
         out->row->offered_ms = moment_of(reader, out->row->offered_ms);
         out->is.is_pinned = out->row->pin != NULL;
@@ -117,9 +118,12 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
     return true;
 }
 
-enum host_action seats_action(const struct wanted *wanted)
+enum host_action seats_action(const struct seats *self, const struct wanted *wanted)
 {
-    return wanted->why == WANTED_TAKEN_BACK ? HOST_REVERT : HOST_ACTIVATE;
+    const bool reverts = self->level >= LEVEL_5
+                             ? wanted_is_rollback(self->plans, self->count, &self->is, wanted)
+                             : wanted->why == WANTED_TAKEN_BACK;
+    return reverts ? HOST_REVERT : HOST_ACTIVATE;
 }
 
 bool seats_offered(const struct seats *self, const struct wanted *wanted)
@@ -127,7 +131,7 @@ bool seats_offered(const struct seats *self, const struct wanted *wanted)
     const struct host_artifact *row = self->row;
     const struct wanted_plan *leaves =
         wanted_decider(self->plans, self->count, self->is.on); /* whose rollback may be repeated */
-    const enum host_action action = seats_action(wanted);
+    const enum host_action action = seats_action(self, wanted);
     return row != NULL && version_same(row->version, wanted->version) &&
            version_same(row->plan_id, wanted->by->plan_id) && row->action == (uint32_t)action &&
            row->offered_ms > wanted->by->repeated_ms &&

@@ -20,6 +20,7 @@ struct seats {
     struct seat *all;          /* one for each plan, */
     struct wanted_plan *plans; /* and the plan as it concerns the host */
     size_t count;
+    uint32_t level; /* of the state */
 };
 
 /** @param plans  of the artifact, the newest first
@@ -34,5 +35,5 @@ struct seat *seat_of(const struct seats *self, const struct wanted_plan *plan);
 bool seat_is_late(const struct seat *seat);
 /** Has the host this offer already, so that it gets no new one? One that gave up going back stays where it is. */
 bool seats_offered(const struct seats *self, const struct wanted *wanted);
-/** How it is offered. */
-enum host_action seats_action(const struct wanted *wanted);
+/** How the state stores its offer. Below level 5, a rollback to an older plan's version is stored as an activation. */
+enum host_action seats_action(const struct seats *self, const struct wanted *wanted);

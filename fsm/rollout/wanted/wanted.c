@@ -57,6 +57,17 @@ static uint64_t last_word_ms(const struct wanted_plan *plan)
     return later(plan->retried_ms, plan->spoke_ms);
 }
 
+static bool is_given_up(const struct wanted_plan *plan)
+{
+    return plan->failed_ms > plan->retried_ms;
+}
+
+/* Only a guarded plan remembers that after its rollback. */
+static bool has_completed(const struct wanted_plan *plan)
+{
+    return plan->phase == PLAN_COMPLETED || (plan->is_on_trial && !plan->uninstalls);
+}
+
 /* --- what holds for a version --- */
 
 static bool has_run(const struct question *all, const char *version)
@@ -65,6 +76,14 @@ static bool has_run(const struct question *all, const char *version)
         if (all->plans[i].ran && version_same(all->plans[i].version, version))
             return true;
     return version_same(all->host->on, version);
+}
+
+static bool was_healthy(const struct wanted_host *host, const char *version)
+{
+    for (size_t i = 0; i < host->ran_count; i++)
+        if (version_same(host->ran[i], version))
+            return true;
+    return false;
 }
 
 const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t plan_count,
@@ -89,8 +108,7 @@ const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t
 static bool is_usable(const struct question *all, const char *version)
 {
     const struct wanted_plan *plan = wanted_decider(all->plans, all->plan_count, version);
-    return version != NULL &&
-           (plan == NULL || (!wanted_taken_back(plan) && plan->failed_ms <= plan->retried_ms));
+    return version != NULL && (plan == NULL || (!wanted_taken_back(plan) && !is_given_up(plan)));
 }
 
 /* The newest version that was healthy on the host and can still be used, other than the plan's. NULL: none is known */
@@ -108,11 +126,8 @@ static bool has_usable_previous(const struct question *all, const struct wanted_
     const char *version = plan->previous_version;
     if (!is_usable(all, version))
         return false;
-    if (!plan->checks_previous || has_run(all, version))
+    if (!plan->checks_previous || has_run(all, version) || was_healthy(all->host, version))
         return true;
-    for (size_t i = 0; i < all->host->ran_count; i++)
-        if (version_same(all->host->ran[i], version))
-            return true;
     const struct wanted_plan *its_plan = wanted_decider(all->plans, all->plan_count, version);
     if (its_plan != NULL)
         return concerns(its_plan) && !its_plan->is_on_trial;
@@ -137,6 +152,16 @@ static bool brings_back(const struct question *all, const struct wanted_plan *pl
            has_usable_previous(all, plan);
 }
 
+static bool may_uninstall(const struct question *all, const struct wanted_plan *leaves)
+{
+    for (size_t i = 0; all->host->has_one_destination && i < all->plan_count; i++) {
+        const struct wanted_plan *plan = &all->plans[i];
+        if ((plan->may_have && has_completed(plan)) || (plan->ran && !plan->uninstalls))
+            return false;
+    }
+    return leaves->uninstalls;
+}
+
 /* An artifact's newest plan whose version can't be used says what came before it. */
 static struct wanted before_all(const struct question *all, const struct wanted_plan *waits_for)
 {
@@ -149,7 +174,7 @@ static struct wanted before_all(const struct question *all, const struct wanted_
     const char *last_run = find_last_run(all, leaves);
     if (last_run != NULL)
         return (struct wanted){last_run, leaves, waits_for, WANTED_TAKEN_BACK};
-    if (leaves != NULL && leaves->uninstalls)
+    if (leaves != NULL && may_uninstall(all, leaves))
         return (struct wanted){HOST_NO_VERSION, leaves, waits_for, WANTED_TAKEN_BACK};
     return (struct wanted){.waits_for = waits_for,
                            .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
@@ -206,6 +231,57 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
                   : (struct wanted){.waits_for = waits_for, .why = WANTED_NO_PLAN};
 }
 
+/* --- the way back --- */
+
+/* An agent names no version while its worker is down, so the last healthy one stands for it. */
+static const struct wanted_plan *find_plan_left(const struct question *all)
+{
+    const struct wanted_host *host = all->host;
+    const bool is_unnamed = version_same(host->on, "unknown") && host->ran_count > 0;
+    return wanted_decider(all->plans, all->plan_count, is_unnamed ? host->ran[0] : host->on);
+}
+
+bool wanted_is_rollback(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                        const struct wanted *wanted)
+{
+    if (wanted->why != WANTED_OFFERED)
+        return wanted->why == WANTED_TAKEN_BACK;
+    const struct wanted_plan *left = find_plan_left(&(struct question){plans, plan_count, host}),
+                             *to = wanted->by;
+    if (left == NULL ||
+        version_same(to->version, HOST_NO_VERSION)) /* a host reports a released removal as a version */
+        return false;
+    if (to == left) /* its agent has gone back already */
+        return to->ran;
+    return to > left && (wanted_taken_back(left) || is_given_up(left)) &&
+           (to->ran || to->phase == PLAN_COMPLETED);
+}
+
+/* Below level 5, a destination that fails counts as given up. @return NULL: none has */
+static const struct wanted_plan *find_failed_destination(const struct question *all)
+{
+    const struct wanted_plan *left = find_plan_left(all);
+    if (left == NULL || !wanted_taken_back(left))
+        return NULL;
+    for (const struct wanted_plan *plan = left + 1; plan < all->plans + all->plan_count; plan++)
+        if (concerns(plan) && !wanted_taken_back(plan) && is_given_up(plan) &&
+            plan->failed_ms > left->ended_ms &&
+            (plan->phase == PLAN_COMPLETED || was_healthy(all->host, plan->version)))
+            return plan;
+    return NULL;
+}
+
+static struct wanted keep_destination(const struct question *all, struct wanted wanted)
+{
+    const struct wanted_plan *failed = all->host->has_one_destination ? find_failed_destination(all) : NULL;
+    if (failed == NULL || (wanted.version == NULL && wanted.why != WANTED_NO_WAY_BACK))
+        return wanted;
+    const struct wanted_plan *to = wanted_decider(all->plans, all->plan_count, wanted.version),
+                             *next = wanted.waits_for != NULL && wanted.waits_for < failed ? wanted.waits_for
+                                                                                           : NULL;
+    return to != NULL && to < failed ? wanted : (struct wanted){NULL, failed, next, WANTED_WAY_BACK_FAILED};
+}
+
 const struct wanted_plan *wanted_find_barrier(const struct wanted_plan *plans, size_t plan_count,
                                               const char *newer, const char *older)
 {
@@ -225,7 +301,7 @@ static const char *find_origin(const struct wanted_plan *plans, size_t plan_coun
 {
     const bool has_nothing = host->on == NULL || version_same(host->on, "unknown");
     for (const struct wanted_plan *plan = plans; has_nothing && plan < plans + plan_count; plan++)
-        if (plan->may_have && (plan->phase == PLAN_COMPLETED || (plan->is_on_trial && !plan->uninstalls)))
+        if (plan->may_have && has_completed(plan))
             return plan->version;
     return host->on;
 }
@@ -235,7 +311,8 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 {
     if (host->is_pinned && (host->on == NULL || !wanted_adrift(plans, plan_count, host)))
         return (struct wanted){.why = WANTED_PINNED};
-    const struct wanted wanted = follow_plans(plans, plan_count, host, all_turns);
+    const struct wanted wanted = keep_destination(&(struct question){plans, plan_count, host},
+                                                  follow_plans(plans, plan_count, host, all_turns));
     const char *to = wanted.version != NULL     ? wanted.version
                      : wanted.waits_for != NULL ? wanted.waits_for->version
                                                 : NULL;

@@ -9,6 +9,9 @@
  *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
  *       or a rollback.
  *   (4) A pinned host moves only in a rollback, and no rollback crosses a version with no_rollback. Since level 4.
+ *   (5) A rollback doesn't move on when its destination fails, and doesn't uninstall what has had a completed release: the
+ *       cause may be an outage that fails every version. Since level 5. Views apply it at every level, so that nodes
+ *       withhold the offers which older levels store.
  *
  * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
 #pragma once
@@ -60,7 +63,8 @@ struct wanted_host {
     const char *on; /* the version that it runs, well or not; NULL: none */
     bool is_pinned;
     bool has_agent;
-    const char *const *ran; /* versions that were healthy on it, newest first; none: unknown */
+    bool has_one_destination; /* rule (5) applies */
+    const char *const *ran;   /* versions that were healthy on it, newest first; none: unknown */
     size_t ran_count;
     uint64_t enrolled_ms;
     uint64_t by_hand_ms; /* since when it has what somebody gave it on the host itself; 0: it hasn't */
@@ -76,6 +80,7 @@ enum wanted_why {
     WANTED_NO_WAY_BACK, /* what it has was taken back, and nothing is known that came before */
     WANTED_NO_ROLLBACK, /* what it has was taken back, but the way back would cross `by` */
     WANTED_PINNED,
+    WANTED_WAY_BACK_FAILED, /* what it has was taken back, and it gave up the version of `by` on the way back */
     WANTED_WHY_COUNT
 };
 
@@ -96,6 +101,9 @@ void wanted_stage_add(struct wanted_plan *self, const struct wanted_stage *stage
  * @return           points into `plans` */
 struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
                              const struct wanted_host *host, bool all_turns);
+/** Is the move a rollback? Then the host gets no trial, and a failure isn't held against the destination. */
+bool wanted_is_rollback(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                        const struct wanted *wanted);
 /** Does the host run nothing, or what was taken back; and was that not done by hand since? */
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
 /** The plan that decides about a version on this host. NULL: none does. */

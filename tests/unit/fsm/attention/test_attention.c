@@ -95,7 +95,8 @@ static void rollback_is_a_problem_until_the_last_host_is_back(void **state)
     fleet.hosts[2].silent = false;
     fleet.broken = "1";
     fleet_settle(&fleet);
-    assert_plan("harm: web 2 could not be rolled back on 1 of 8 hosts | h2: it didn't come up.");
+    assert_plan("harm: web 2 could not be rolled back on 1 of 8 hosts | h2: it didn't come up. Repeat the "
+                "rollback to try again.");
     assert_string_equal(answer_at(self, "verdict"), "1 problem");
     fleet.broken = NULL;
     act(self, "p", "rollout.recover", ROLLBACK);
@@ -352,6 +353,25 @@ static void monitor_that_cannot_decide_waits(void **state)
 static void host_says(struct fixture *self, const char *host_id, const char *members)
 {
     assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"%s\", %s}]}", host_id, members));
+}
+
+static void host_without_a_released_artifact_is_a_problem(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", OPEN);
+    fleet_prove(&fleet);
+    fleet.broken = "2";
+    (void)fleet_add(&fleet, "new", "");
+    fleet_settle(&fleet);
+    assert_row("hosts/not_running",
+               "harm: 1 of 9 hosts runs no version of a released artifact: new | web on new: "
+               "it didn't come up. To try again: autonomy rollout retry p");
+    fleet.broken = NULL;
+    act(self, "p", "rollout.recover", RETRY);
+    fleet_settle(&fleet);
+    assert_row("hosts/not_running", "no row");
 }
 
 static void each_trouble_of_hosts_is_one_row(void **state)
@@ -742,6 +762,7 @@ int main(void)
         attention_test(unmeasured_monitor_waits_and_says_why),
         attention_test(monitor_that_cannot_decide_waits),
         attention_test(each_trouble_of_hosts_is_one_row),
+        attention_test(host_without_a_released_artifact_is_a_problem),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),

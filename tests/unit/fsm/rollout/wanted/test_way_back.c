@@ -1,0 +1,143 @@
+/* Goal: at every level, a rollback is sent as a revert, and a destination that fails leads to no older version.
+ * Method: eight hosts go through versions 1 to 4 by completed plans that name no previous version; then 4 is rolled back. */
+#include "fsm/attention/attention.h"
+#include "support/fleet_fixture.h"
+
+#define ALL "[{\"stage_id\": \"all\"}]"
+
+static void ship(struct fleet *fleet, const char *version)
+{
+    publish(fleet->fixture, arena_printf(&fleet->fixture->arena, "p%s", version), version, NULL, ALL);
+    fleet_prove(fleet);
+}
+
+static void ship_up_to_4(struct fleet *fleet, struct fixture *fixture)
+{
+    fleet_start(fleet, fixture);
+    ship(fleet, "2");
+    ship(fleet, "3");
+    ship(fleet, "4");
+}
+
+static void roll_back(struct fleet *fleet, const char *plan_id)
+{
+    act(fleet->fixture, plan_id, "rollout.recover", ROLLBACK);
+    fleet_settle(fleet);
+}
+
+static void fail_the_rollback(struct fleet *fleet, struct fixture *fixture)
+{
+    ship_up_to_4(fleet, fixture);
+    fleet->broken = "3";
+    roll_back(fleet, "p4");
+    fleet->broken = NULL;
+    assert_int_equal(fleet_on(fleet, "4"), 8);
+}
+
+static void assert_revert_to_3(struct fleet *fleet)
+{
+    bool differs;
+    json_t *offers = fleet_ask(fleet, &fleet->hosts[0], &differs);
+    assert_int_equal(json_array_size(offers), 1);
+    assert_string_equal(json_string_value(json_at(json_array_get(offers, 0), "version")), "3");
+    assert_string_equal(json_string_value(json_at(json_array_get(offers, 0), "action")), "revert");
+    json_decref(offers);
+}
+
+static void rollback_to_an_older_plan_is_a_revert(void **state)
+{
+    struct fleet fleet;
+    ship_up_to_4(&fleet, *state);
+    fleet.hosts[0].silent = true;
+    roll_back(&fleet, "p4");
+    assert_revert_to_3(&fleet);
+}
+
+/* As an activation it would run the old version's check, which fails in an outage too. */
+static void version_that_the_agent_returned_to_is_a_revert(void **state)
+{
+    struct fleet fleet;
+    ship_up_to_4(&fleet, *state);
+    assert_result(run(*state, "host.report",
+                      "{\"hosts\": [{\"host_id\": \"h0\", \"seen\": 1, \"artifacts\": [{\"name\": \"web\", "
+                      "\"version\": \"4\", "
+                      "\"offer_id\": \"%s\"}]}]}",
+                      fleet.hosts[0].offer_id),
+                  RESULT_OK);
+    fleet_die(&fleet, &fleet.hosts[0], "3");
+    fleet.hosts[0].unhealthy = true;
+    assert_revert_to_3(&fleet);
+}
+
+static void failed_destination_is_shown_and_can_be_tried_again(void **state)
+{
+    struct fleet fleet;
+    fail_the_rollback(&fleet, *state);
+    json_t *plan = plan_get(*state, "p4");
+    struct view *view = view_open(fleet.fixture->fsm);
+    attention_describe_plan(view, view_wall_ms(view), plan);
+    view_close(view);
+    assert_string_equal(json_string_value(json_at(plan, "text")), "could not be rolled back on 8 of 8 hosts");
+    const bool is_banned = fixture_describe(*state).level < LEVEL_5;
+    assert_non_null(strstr(json_string_value(json_at(plan, "detail")),
+                           is_banned ? "rollout retry p3" : "Repeat the rollback"));
+    json_decref(plan);
+    act(*state, is_banned ? "p3" : "p4", "rollout.recover", is_banned ? RETRY : ROLLBACK);
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "3"), 8);
+}
+
+static void person_can_choose_the_older_version(void **state)
+{
+    struct fleet fleet;
+    fail_the_rollback(&fleet, *state);
+    roll_back(&fleet, "p3");
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+}
+
+static void fix_reaches_hosts_whose_rollback_failed(void **state)
+{
+    struct fleet fleet;
+    fail_the_rollback(&fleet, *state);
+    ship(&fleet, "5");
+    assert_int_equal(fleet_on(&fleet, "5"), 8);
+}
+
+static void raising_the_level_moves_no_host(void **state)
+{
+    struct fleet fleet;
+    fail_the_rollback(&fleet, *state);
+    fixture_raise(*state, LEVEL_5);
+    fleet_settle(&fleet);
+    roll_back(&fleet, "p4"); /* compares every host again */
+    assert_int_equal(fleet_on(&fleet, "4"), 8);
+    act(*state, "p3", "rollout.recover", RETRY);
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "3"), 8);
+}
+
+static int set_up(void **state)
+{
+    const uint32_t level = *(const uint32_t *)*state;
+    fixture_set_up(state);
+    fixture_found(*state, level);
+    return 0;
+}
+
+#define AT_LEVEL(level, name)                                                                                \
+    ((struct CMUnitTest){#name " at level " #level, name, set_up, plan_tear_down, &(uint32_t){level}})
+#define AT_EACH(name) AT_LEVEL(3, name), AT_LEVEL(4, name), AT_LEVEL(5, name)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        AT_EACH(rollback_to_an_older_plan_is_a_revert),
+        AT_LEVEL(4, version_that_the_agent_returned_to_is_a_revert),
+        AT_LEVEL(5, version_that_the_agent_returned_to_is_a_revert),
+        AT_EACH(failed_destination_is_shown_and_can_be_tried_again),
+        AT_EACH(person_can_choose_the_older_version),
+        AT_EACH(fix_reaches_hosts_whose_rollback_failed),
+        AT_LEVEL(4, raising_the_level_moves_no_host),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

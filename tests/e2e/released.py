@@ -22,6 +22,7 @@ LOOKS = ("rollout plan list", "rollout plan describe --plan-id back-waits", "rol
          "rollback preview --target rollout_plan --resource soaking", "kill-switch list", "ha status", "ha quorum status", "ha members list",
          "ha level show", "ha backup list", "migrate plan", "audit query --resource DISABLE_NEW", "audit export --resource DISABLE_NEW",
          "audit verify", "version --server")
+MEASURED = ("commit_ms", "lag_ms", "round_trip_ms", "sync_ms", "stale")  # of a member; not on record
 Json = Dict[str, Any]
 
 
@@ -111,6 +112,8 @@ def plan(node: Node, plan_id: str) -> Json:
     for stage in found["stages"]:
         stage.pop("unproven", None)
         stage["gates"] = [without(g, "detail", *(["passed"] if g["kind"] == "time_soak" else [])) for g in stage["gates"]]
+    if found.get("guard"):
+        found["guard"] = without(found["guard"], "progress", "requests", "waits")
     if found["revert"]:
         del found["revert"]["message"]
     return found
@@ -133,7 +136,8 @@ def look(node: Node) -> Json:
                    for phase in sorted({row["phase"] for row in rows})},
         "flags": [without(flag, "index") for flag in pages(node, "/v1/flags")],
         "kill_switches": list(pages(node, "/v1/kill-switches")),
-        "members": [without(m, "url", "address", "version", "level", "applied_index", "reachable", "leader") for m in status["members"]],
+        "members": [without(m, "url", "address", "version", "level", "applied_index", "reachable", "leader", *MEASURED)
+                    for m in status["members"]],
         "epochs": [epoch for epoch in ask(node, "/v1/ha/epochs?limit=1000")["items"] if epoch["ended_at"]],
         "backups": list(pages(node, "/v1/ha/backups")),
         "hosts": [without(host, "silent_since") for host in pages(node, "/v1/hosts")],

@@ -42,6 +42,7 @@ if __name__ == "__main__":
 sys.path.insert(0, str(HERE.parent / "e2e"))
 from harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # noqa: E402 pylint: disable=wrong-import-position
 from interface import PRINTED, SERVED, printed  # noqa: E402 pylint: disable=wrong-import-position
+from network import isolate  # noqa: E402 pylint: disable=wrong-import-position
 from edge import get  # noqa: E402 pylint: disable=wrong-import-position
 from released import ask, look, look_at_level_3, printed_fields  # noqa: E402 pylint: disable=wrong-import-position
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, Pair, version  # noqa: E402 pylint: disable=wrong-import-position
@@ -242,15 +243,29 @@ def end_as_a_host(pair: Pair, killed: bool) -> None:
 
 
 def run_versions(operator: Operator, pair: Pair, folder: pathlib.Path) -> None:
-    """One after the other, so that there is a way back, and a worker with data."""
-    for number, previous in ((BEFORE, None), (RUNS, BEFORE)):
-        archive = version(folder, number)
-        artifact = {"name": ARTIFACT, "version": number, "previous_version": previous, "url": f"file://{archive.path}", "sha256": archive.sha256}
-        operator.do("POST", "/v1/rollouts", {"plan_id": f"{ARTIFACT}-{number}", "artifact": artifact, "stages": [stage("all")], "publish": True})
-        wait_for(f"{ARTIFACT} {number}", lambda n=number: get(pair.port).startswith(f"{ARTIFACT} {n}"))
-        wait_for("the cluster to hear of it", lambda n=number: (ARTIFACT, n) in [
+    """A plan, then a guarded release of an uploaded file, so that there is a way back, and a worker with data."""
+    def wait_running(number: str) -> None:
+        wait_for(f"{ARTIFACT} {number}", lambda: get(pair.port).startswith(f"{ARTIFACT} {number}"))
+        wait_for("the cluster to hear of it", lambda: (ARTIFACT, number) in [
             (a["name"], a["version"]) for host in ask(operator.cluster.nodes[0], "/v1/hosts")["items"] for a in host["artifacts"]])
+
+    archive = version(folder, BEFORE)
+    artifact = {"name": ARTIFACT, "version": BEFORE, "url": f"file://{archive.path}", "sha256": archive.sha256}
+    operator.do("POST", "/v1/rollouts", {"plan_id": f"{ARTIFACT}-{BEFORE}", "artifact": artifact, "stages": [stage("all")], "publish": True})
+    wait_running(BEFORE)
+    operator.run("release", str(version(folder, RUNS).path), "--prove", "1s", "--reason", "pay on one page", "--yes")
+    wait_running(RUNS)
     (pair.web.artifact(ARTIFACT) / "data/kept").write_text("by every version")
+
+
+def fill_level_4(operator: Operator) -> None:
+    """A staged change of a flag, a pin, and a guarded release that waits for a freeze. It needs a running host."""
+    run = operator.run
+    run("flags", "release", "ratio=all", "--readers", ARTIFACT, "--prove", "1s", "--reason", "half went well")
+    run("fleet", "pin", "web-1", ARTIFACT, "--reason", "trade fair")
+    operator.plan("frozen", [{"target": {"labels": {"site": "bank"}}}], "2", "billing", None, guard={"prove_seconds": 300})
+    run("kill-switch", "define", "year-end", "--artifacts", "billing*")
+    operator.do("POST", "/v1/kill-switches/year-end/activate", {"reason": "no changes over the holidays"})
 
 
 def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
@@ -259,6 +274,7 @@ def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
     pair = Pair(folder, [node.url for node in operator.cluster.nodes])
     with pair.running():
         run_versions(operator, pair, folder)
+        fill_level_4(operator)
         wait_for("flags on the host", lambda: FLAG in (pair.web.state / "flags.json").read_text())
         for state in ("killed", "stopped"):
             for name in ("arrived", "waits"):
@@ -286,6 +302,9 @@ def settings() -> Dict[str, List[str]]:
              "BOOL": ["false", "true"], "LEVEL": ["error", "warn", "info", "debug"]}
 
     def number(text: str) -> int:
+        if "/" in text:
+            dividend, divisor = text.split("/")
+            return number(dividend) // number(divisor)
         product = 1
         for factor in text.split("*"):
             factor = factor.strip()
@@ -351,4 +370,5 @@ def main(out: Optional[pathlib.Path]) -> None:
 
 
 if __name__ == "__main__":
+    isolate()
     main(arguments.out)

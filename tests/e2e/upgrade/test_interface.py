@@ -95,7 +95,7 @@ BREAKS = {
     "gone: autonomy rollout stuck": cut("autonomy.md", "^## rollout stuck\n.*?(?=^## )"),
     "gone: autonomy rollout recover --pace": cut("autonomy.md", r"(^## rollout recover\n(?:(?!^## ).)*?)^\| `--pace .*?\n", r"\1"),
     "gone: autonomy rollout recover --policy takes the word keep": cut("autonomy.md", "`revert`, `keep`", "`revert`"),
-    "gone: autonomy flags set takes any number of words": cut("autonomy.md", r"KEY=VALUE\.\.\.", "KEY=VALUE"),
+    "gone: autonomy flags set takes any number of words": cut("autonomy.md", r"flags set KEY=VALUE\.\.\.", "flags set KEY=VALUE"),
     "demanded: autonomy flags list --operator is required": cut("autonomy.md", "(?<=^## flags list\n)(.*?or set AUTONOMY_OPERATOR)", r"\1; required"),
     "gone: autonomy exit code 5": cut("autonomy.txt", r"\b5\s+outcome unknown", "outcome unknown"),
     "gone: autonomyd exit code 70": cut("autonomyd.txt", "70 failed while running"),

@@ -1,9 +1,9 @@
 /* The build after this one: the same sources but for this file, which stands in fsm/build.c's place. Clusters
  * of both, rolling upgrades, the raise of the level and a migration are tested with it (e2e/upgrade/test_levels.py).
  *
- * Level 6: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
- * level 6, or doesn't from there on, digests differ. Schema 3: plans are found by their version, key 'Z'
- * version \0 plan_id. From level 6 on new plans are; the migration files those from before.
+ * Its level: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
+ * that level, or doesn't from there on, digests differ. Schema 3: plans are found by their version, key 'Z'
+ * version \0 plan_id. From that level on new plans are; the migration files those from before.
  *
  * At every level, a flag called "ends.every.node" ends this build when it is defined (e2e/cluster/test_skip_entry.py). */
 #include <string.h>
@@ -13,6 +13,8 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag.h"
 #include "fsm/rollout/record/plan.h"
+
+#define NEXT_LEVEL (LEVEL_5 + 1)
 
 static void flag_define_next(struct apply *apply, const void *data)
 {
@@ -84,13 +86,13 @@ static const struct command_type commands[] = {
      .permission = PERMISSION_WRITE_FLAGS},
     {.number = 41,
      .name = "flag.set",
-     .level = 6,
+     .level = NEXT_LEVEL,
      .schema = &flag_set_schema,
      .handler = flag_set_next,
      .permission = PERMISSION_WRITE_FLAGS},
     {.number = 10,
      .name = "rollout.create",
-     .level = 6,
+     .level = NEXT_LEVEL,
      .schema = &plan_create_schema,
      .handler = rollout_create_next,
      .permission = PERMISSION_WRITE_PLANS},
@@ -99,7 +101,7 @@ static const struct command_type commands[] = {
 static const struct migration migrations[] = {
     PLAN_MIGRATION,
     {.schema = 3,
-     .level = 6,
+     .level = NEXT_LEVEL,
      .about = "plans are found by their version",
      .prefixes = "p",
      .move = file_plan,
@@ -107,7 +109,7 @@ static const struct migration migrations[] = {
 };
 
 const struct fsm_build fsm_build = {
-    .level = 6,
+    .level = NEXT_LEVEL,
     .schema = 3,
     .commands = commands,
     .command_count = sizeof commands / sizeof commands[0],

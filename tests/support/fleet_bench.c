@@ -31,7 +31,7 @@ struct bench {
     double total_ms, longest_ms; /* of the entries since stage_begin() */
     uint32_t entries;
     const char *longest; /* the command that took longest_ms */
-    bool guarded;        /* the level is 4, and hosts answer questions */
+    bool guarded;        /* the level is the newest, and hosts answer questions */
     bool watched;        /* new plans have a monitor */
 };
 
@@ -383,7 +383,7 @@ int main(int count, char **arguments)
                          .versions = number_of(count, arguments, 3, 10)};
     arena_init(&self.arena, 256u << 20);
     self.guarded = count > 4 && strcmp(arguments[4], "guarded") == 0;
-    fixture_found(self.fixture, self.guarded ? LEVEL_4 : LEVEL_3);
+    fixture_found(self.fixture, self.guarded ? FSM_LEVEL : LEVEL_3);
     self.index = 1;
     stage_begin(&self);
     for (uint32_t i = 1; i < self.versions; i++)

@@ -87,7 +87,7 @@ void play_random_plans(void)
     world.settings = world_chance(50) ? "fleet:\n  stale_after: 5s\nrollout:\n  stuck_after: "
                                         "30s\nsnapshot_entries: 32\ntrailing_entries: 8\n"
                                       : NULL;
-    world.first_level = world_chance(40) ? world_draw(LEVEL_2, LEVEL_3) : 0;
+    world.first_level = world_chance(40) ? world_draw(LEVEL_2, FSM_LEVEL - 1) : 0;
     world_form(world.options.nodes != 0 ? world.options.nodes : sizes[world_draw(0, 5)]);
     fleet_open(world_draw(1, 8));
     const uint32_t rounds = world_draw(1, 3);

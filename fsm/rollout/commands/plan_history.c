@@ -1,4 +1,4 @@
-/* Checks a plan that hasn't started against the other plans of its artifact. Only for plans created at level 4. */
+/* Checks a plan that hasn't started against the other plans of its artifact. Only for plans created since level 4. */
 #include <string.h>
 
 #include "fsm/rollout/commands/commands.h"

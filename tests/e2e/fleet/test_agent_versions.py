@@ -77,10 +77,11 @@ def test_the_metric_names_at_most_16_versions() -> None:
 def test_waves_take_each_old_host_once() -> None:
     """A script takes the place of ssh, and prints the host's name. test_edge_package.py installs real packages."""
     choose, install, check = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/runbooks/upgrade-agents.md").read_text(), re.S)
+    version, = re.findall(r"^VERSION=(\S+)", choose, re.M)
     with Cluster(1) as cluster:
         (cluster.folder / "ssh").write_text('#!/bin/sh\necho "$2"\n')
         (cluster.folder / "ssh").chmod(0o755)
-        env = {**os.environ, **cli_env(cluster), "PATH": f"{cluster.folder}:{BIN}:{os.environ['PATH']}", "PACKAGE": "p.deb", "VERSION": "0.4.0"}
+        env = {**os.environ, **cli_env(cluster), "PATH": f"{cluster.folder}:{BIN}:{os.environ['PATH']}", "PACKAGE": "p.deb", "VERSION": version}
 
         def hosts_printed(script: str) -> list[str]:
             text = subprocess.check_output(["bash", "-euo", "pipefail", "-c", script], env=env, cwd=cluster.folder, text=True)
@@ -92,7 +93,7 @@ def test_waves_take_each_old_host_once() -> None:
             wave = hosts_printed(choose + install)
             assert len(wave) == size and hosts_printed(check) == wave, wave
             for host in wave:
-                report(cluster.nodes[0], host, "0.4.0")
+                report(cluster.nodes[0], host, version)
             assert not hosts_printed(check)
 
 

@@ -1,15 +1,17 @@
 """Two builds in one cluster: nodes are replaced one by one under load, back and forth, until the level is raised.
 
-autonomyd-next is the same program one level further: from level 5 on a flag that is set leaves one more record, so that a node
+autonomyd-next is the same program one level further: from that level on a flag that is set leaves one more record, so that a node
 which behaves by its build instead of by the committed level shows as another digest.
 """
+import re
 import threading
 
-from harness import Client, Cluster, cli, cli_env, main, make_records, wait_for
+from harness import ROOT, Client, Cluster, cli, cli_env, main, make_records, wait_for
 from released import pages
 
 OLD, NEXT = "autonomyd", "autonomyd-next"
-LEVEL, NEXT_LEVEL = 4, 5
+LEVEL = max(map(int, re.findall(r"#define LEVEL_(\d+)", (ROOT / "base/levels.h").read_text())))
+NEXT_LEVEL = LEVEL + 1
 SMALL = "snapshot_entries: 256\ntrailing_entries: 64\n"
 
 

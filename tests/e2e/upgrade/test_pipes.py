@@ -163,6 +163,10 @@ def test_pipes_get_the_same_from_nodes_of_0_3_0() -> None:
     compare_all(last_released("autonomyd", "0.3.0"))
 
 
+def test_pipes_get_the_same_from_nodes_of_the_last_release() -> None:
+    compare_all(last_released())
+
+
 def test_pipes_get_the_same_from_current_nodes() -> None:
     compare_all(BIN / "autonomyd")
 

@@ -10,7 +10,7 @@ from typing import Any
 
 from harness import Cluster, Node, cli, cli_env, in_parallel, main, wait_for
 from hosts import Host
-from released import last_released
+from released import last_released, releases
 
 
 class Story:
@@ -178,6 +178,10 @@ def test_rollouts_and_rollbacks_go_on_from_0_2() -> None:
 
 def test_rollouts_and_rollbacks_go_on_from_0_3() -> None:
     upgrade_under_way("0.3.0")
+
+
+def test_rollouts_and_rollbacks_go_on_from_the_last_release() -> None:
+    upgrade_under_way(releases()[-1].name)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@
 #include "base/hash.h"
 #include "fsm/fsm_internal.h"
 
-#define SEEDS   4u
+#define SEEDS   6u
 #define ENTRIES 700u
 
 struct kept { /* of one result */
@@ -42,6 +42,12 @@ static void fixture_free_keep_log(struct fixture *fixture)
 {
     fixture->log = fixture_log_new();
     fixture_free(fixture);
+}
+
+/* In turn: the first level, this build's, and the last release's. */
+static uint32_t level_of(uint64_t seed)
+{
+    return seed % 3 == 0 ? FSM_LEVEL - 1 : seed % 3 == 1 ? 1 : FSM_LEVEL;
 }
 
 static struct fixture_log *random_log(uint64_t seed, uint32_t entries, struct fsm_random *random)
@@ -122,8 +128,8 @@ static uint64_t store_dump(struct fixture *fixture, uint8_t out[DIGEST_BYTES])
 
 /* Goal: one entry at a time, all in one go, in random groups, and in random groups with restarts and
  * flushes give the same results, the same digest and the same store, byte for byte.
- * Method: random logs of all command types from several seeds, applied in the four ways; every other
- * cluster begins at this build's level. */
+ * Method: random logs of all command types from several seeds, applied in the four ways; clusters
+ * begin at different levels. */
 static void grouping_and_restarts_change_nothing(void **state)
 {
     (void)state;
@@ -131,7 +137,7 @@ static void grouping_and_restarts_change_nothing(void **state)
     uint32_t stalls = 0, restarts = 0, accepted = 0, refused = 0, repeated = 0;
     struct fsm_random random = {0};
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
-        random.level = seed % 2 ? 1 : FSM_LEVEL;
+        random.level = level_of(seed);
         struct fixture_log *log = random_log(seed, ENTRIES, &random);
         uint8_t expected_dump[DIGEST_BYTES], dump[DIGEST_BYTES];
         struct fixture *single = fixture_over(log);
@@ -230,7 +236,7 @@ static void every_trail_verifies(void **state)
 {
     (void)state;
     for (uint64_t seed = 100; seed < 103; seed++) {
-        struct fsm_random random = {.level = seed % 2 ? 1 : FSM_LEVEL};
+        struct fsm_random random = {.level = level_of(seed)};
         struct fixture_log *log = random_log(seed, ENTRIES, &random);
         struct fixture *fixture = fixture_over(log);
         fixture_apply(fixture, ENTRIES);
@@ -284,6 +290,7 @@ static void digest_of_a_fixed_log_never_changes(void **state)
         {1, 400, "2751d6dfa4829c4d70c977bf0504db413712dd717eb66e8a925fcb7358e43af7"},
         {2, 4000, "8d0ef91eac538c71dc8f084ac86a26ccdb78a3b5c331ee26165246daeb0dde85"},
         {3, 4000, "889262c8b90e75d53fd48dca56f619a2364215638e32bb3bda3e2ad46f4619a8"},
+        {4, 4000, "ed2b921693b59c24ebd180eadf2e1322aa13d800762847dd1af3af67d75b7550"},
     };
     for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
         struct fsm_random random = {.level = released[i].level};

@@ -567,7 +567,7 @@ static void late_retry_is_never_applied_again(void **state)
 {
     static const int64_t ahead_ms[] = {0, -60000, 5000, 300000};
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     define(fixture, "a", "");
     for (size_t i = 0; i < sizeof ahead_ms / sizeof ahead_ms[0]; i++) {
         const char *id = dated_id(fixture->log->wall_ms + (uint64_t)ahead_ms[i], 0);
@@ -593,7 +593,7 @@ static void outage_does_not_count_against_a_request(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t date_ms = fixture->log->wall_ms;
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     define(fixture, "a", "");
     set(fixture, "a", dated_id(date_ms, 1), 5);
     set(fixture, "a", "of-a-client", 6);
@@ -618,7 +618,7 @@ static void outage_does_not_count_against_a_request(void **state)
 static void repeated_outages_do_not_keep_requests_forever(void **state)
 {
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     define(fixture, "a", dated_id(fixture->log->wall_ms, 1));
     for (int i = 0; i < 4; i++)
         elect_after(fixture, 60000);
@@ -630,7 +630,7 @@ static void only_a_clients_dated_id_gets_too_old(void **state)
 {
     struct fixture *fixture = *state;
     const uint64_t date_ms = fixture->log->wall_ms;
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     define(fixture, "a", "");
     assert_result(set(fixture, "a", dated_id(REQUEST_DATE_UNKNOWN_MS, 1), 5), RESULT_OK);
     let_pass(fixture, 3600000);

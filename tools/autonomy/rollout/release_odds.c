@@ -66,7 +66,7 @@ static enum end play_stage(struct fleet *self, uint64_t quota, uint64_t pace)
                        count_hosts(self, self->reached, quota, self->traffic->old_rate, BASELINE_MS));
     self->now_ms += (quota - self->reached + pace - 1) / pace * SWITCH_MS;
     self->reached = quota;
-    monitor_watch_begin(&watch, &settings, self->now_ms, LEVEL_4);
+    monitor_watch_begin(&watch, &settings, self->now_ms, LEVEL_5);
     while (watch.phase == MONITOR_WATCHING && self->score.doubt == DOUBT_NONE) {
         self->now_ms += settings.interval_ms;
         watch.next_ms = self->now_ms;

@@ -1,4 +1,4 @@
-/* Access at level 4: names bound to accounts, and what follows for roles, break-glass, issuers and incidents. */
+/* Access since level 4: names bound to accounts, and what follows for roles, break-glass, issuers and incidents. */
 #include "support/access_fixture.h"
 
 #include "fsm/access/issuer.h"
@@ -14,7 +14,7 @@
 static int set_up(void **state)
 {
     struct fixture *fixture = *state = fixture_new();
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     access_assign(fixture, "ann", "admin", "");
     assert_result(AS_ANN("issuer.set", "{" OKTA ", 'reason': 'r'}"), RESULT_CREATED);
     access_assign(fixture, "okta:sre", "viewer", "");
@@ -208,7 +208,8 @@ static void keys_are_fetched_only_when_every_node_says_so(void **state)
 {
     struct fixture *fixture = *state;
     for (unsigned id = 1; id <= 2; id++)
-        AS_NODE("member.add", "{'node_id': %u, 'name': 'n%u', 'address': 'h:%u', 'level': 4}", id, id, id);
+        AS_NODE("member.add", "{'node_id': %u, 'name': 'n%u', 'address': 'h:%u', 'level': %u}", id, id, id,
+                FSM_LEVEL);
     assert_int_equal(report(fixture, 2, 0, 1), KEYS_UNKNOWN);
     assert_int_equal(report(fixture, 1, 0, 0), KEYS_FAILED);
     assert_int_equal(report(fixture, 1, 0, 1), KEYS_FETCHED);

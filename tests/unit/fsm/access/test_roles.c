@@ -157,7 +157,7 @@ static void a_host_is_never_the_first_admin(void **state)
 {
     static const char role[] = "{\"principal\": \"eve\", \"role\": \"admin\", \"reason\": \"r\"}";
     (void)state;
-    for (uint32_t level = 3; level <= LEVEL_4; level++) {
+    for (uint32_t level = 3; level <= FSM_LEVEL; level++) {
         struct error why = {0};
         struct fixture *fixture = fixture_new();
         fixture_found(fixture, level);

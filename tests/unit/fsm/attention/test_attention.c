@@ -327,7 +327,7 @@ static void watch_that_ends_badly_waits_for_its_acknowledgement(void **state)
 static void unmeasured_monitor_waits_and_says_why(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     watch_with(self, "\"watch_ms\": 6000");
     check(self, 8, "\"unmeasured\": 1, \"worst\": [\"e1: no number\"]");
     assert_plan(
@@ -415,7 +415,7 @@ static void each_trouble_of_hosts_is_one_row(void **state)
 static void twins_pins_freezes_and_old_agents_have_rows(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     host_says(self, "x", "\"incarnation\": \"a\"");
     host_says(self, "x", "\"incarnation\": \"b\"");
     host_says(self, "x", "\"incarnation\": \"a\", \"is_twin\": true");
@@ -440,7 +440,7 @@ static void change_is_a_suspect_only_if_enough_hosts_fail_soon_after(void **stat
         "\"artifacts\": [{\"name\": \"db\", \"restarts\": 3, \"restarts_since\": \"2026-01-01T00:%s:00Z\"}]";
     struct fixture *self = *state;
     char members[sizeof crashes], name[8];
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     assert_done(run(self, "flag.set", "{\"key\": \"PROMPT_MODE\", \"value\": \"full\"}"));
     for (unsigned i = 0; i < 30; i++) {
         snprintf(name, sizeof name, "h%u", i);
@@ -547,7 +547,7 @@ static void split_brain_and_break_glass_are_rows(void **state)
 static void drills_that_are_due_or_running_are_rows(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     cluster.drill_every_ms = 1000;
     assert_row(
         "cluster/drill-due",
@@ -564,7 +564,7 @@ static void drills_that_are_due_or_running_are_rows(void **state)
 static void issuer_without_keys_is_a_row(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     const struct result added = run(self, "issuer.set",
                                     "{\"name\": \"ci\", \"url\": \"https://ci\", \"audience\": \"a\", "
                                     "\"jobs\": true, \"reason\": \"r\"}");

@@ -15,7 +15,7 @@ static struct notice_memo memo;
 static int set_up(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_4);
+    fixture_found(*state, FSM_LEVEL);
     memo = (struct notice_memo){0};
     return 0;
 }

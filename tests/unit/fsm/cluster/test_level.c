@@ -1,4 +1,4 @@
-/* Raising the level, with the build after this one (tests/next/build.c): level 5 brings a record more when a
+/* Raising the level, with the build after this one (tests/next/build.c): its level brings a record more when a
  * flag is set. */
 #include "fsm/cluster/leadership.h"
 #include "support/fsm_fixture.h"
@@ -18,7 +18,7 @@ static struct result raise_to(struct fixture *fixture, unsigned level)
     return fixture_run(fixture, "level.raise", json);
 }
 
-/* How many records setting a flag leaves: 1 below level 5, else 2. */
+/* How many records setting a flag leaves: 1 below that level, else 2. */
 static uint64_t set_flag(struct fixture *fixture)
 {
     const uint64_t before = fixture_describe(fixture).audit_seq;
@@ -33,17 +33,17 @@ static uint64_t set_flag(struct fixture *fixture)
 static void behaviour_follows_the_committed_level(void **state)
 {
     struct fixture *fixture = *state;
-    member(fixture, 1, 5);
+    member(fixture, 1, FSM_LEVEL);
     assert_int_equal(set_flag(fixture), 1);
     assert_int_equal(fsm_flush(fixture->fsm, &(struct error){0}), ERROR_OK);
-    assert_result(raise_to(fixture, 5), RESULT_OK);
+    assert_result(raise_to(fixture, FSM_LEVEL), RESULT_OK);
     assert_int_equal(set_flag(fixture), 2);
     const struct fsm_state before = fixture_describe(fixture);
     fixture_restart(fixture, false);
     while (fixture_describe(fixture).index < before.index)
         fixture_apply(fixture, 1);
     assert_memory_equal(fixture_describe(fixture).digest, before.digest, DIGEST_BYTES);
-    assert_int_equal(fixture_describe(fixture).level, 5);
+    assert_int_equal(fixture_describe(fixture).level, FSM_LEVEL);
     assert_int_equal(set_flag(fixture), 2);
 }
 
@@ -52,9 +52,9 @@ static void behaviour_follows_the_committed_level(void **state)
 static void raise_holds_from_its_own_entry_on(void **state)
 {
     struct fixture *one = *state;
-    member(one, 1, 5);
+    member(one, 1, FSM_LEVEL);
     set_flag(one);
-    assert_result(raise_to(one, 5), RESULT_OK);
+    assert_result(raise_to(one, FSM_LEVEL), RESULT_OK);
     set_flag(one);
     struct fixture *all = fixture_new();
     struct fixture_log *own = all->log;
@@ -102,18 +102,22 @@ static void level_never_falls(void **state)
 
 /* Goal: a node whose members all reported more than its own build understands stops at the raise, with
  * nothing written.
- * Method: raise to 6 where this build knows 5. */
+ * Method: raise to one more than this build knows. */
 static void raise_beyond_this_build_stops_it(void **state)
 {
     struct fixture *fixture = *state;
     struct error error = {0};
-    member(fixture, 1, 6);
+    member(fixture, 1, FSM_LEVEL + 1);
     const struct fsm_state before = fixture_describe(fixture);
-    fixture_append_command(fixture->log, "level.raise", "a", "", "{\"level\": 6, \"reason\": \"r\"}");
+    fixture_append_command(
+        fixture->log, "level.raise", "a", "",
+        arena_printf(&fixture->arena, "{\"level\": %u, \"reason\": \"r\"}", FSM_LEVEL + 1));
     assert_int_equal(
         fsm_apply(fixture->fsm, &fixture->log->entries[before.index], 1, fixture->results, &error),
         ERROR_INVALID);
-    assert_non_null(strstr(error.message, "raised to 6, this build understands 1 .. 5"));
+    assert_non_null(
+        strstr(error.message, arena_printf(&fixture->arena, "raised to %u, this build understands 1 .. %u",
+                                           FSM_LEVEL + 1, FSM_LEVEL)));
     assert_int_equal(fixture_describe(fixture).index, before.index);
     assert_memory_equal(fixture_describe(fixture).digest, before.digest, DIGEST_BYTES);
 }
@@ -123,12 +127,14 @@ static void raise_beyond_this_build_stops_it(void **state)
  * Method: a first leader of this build; one behind a member's record. */
 static void founder_sets_the_level(void **state)
 {
-    const char *elected = "{\"node_id\": 1, \"term\": 1, \"cause\": \"election\", \"level\": 5}";
+    char elected[100];
+    snprintf(elected, sizeof elected, "{\"node_id\": 1, \"term\": 1, \"cause\": \"election\", \"level\": %u}",
+             FSM_LEVEL);
     struct fixture *fixture = *state, *older = fixture_new();
     assert_result(fixture_run(fixture, "leader.elected", elected), RESULT_OK);
-    assert_int_equal(fixture_describe(fixture).level, 5);
+    assert_int_equal(fixture_describe(fixture).level, FSM_LEVEL);
     assert_int_equal(fixture_describe(fixture).schema, FSM_SCHEMA);
-    member(older, 1, 5);
+    member(older, 1, FSM_LEVEL);
     assert_result(fixture_run(older, "leader.elected", elected), RESULT_OK);
     assert_int_equal(fixture_describe(older).level, 1);
     assert_int_equal(fixture_describe(older).schema, 1);

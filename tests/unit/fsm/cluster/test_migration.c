@@ -17,13 +17,6 @@ static void plan(struct fixture *fixture, unsigned number)
     assert_true(result_succeeded(fixture_run(fixture, "rollout.create", json).code));
 }
 
-static void to_next_level(struct fixture *fixture)
-{
-    (void)fixture_run(fixture, "member.add",
-                      "{\"node_id\": 1, \"name\": \"n1\", \"address\": \"h:1\", \"level\": 5}");
-    assert_result(fixture_run(fixture, "level.raise", "{\"level\": 5, \"reason\": \"r\"}"), RESULT_OK);
-}
-
 static struct result begin(struct fixture *fixture)
 {
     return fixture_run(fixture, "migration.begin", "{\"schema\": 3, \"reason\": \"r\"}");
@@ -91,7 +84,7 @@ static void begins_when_level_rehearsal_and_backup_are_there(void **state)
     receipt(fixture);
     back_up(fixture);
     assert_result(begin(fixture), RESULT_LEVEL_NOT_REACHED);
-    to_next_level(fixture);
+    fixture_raise(fixture, FSM_LEVEL);
     fixture->log->wall_ms += MIGRATION_FRESH_MS + 1;
     assert_result(begin(fixture), RESULT_NOT_REHEARSED);
     assert_result(fixture_run(fixture, "migration.begin", "{\"schema\": 4, \"reason\": \"r\"}"),
@@ -118,7 +111,7 @@ static void ticks_and_restarts_lead_to_one_state(void **state)
     struct fixture *fixture = *state;
     for (unsigned i = 1; i <= PLANS; i++)
         plan(fixture, 2 * i);
-    to_next_level(fixture);
+    fixture_raise(fixture, FSM_LEVEL);
     receipt(fixture);
     back_up(fixture);
     assert_result(begin(fixture), RESULT_OK);
@@ -210,7 +203,7 @@ static void rehearsal_tries_it_on_a_copy(void **state)
     assert_memory_equal(fixture_describe(fixture).digest, before.digest, DIGEST_BYTES);
     assert_int_equal(rehearse(fixture, true, &damaged, &error), ERROR_CORRUPT);
 
-    to_next_level(fixture);
+    fixture_raise(fixture, FSM_LEVEL);
     receipt(fixture);
     back_up(fixture);
     assert_result(begin(fixture), RESULT_OK);

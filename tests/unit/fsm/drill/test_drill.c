@@ -29,7 +29,7 @@ static uint64_t begin_drill(struct fixture *self)
 static int set_up(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_4);
+    fixture_found(*state, FSM_LEVEL);
     return 0;
 }
 

@@ -594,7 +594,7 @@ static void threshold_is_defined_by_its_first_setting(void **state)
 static void threshold_keeps_its_own_definition(void **state)
 {
     struct fixture *fixture = *state;
-    fixture_found(fixture, LEVEL_4);
+    fixture_found(fixture, FSM_LEVEL);
     assert_result(define(fixture, FLAG_ERROR_THRESHOLD, "string", "\"0.3\""), RESULT_CREATED);
     assert_result(set(fixture, FLAG_ERROR_THRESHOLD, "\"0.15\""), RESULT_OK);
     assert_string_equal(flag_at(fixture, FLAG_ERROR_THRESHOLD, "default"), "\"0.3\"");

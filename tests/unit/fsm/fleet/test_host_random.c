@@ -303,7 +303,8 @@ static void hosts_run_what_they_should(void **state)
         struct play play = {.fleet.fixture = *state, .random = random_of(seed, 0)};
         play.goes_on = seed / 2 % 2 == 0;
         play.raised_at = seed % 2 == 0 ? 0 : 1 + draw(&play, STEPS);
-        fixture_found(*state, play.raised_at != 0 ? 2 : seed / 4 % 2 == 0 ? LEVEL_3 : LEVEL_4);
+        fixture_found(*state,
+                      play.raised_at != 0 ? 2 : LEVEL_3 + (uint32_t)(seed / 4 % (FSM_LEVEL - LEVEL_2)));
         live_through(&play);
         undo_twice(&play);
         assert_true(play.compared > 0);

@@ -9,12 +9,13 @@
 
 #include "fsm/apply.h"
 #include "fsm/fleet/machine.h"
+#include "fsm/fsm.h"
 
 /** @return whether `asking` is refused after these reports */
 static bool is_refused_after(const char *const *incarnations, size_t count, const char *asking)
 {
     struct arena arena;
-    struct apply apply = {.arena = &arena, .level = LEVEL_4, .time_ms = 1};
+    struct apply apply = {.arena = &arena, .level = FSM_LEVEL, .time_ms = 1};
     struct host host = {.there = true};
     arena_init(&arena, 1u << 20);
     for (size_t i = 0; i < count; i++) {
@@ -59,7 +60,7 @@ static void new_agent_that_names_only_a_failure_may_have_nothing_installed(void 
     struct host_told told = {.name = "web", .offer_id = "7", .failed = true};
     const struct host_report report = {.incarnation = "new", .artifacts = &told, .artifact_count = 1};
     (void)state;
-    assert_true(machine_take_report(&(struct apply){.level = LEVEL_4}, &host, &report));
+    assert_true(machine_take_report(&(struct apply){.level = FSM_LEVEL}, &host, &report));
     assert_string_equal(row.on, "unknown");
 }
 

@@ -70,13 +70,12 @@ static void preview_and_apply(struct fixture *fixture, struct counts *counts)
 
 static void preview_is_what_happens(void **state)
 {
-    static const uint32_t levels[] = {LEVEL_3, 1, LEVEL_3, 2};
     const char *asked = getenv("SEEDS");
-    const uint64_t seeds = asked != NULL ? strtoull(asked, NULL, 10) : 4;
+    const uint64_t seeds = asked != NULL ? strtoull(asked, NULL, 10) : FSM_LEVEL;
     struct counts counts = {0};
     (void)state;
     for (uint64_t seed = 0; seed < seeds; seed++) {
-        struct fsm_random random = {.state = seed, .level = levels[seed % 4]};
+        struct fsm_random random = {.state = seed, .level = 1 + (uint32_t)(seed % FSM_LEVEL)};
         struct fixture *fixture = fixture_new();
         for (uint32_t i = 0; i < ENTRIES; i++) {
             random_entry(&random, fixture->log);

@@ -85,7 +85,7 @@ static void link_leads_to_the_thing_itself(void **state)
 static void links_lead_to_newer_screens_at_level_4(void **state)
 {
     struct fixture *self = *state;
-    fixture_found(self, 4);
+    fixture_found(self, FSM_LEVEL);
     assert_result(set(self, "\"url\": \"https://a.example.com/\""), RESULT_OK);
     assert_string_equal(link_of(self, EVENT_HA_SPLIT_BRAIN_DETECTED, "cluster"), CONSOLE "cluster");
     assert_string_equal(link_of(self, EVENT_HOST_FILE_CHANGED, "a1"), CONSOLE "host/a1");

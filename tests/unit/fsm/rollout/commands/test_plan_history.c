@@ -7,7 +7,7 @@
 static int set_up_level_4(void **state)
 {
     fixture_set_up(state);
-    fixture_found(*state, LEVEL_4);
+    fixture_found(*state, FSM_LEVEL);
     return 0;
 }
 

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "fsm/fsm.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
 #define START_MS 1000000u
@@ -572,7 +573,7 @@ int main(void)
         cmocka_unit_test(slow_reports_make_no_watch_longer),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    for (level = LEVEL_3; level <= LEVEL_4; level++)
+    for (level = LEVEL_3; level <= FSM_LEVEL; level++)
         failed +=
             cmocka_run_group_tests(tests, NULL, NULL) + cmocka_run_group_tests(tests_of_sums, NULL, NULL);
     return failed;

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/fsm.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
 #define WATCHES    "tests/unit/fsm/rollout/health/monitor_watches.txt"
@@ -265,7 +266,7 @@ static struct run strict_run_new(const struct monitor_settings *given)
 {
     struct run run = run_new(given);
     const struct monitor_settings settings = run.watch.settings;
-    monitor_watch_begin(&run.watch, &settings, 0, LEVEL_4);
+    monitor_watch_begin(&run.watch, &settings, 0, FSM_LEVEL);
     return run;
 }
 

@@ -254,7 +254,7 @@ static const char slightly_bad[] = "\"hosts\": 1, \"errors\": 2250, \"requests\"
 static void threshold_is_strict_from_level_4(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     begin(self, "{}");
     assert_string_equal(checks(self, 5, slightly_bad, 10), "\"rolled_back\"");
     assert_string_equal(monitor_at(self, "reason"), "\"High error rate (22.5%) with 5 failures\"");
@@ -264,7 +264,7 @@ static void plan_watched_before_level_4_keeps_its_rule(void **state)
 {
     struct fixture *self = *state;
     begin(self, "{}");
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     assert_string_equal(checks(self, 100, slightly_bad, 10), "\"expired_degraded\"");
     assert_result(run(self, "monitor.acknowledge", "{\"plan_id\": \"p\", \"reason\": \"r\"}"), RESULT_OK);
     assert_result(start(self, "all"), RESULT_OK);
@@ -274,7 +274,7 @@ static void plan_watched_before_level_4_keeps_its_rule(void **state)
 static void unmeasured_monitor_closes_its_gate_and_shows_no_rate(void **state)
 {
     struct fixture *self = *state;
-    fixture_raise(self, LEVEL_4);
+    fixture_raise(self, FSM_LEVEL);
     begin(self, "{}");
     assert_string_equal(
         checks(self, 100, "\"hosts\": 2, \"requests\": 100, \"counting\": 2, \"unmeasured\": 1", 30),

@@ -336,28 +336,34 @@ static int set_up_level_4(void **state)
     return set_up_at(state, 4);
 }
 
+static int set_up_level_newest(void **state)
+{
+    return set_up_at(state, FSM_LEVEL);
+}
+
 #define AT_LEVEL(level, name) cmocka_unit_test_setup_teardown(name, set_up_level_##level, plan_tear_down)
-#define AT_BOTH(name)         AT_LEVEL(3, name), AT_LEVEL(4, name)
+#define FROM_4(name)          AT_LEVEL(4, name), AT_LEVEL(newest, name)
+#define FROM_3(name)          AT_LEVEL(3, name), FROM_4(name)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        AT_BOTH(publish_and_rollback_are_pending_until_hosts_have_moved),
-        AT_BOTH(queued_host_is_pending),
-        AT_BOTH(approval_and_staged_rollback_are_pending),
-        AT_BOTH(resume_is_pending),
-        AT_BOTH(retry_of_a_completed_plan_is_pending),
-        AT_BOTH(retry_of_a_completed_plan_takes_the_healthy_time),
-        AT_BOTH(unhealthy_host_keeps_a_completed_plan_open),
-        AT_BOTH(share_is_pending_until_it_is_counted),
-        AT_BOTH(first_release_adds_a_row_to_the_host),
-        AT_BOTH(new_label_is_work),
-        AT_BOTH(rollback_waits_for_a_host_that_was_switching),
-        AT_BOTH(host_that_is_lost_in_its_switch_fails_the_rollback),
-        AT_BOTH(host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback),
-        AT_BOTH(setting_the_clock_does_not_hide_a_host_that_is_lost_in_its_switch),
-        AT_BOTH(host_that_never_answers_fails_the_rollback),
-        AT_LEVEL(4, hosts_beyond_the_budget_are_pending),
+        FROM_3(publish_and_rollback_are_pending_until_hosts_have_moved),
+        FROM_3(queued_host_is_pending),
+        FROM_3(approval_and_staged_rollback_are_pending),
+        FROM_3(resume_is_pending),
+        FROM_3(retry_of_a_completed_plan_is_pending),
+        FROM_3(retry_of_a_completed_plan_takes_the_healthy_time),
+        FROM_3(unhealthy_host_keeps_a_completed_plan_open),
+        FROM_3(share_is_pending_until_it_is_counted),
+        FROM_3(first_release_adds_a_row_to_the_host),
+        FROM_3(new_label_is_work),
+        FROM_3(rollback_waits_for_a_host_that_was_switching),
+        FROM_3(host_that_is_lost_in_its_switch_fails_the_rollback),
+        FROM_3(host_that_was_lost_in_an_earlier_switch_holds_up_no_rollback),
+        FROM_3(setting_the_clock_does_not_hide_a_host_that_is_lost_in_its_switch),
+        FROM_3(host_that_never_answers_fails_the_rollback),
+        FROM_4(hosts_beyond_the_budget_are_pending),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

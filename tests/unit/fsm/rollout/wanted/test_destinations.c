@@ -1,4 +1,4 @@
-/* Whatever names the destination of a rollback names the version that hosts run afterwards. Views do so at levels 3 and 4,
+/* Whatever names the destination of a rollback names the version that hosts run afterwards. Views do so from level 3 on,
  * answers and records from level 4 on. */
 #include "fsm/attention/attention.h"
 #include "fsm/rollout/storage/storage.h"
@@ -321,20 +321,28 @@ static int set_up_level_4(void **state)
     return 0;
 }
 
+static int set_up_level_newest(void **state)
+{
+    fixture_set_up(state);
+    fixture_found(*state, FSM_LEVEL);
+    return 0;
+}
+
 #define AT_LEVEL(level, name)                                                                                \
     {                                                                                                        \
 #name " at level " #level, name, set_up_level_##level, plan_tear_down, NULL                          \
     }
-#define AT_BOTH(name) AT_LEVEL(3, name), AT_LEVEL(4, name)
+#define FROM_4(name) AT_LEVEL(4, name), AT_LEVEL(newest, name)
+#define FROM_3(name) AT_LEVEL(3, name), FROM_4(name)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        AT_BOTH(older_plan_supplies_the_destination), AT_BOTH(withdrawn_version_is_skipped),
-        AT_BOTH(hosts_have_different_destinations),   AT_BOTH(destination_outlives_later_plans),
-        AT_BOTH(hosts_without_a_destination_stay),    AT_BOTH(cancelled_plan_shows_its_revert),
-        AT_BOTH(monitor_rolls_back_to_an_older_plan), AT_LEVEL(4, wave_needs_no_previous_version),
-        AT_LEVEL(4, budget_limits_the_hosts_checked), AT_BOTH(failed_revert_is_no_success),
+        FROM_3(older_plan_supplies_the_destination), FROM_3(withdrawn_version_is_skipped),
+        FROM_3(hosts_have_different_destinations),   FROM_3(destination_outlives_later_plans),
+        FROM_3(hosts_without_a_destination_stay),    FROM_3(cancelled_plan_shows_its_revert),
+        FROM_3(monitor_rolls_back_to_an_older_plan), FROM_4(wave_needs_no_previous_version),
+        FROM_4(budget_limits_the_hosts_checked),     FROM_3(failed_revert_is_no_success),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

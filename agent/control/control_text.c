@@ -12,7 +12,7 @@
 #include "agent/install/links.h"
 #include "agent/install/seal.h"
 #include "agent/relay/relay.h"
-#include "agent/sync/sync_text.h"
+#include "agent/sync/sync_request.h"
 #include "agent/worker/after_stop.h"
 #include "base/check.h"
 #include "base/clock.h"

@@ -10,7 +10,7 @@
 #include "agent/flags/flags.h"
 #include "agent/sync/node_choice.h"
 #include "agent/sync/pinned.h"
-#include "agent/sync/sync_text.h"
+#include "agent/sync/sync_request.h"
 #include "agent/sync/token_renewal.h"
 #include "base/backoff.h"
 #include "base/check.h"

@@ -5,7 +5,7 @@
 
 #include "agent/install/journal.h"
 #include "agent/settings.h"
-#include "agent/sync/sync_text.h"
+#include "agent/sync/sync_answer.h"
 #include "agent/worker/counters.h"
 #include "base/archive/artifact.h"
 #include "base/archive/tarball_rules.h"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "agent/sync/sync_text.h"
+#include "agent/sync/sync_answer.h"
 
 /* Goal: an offer that can't be read keeps neither the others nor the flags from the host.
  * Method: one without a version, one with a signature that is too long, and more good ones than a host takes. */

@@ -1,4 +1,4 @@
-/* What the agent and the control plane write to each other, as JSON.
+/* Reads what the control plane answers. No I/O, clock or lock.
  *
  * Threads: any. */
 #pragma once
@@ -15,7 +15,6 @@
 
 #define OFFERS_MAX       AGENT_ARTIFACTS_MAX
 #define RELAY_ORDERS_MAX 16u
-#define LABELS_MAX       32u /* that the control plane takes, of a host's */
 
 /** The last answer that this host followed: whoever answers tells by it whether he is behind. */
 struct seen {
@@ -43,11 +42,6 @@ struct sync_answer {
     char unread[ERROR_MESSAGE_BYTES]; /* what was passed over, and why; "": nothing */
 };
 
-/** The request's body. @param out  appended to @return whether all artifacts were looked at since the start */
-bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
-                const char *incarnation, uint64_t seq, struct bytes *out);
-/** Whether the host is at work on something that this answer asks for; what waits is no work. */
-bool sync_is_at_work(struct agent *agent, const struct sync_answer *last);
 /** Members that this version doesn't know are left aside; what it knows must be as it should.
  * @param arena  gets the texts of `seen`, `hold` and `canary_of` */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,

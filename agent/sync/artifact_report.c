@@ -1,0 +1,109 @@
+#include "agent/sync/artifact_report.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/levels.h"
+#include "base/schema/schema.h"
+
+static void put(json_t *object, const char *name, json_t *value)
+{
+    const int failed = json_object_set_new(object, name, value);
+    CHECK(failed == 0, "%s has no JSON form", name);
+}
+
+/** What a health monitor judges by; the process is known by when it started. */
+static json_t *sample_json(const struct unit_report *report, uint64_t now_ms)
+{
+    const struct worker_sample *sample = &report->sample;
+    char process[24], why[NAME_BYTES_MAX + 1];
+    snprintf(process, sizeof process, "%" PRIu64, report->worker.started_ms);
+    snprintf(why, sizeof why, "%.100s", report->well ? "" : report->why);
+    utf8_mend(why);
+    json_t *json =
+        json_pack("{s:s, s:I, s:I, s:I, s:b, s:s, s:I, s:I, s:I, s:I}", "process", process, "seq",
+                  (json_int_t)now_ms, "errors", (json_int_t)sample->counted.errors, "requests",
+                  (json_int_t)sample->counted.requests, "probe_ok", report->well, "probe_reason", why,
+                  "memory_mb", (json_int_t)sample->memory_mb, "fd_used", (json_int_t)sample->fd_used,
+                  "fd_limit", (json_int_t)sample->fd_limit, "exits", (json_int_t)report->worker.exits);
+    CHECK(json, "out of memory");
+    put(json, "version", json_string(report->now.version));
+    if (sample->counts)
+        put(json, "counts", json_true());
+    if (sample->counted.slow > 0)
+        put(json, "slow", json_integer((json_int_t)sample->counted.slow));
+    if (sample->unmeasured[0])
+        put(json, "unmeasured", json_string(sample->unmeasured));
+    return json;
+}
+
+static void put_time(json_t *object, const char *name, uint64_t wall_ms)
+{
+    char text[TIME_TEXT_BYTES];
+    time_format(wall_ms, text);
+    put(object, name, json_string(text));
+}
+
+static void add_restarts(json_t *artifact, const struct keeper_status *worker)
+{
+    if (worker->restarts == 0)
+        return;
+    put(artifact, "restarts", json_integer(worker->restarts));
+    put_time(artifact, "restarts_since", worker->restarts_since_ms);
+}
+
+static void add_waits_and_restart(json_t *artifact, const struct unit_report *report)
+{
+    const struct restart_record *restart = &report->restart;
+    if (report->hold.told[0]) {
+        put(artifact, "waiting_id", json_string(report->hold.id));
+        put(artifact, "waits", json_string(report->hold.told));
+    }
+    if (restart->order.id[0] && restart->step != RESTART_BEGUN)
+        put(artifact, "restart",
+            json_pack("{s:s, s:s, s:s}", "restart_id", restart->order.id, "outcome",
+                      restart_step_names[restart->step], "detail", restart->detail));
+}
+
+static void add_readers(json_t *artifact, const struct unit_report *report)
+{
+    json_t *readers = json_array();
+    for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
+        (void)json_array_append_new(readers, json_string(report->readers[i]));
+    put(artifact, "files", json_true());
+    put(artifact, "readers", readers);
+}
+
+json_t *artifact_report(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated,
+                        uint64_t now_ms)
+{
+    if (!report->now.version[0] && !report->offer_id[0] && !report->by_hand && !report->offered)
+        return NULL; /* nothing is left of it, as after a canary has reverted its first version */
+    json_t *artifact = json_object();
+    put(artifact, "name", json_string(report->name));
+    if ((report->well && !flags_are_outdated) || report->is_removed)
+        put(artifact, "version", json_string(report->is_removed ? HOST_NO_VERSION : report->now.version));
+    if (report->offer_id[0])
+        put(artifact, "offer_id", json_string(report->offer_id));
+    put(artifact, "failed", json_boolean(report->failed));
+    put(artifact, "detail", json_string(report->detail));
+    if (report->changed_ms != 0)
+        put_time(artifact, "changed_at", report->changed_ms);
+    if (report->by_hand)
+        put(artifact, "by_hand", json_true());
+    if ((report->by_hand || report->is_one_way) && !report->well && report->now.version[0])
+        put(artifact, "on", json_string(report->now.version));
+    if (report->worker.started_ms != 0 && report->now.version[0] &&
+        report->doing == UNIT_RESTING) { /* else it is about neither version */
+        put(artifact, "sample", sample_json(report, now_ms));
+        add_restarts(artifact, &report->worker);
+    }
+    if (node_level >= LEVEL_3)
+        add_waits_and_restart(artifact, report);
+    if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
+        add_readers(artifact, report);
+    return artifact;
+}

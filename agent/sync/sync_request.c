@@ -1,0 +1,118 @@
+#include "agent/sync/sync_request.h"
+
+#include <jansson.h>
+#include <string.h>
+
+#include "agent/flags/flags.h"
+#include "agent/sync/artifact_report.h"
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/schema/json_text.h"
+
+static void put(json_t *object, const char *name, json_t *value)
+{
+    const int failed = json_object_set_new(object, name, value);
+    CHECK(failed == 0, "%s has no JSON form", name);
+}
+
+struct listing {
+    json_t *artifacts;
+    uint64_t node_level;
+    struct edge_flags *flags;
+};
+
+static void add_artifact(void *context, const struct unit_report *report)
+{
+    const struct listing *listing = context;
+    json_t *artifact =
+        artifact_report(report, listing->node_level, edge_flags_are_outdated(listing->flags, report->name),
+                        clock_monotonic_ms());
+    if (!artifact)
+        return;
+    const int failed = json_array_append_new(listing->artifacts, artifact);
+    CHECK(failed == 0, "out of memory");
+}
+
+static json_t *labels_json(const struct edge_settings *settings)
+{
+    json_t *labels = json_object();
+    for (size_t i = 0; i < settings->label_count && i < LABELS_MAX; i++)
+        put(labels, settings->labels[i].key, json_string(settings->labels[i].value));
+    return labels;
+}
+
+/** Nobody here can do them. */
+static json_t *refused_orders(const struct sync_answer *answer)
+{
+    json_t *ends = json_array();
+    for (uint32_t i = 0; i < answer->relay_order_count; i++)
+        (void)json_array_append_new(
+            ends, json_pack("{s:s, s:b, s:s}", "order_id", answer->relay_orders[i].order_id, "failed", 1,
+                            "detail", "no relay runs on this host; see `edgectl relay status` there"));
+    return json_pack("{s:o}", "ends", ends);
+}
+
+static void add_flags(struct agent *agent, json_t *json)
+{
+    char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES];
+    const bool written = edge_flags_tags(agent_flags(agent), tag, seen);
+    put(json, "flags", json_string(tag));
+    put(json, "flags_seen", json_string(seen));
+    put(json, "flags_unwritten", json_boolean(!written));
+}
+
+bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
+                const char *incarnation, uint64_t seq, struct bytes *out)
+{
+    json_t *json = json_object(), *artifacts = json_array();
+    edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
+    if (last->node_level >= LEVEL_4)
+        put(json, "takes_staged", json_true());
+    const bool looked =
+        agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level, agent_flags(agent)});
+    put(json, "incarnation", json_string(incarnation));
+    put(json, "seq", json_integer((json_int_t)seq));
+    put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    put(json, "labels", labels_json(agent_settings(agent)));
+    if (seen->cluster_id)
+        put(json, "seen",
+            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
+                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    put(json, "artifacts", artifacts);
+    add_flags(agent, json);
+    if (agent_relay(agent))
+        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
+    else if (last->relay_order_count > 0)
+        put(json, "relay", refused_orders(last));
+    const bool written = json_text(json, JSON_COMPACT, out);
+    CHECK(written, "a report has bounds");
+    json_decref(json);
+    return looked;
+}
+
+struct waiting {
+    const struct sync_answer *answer;
+    uint32_t count;
+};
+
+static void count_waiting(void *context, const struct unit_report *report)
+{
+    struct waiting *self = context;
+    const struct sync_answer *answer = self->answer;
+    if (!report->hold.told[0])
+        return;
+    for (uint32_t i = 0; i < answer->offer_count; i++)
+        self->count += strcmp(answer->offers[i].name, report->name) == 0 &&
+                       strcmp(answer->offers[i].offer_id, report->hold.id) == 0;
+    for (uint32_t i = 0; i < answer->restart_count; i++)
+        self->count += strcmp(answer->restarts[i].name, report->name) == 0 &&
+                       strcmp(answer->restarts[i].order.id, report->hold.id) == 0;
+}
+
+bool sync_is_at_work(struct agent *agent, const struct sync_answer *last)
+{
+    struct waiting waiting = {.answer = last};
+    if (last->node_level >= LEVEL_3) /* else its node wouldn't end a long wait when an offer is withdrawn */
+        (void)agent_each(agent, count_waiting, &waiting);
+    return last->offer_count + last->restart_count > waiting.count;
+}

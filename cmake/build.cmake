@@ -86,10 +86,18 @@ endif()
 if(NOT AUTONOMY_CLI_ONLY)
   autonomy_package(UV libuv)
   autonomy_package(MHD libmicrohttpd)
-  autonomy_package(RAFT raft=0.22.1) # cmake/package.cmake says why
+  pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1) # cmake/package.cmake says why
+  if(NOT RAFT_FOUND)
+    message(FATAL_ERROR "The node needs exactly libraft 0.22.1, and pkg-config doesn't find that version.\n"
+      "On Debian 12 or 13, tools/up installs it. Elsewhere, run tools/build-in-container, which needs only podman or Docker. "
+      "To build only the command line, configure with -DAUTONOMY_CLI_ONLY=ON.")
+  endif()
   find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
   if(AUTONOMY_SYSTEMD)
     pkg_check_modules(SYSTEMD IMPORTED_TARGET libsystemd)
+    if(AUTONOMY_SERVICE AND NOT SYSTEMD_FOUND)
+      message(FATAL_ERROR "The node's systemd unit waits for a notification, which needs libsystemd. Install libsystemd-dev.")
+    endif()
   endif()
   if(AUTONOMY_TESTS)
     autonomy_package(CMOCKA cmocka)

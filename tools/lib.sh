@@ -9,24 +9,53 @@ fail() { say "$(basename "$0"): $*"; exit 1; }
 usage_error() { say "$(basename "$0"): $*; see $(basename "$0") --help"; exit 2; }
 environment_error() { say "$(basename "$0"): $*"; exit 3; }
 
-# What the build, the cluster and the tests need, by Debian's names.
+# step NAME TITLE COMMAND...: shows one line of progress. The output goes to build/logs/NAME.log, whose end is shown on failure.
+step() {
+    local log=$root/build/logs/$1.log title=$2 began=$SECONDS
+    shift 2
+    mkdir -p "${log%/*}"
+    printf '%s ... ' "$title" >&2
+    if (set -o pipefail && "$@" 2>&1 | tee "$log" | show_progress "$title ... "); then
+        say "done ($((SECONDS - began)) s)"
+    else
+        say "failed. The end of $log:"
+        tail -n 40 "$log" >&2
+        return 1
+    fi
+}
+
+# On a terminal, shows ninja's count or apt's current package after the text $1.
+show_progress() {
+    local line pattern='^(\[[0-9]+/[0-9]+\]|Get:[0-9]+|(Unpacking|Setting up) [^ :]{1,24})'
+    if [ ! -t 2 ]; then
+        cat >/dev/null
+        return
+    fi
+    while read -r line; do
+        if [[ $line =~ $pattern ]]; then printf '\r\033[K%s%s' "$1" "${BASH_REMATCH[1]}" >&2; fi
+    done
+    printf '\r\033[K%s' "$1" >&2
+}
+
+# Without an argument: the Debian packages for tools/up and tools/test --quick. An argument adds those for another job.
 packages() {
     local msgpack=libmsgpack-dev
     [ "$(distribution)" = debian13 ] && msgpack=libmsgpack-c-dev
     printf '%s\n' gcc cmake ninja-build ccache pkg-config python3 libc6-dev \
         libraft-dev libuv1-dev "$msgpack" librocksdb-dev libmicrohttpd-dev libcurl4-gnutls-dev libjansson-dev \
-        libyaml-dev libgnutls28-dev libsystemd-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
-        ca-certificates curl jq util-linux procps
+        libyaml-dev libgnutls28-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
+        ca-certificates curl jq util-linux procps python3-prometheus-client
     if [ "${1:-}" = tests ]; then
         printf '%s\n' strace git openssl sqlite3 clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
-            man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify python3-prometheus-client tzdata sudo \
+            man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib \
             chromium chromium-driver python3-selenium fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi
-    case "${1:-}" in tests | package) printf '%s\n' dpkg-dev file gzip ;; esac
+    # libsystemd-dev can force an upgrade of systemd, and only a node that runs as a service needs it.
+    case "${1:-}" in tests | package) printf '%s\n' libsystemd-dev dpkg-dev file gzip ;; esac
     case "${1:-}" in tests | chaos) printf '%s\n' iproute2 nftables mount strace libfaketime fiu-utils rocksdb-tools ;; esac
     if [ "${1:-}" = cross ]; then printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap; fi
     case "${1:-}" in image | containers) printf '%s\n' podman runc mmdebstrap ;; esac
@@ -45,8 +74,8 @@ distribution() {
     (. /etc/os-release && printf '%s%s' "${ID:-linux}" "${VERSION_ID:-}") 2>/dev/null || printf linux
 }
 
-SUPPORTED_SYSTEMS="Debian 12, Debian 13 or Ubuntu 24.04"
-is_supported_system() { [[ $(distribution) =~ ^(debian1[23]|ubuntu24\.04)$ ]]; }
+SUPPORTED_SYSTEMS="Debian 12 or 13"
+is_supported_system() { [[ $(distribution) =~ ^debian1[23]$ ]]; }
 
 project_version() { sed -n 's/^project(autonomy VERSION \([0-9.]*\).*/\1/p' "$root/CMakeLists.txt"; }
 
@@ -86,10 +115,12 @@ backports_entry_old_style() {
                 if ($2 ~ /^\[/) { while ($i !~ /\]$/) { options = options $i " "; i++ } options = options $i " "; i++ }
                 if ($(i + 1) == "bookworm") { print "deb " options $i " bookworm-backports main"; found = 1 } }'
 }
+lacks_backports() {
+    [ "$(distribution)" = debian12 ] && [[ $(dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null) != 0.2[2-9]* ]] &&
+        [[ $(apt-cache policy 2>/dev/null) != *bookworm-backports* ]]
+}
 need_backports() {
-    [ "$(distribution)" = debian12 ] || return 0
-    [[ $(dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null) == 0.2[2-9]* ]] && return 0
-    [[ $(apt-cache policy 2>/dev/null) == *bookworm-backports* ]] && return 0
+    lacks_backports || return 0
     local entry name=autonomy-backports.sources
     entry=$(backports_entry)
     if [ -z "$entry" ]; then
@@ -103,7 +134,64 @@ need_backports() {
     update_lists
 }
 update_lists() {
-    as_root apt-get -q update >&2 || environment_error "apt-get update failed (is there a network, and the right to use it?)"
+    step apt-update "updating apt's lists" as_root apt-get -q update ||
+        environment_error "apt-get update failed (is there a network, and the right to use it?)"
+}
+
+say_list() { printf '%s\n' "$*" | fold -s -w 78 | sed '2,$s/^/  /' >&2; }
+
+confirm_installation() {
+    local answer
+    [ -t 0 ] && [ -t 2 ] && [ "${AUTONOMY_ASSUME_YES:-}" != 1 ] || return 0
+    while read -r -p "Continue? [Y/n] " answer; do
+        case "$answer" in
+        '' | [Yy] | [Yy]es) return 0 ;;
+        [Nn] | [Nn]o) break ;;
+        esac
+    done
+    environment_error "no package was installed. To build without them, use tools/build-in-container"
+}
+
+# side_effects PREFERENCES PACKAGE...: prints "upgrade NAME" or "remove NAME" for each installed package that apt would change.
+side_effects() {
+    local plan
+    plan=$(LC_ALL=C apt-get --simulate -o "Dir::Etc::Preferences=$1" install --no-install-recommends "${@:2}" 2>/dev/null) || return 1
+    awk '$1 == "Inst" && $3 ~ /^\[/ { print "upgrade", $2 } $1 == "Remv" { print "remove", $2 }' <<<"$plan"
+}
+
+# avoid_upgrades PREFERENCES PACKAGE...: apt picks the newest -dev package, and upgrades its library to match. This writes preferences
+# for the installed version wherever the mirror still has that, and prints the side effects that remain.
+avoid_upgrades() {
+    local preferences=$1 effects fewer upgraded source
+    shift
+    cat /etc/apt/preferences >"$preferences" 2>/dev/null || true
+    effects=$(side_effects "$preferences" "$@") || return 0 # the installation will say why
+    # shellcheck disable=SC2016
+    upgraded=$(sed -n 's/^upgrade //p' <<<"$effects" | xargs -r dpkg-query -W -f '${source:Package}=${source:Version}\n' | sort -u)
+    for source in $upgraded; do
+        { cat "$preferences" && printf '\nPackage: src:%s\nPin: version %s\nPin-Priority: 991\n' "${source%=*}" "${source#*=}"; } >"$preferences.new"
+        if fewer=$(side_effects "$preferences.new" "$@") && ! printf '%s' "$fewer" | grep -qvxF "$effects"; then
+            effects=$fewer
+            mv "$preferences.new" "$preferences"
+        fi
+    done
+    rm -f "$preferences.new"
+    printf '%s' "$effects"
+}
+
+install_packages() {
+    local preferences=$root/build/apt-preferences effects
+    mkdir -p "$root/build"
+    effects=$(avoid_upgrades "$preferences" "$@")
+    if [ -n "$effects" ]; then
+        say_list "To install them, apt must also: ${effects//$'\n'/, }"
+        confirm_installation
+    fi
+    # No question may wait unseen in the log: changed settings are kept, and needrestart restarts nothing.
+    step apt-install "installing packages" as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -q \
+        -o "Dir::Etc::Preferences=$preferences" -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=300 \
+        install -y --no-install-recommends "$@" || environment_error "apt-get install failed for: $*"
+    if [[ " $* " == *" libsystemd-dev "* ]]; then touch -c "$root"/build/*/CMakeCache.txt; fi # earlier builds look for it again
 }
 
 # Installs what is missing; says nothing and costs little when nothing is.
@@ -111,7 +199,7 @@ need_packages() {
     local wanted missing=() package
     if ! is_supported_system; then
         pkg-config --exists 'raft = 0.22.1' 2>/dev/null || environment_error "building needs $SUPPORTED_SYSTEMS, and this is $(distribution)." \
-            "Use the tarball, which runs on any Linux: see docs/tarball.md." \
+            "With podman or Docker, tools/build-in-container makes a tarball for any Linux: see docs/tarball.md." \
             "To build here anyway, install libraft 0.22.1 and the equivalents of: $(packages "$@" | tr '\n' ' ')"
         say "this isn't $SUPPORTED_SYSTEMS; install these by hand if the build stops: $(packages "$@" | tr '\n' ' ')"
         return 0
@@ -126,9 +214,12 @@ need_packages() {
         esac
     done
     [ ${#missing[@]} -eq 0 ] && return 0
-    say "installing: ${missing[*]}"
     [ "$(id -u)" -eq 0 ] || command -v sudo >/dev/null ||
         environment_error "not root and no sudo: ask an administrator to install: ${missing[*]}"
+    say_list "These packages will be installed, with their dependencies: ${missing[*]}"
+    if lacks_backports; then say "libraft is in bookworm-backports, which will be added to apt's sources if it is missing."; fi
+    confirm_installation
+    as_root env true || environment_error "installing needs root: run this as root, or on a terminal where sudo can ask for your password"
     update_lists # first: only then does apt know all that its sources name
     need_backports
     local i
@@ -137,8 +228,7 @@ need_packages() {
             [ "${missing[$i]}" = libraft-dev ] && missing[i]=libraft-dev/bookworm-backports && missing+=(libraft0/bookworm-backports)
         done
     fi
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get -q install -y --no-install-recommends "${missing[@]}" >&2 ||
-        environment_error "apt-get install failed for: ${missing[*]}"
+    install_packages "${missing[@]}"
 }
 
 # unpack PROGRAM PACKAGE WITHOUT [PATH...]: Debian's program and these paths, into build/PROGRAM; installed, its service would start.
@@ -173,14 +263,9 @@ build() {
     shift
     local folder=$root/build/$preset
     if [ ! -e "$folder/build.ninja" ]; then
-        (cd "$root" && cmake --preset "$preset" >"$root/build-$preset.log" 2>&1) || {
-            cat "$root/build-$preset.log" >&2
-            rm -f "$root/build-$preset.log"
-            fail "configuring $preset failed"
-        }
-        rm -f "$root/build-$preset.log"
+        (cd "$root" && step "configure-$preset" "configuring build/$preset" cmake --preset "$preset") || fail "configuring $preset failed"
     fi
-    (cd "$root" && cmake --build "$folder" ${1:+--target "$@"}) >&2 || fail "building $preset failed"
+    step "build-$preset" "compiling build/$preset" cmake --build "$folder" ${1:+--target "$@"} || fail "building $preset failed"
 }
 
 # show_failures LOG...: of each program that failed in ctest's logs, what its failed functions printed last (40 lines each), then a line

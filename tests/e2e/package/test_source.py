@@ -110,9 +110,8 @@ def test_other_systems_get_their_own_packages_or_the_tarball():
     if subprocess.run(["unshare", "--map-root-user", "--mount", "true"], check=False).returncode:
         raise Skip("NOT CHECKED: no mount namespace can be made here")
     with tempfile.TemporaryDirectory() as folder:
-        assert {"libmsgpack-dev", "libraft-dev"} <= set(install_on("ubuntu", "24.04").split())
         assert {"libmsgpack-c-dev", "libraft-dev"} <= set(install_on("debian", "13").split())
-        for system in ("ubuntu", "22.04"), ("rhel", "9.4"), ("debian", "11"):
+        for system in ("ubuntu", "24.04"), ("rhel", "9.4"), ("debian", "11"):
             assert "docs/tarball.md" in install_on(*system, code=3)
 
 

@@ -1,5 +1,6 @@
 """tools/up and tools/down do what they say: again, after a kill, with what an earlier run chose, and nothing else's."""
 import json
+import os
 import pathlib
 import shutil
 import subprocess
@@ -8,7 +9,7 @@ import urllib.request
 
 from harness import BIN, ROOT, UP_BUILD, in_parallel, main, wait_for
 from network import free_base_port
-
+from terminal import Terminal
 
 
 def tool(name, *arguments, check=True):
@@ -104,7 +105,7 @@ def test_wrong_usage_is_told_with_exit_2():
         assert run.returncode == 2, (arguments, run)
     assert tool("test", "--what", check=False).returncode == 2
     assert tool("down", "--what", check=False).returncode == 2
-    for name in ("up", "down", "test", "soak", "package", "release"):
+    for name in ("up", "down", "test", "soak", "package", "release", "build-in-container"):
         run = tool(name, "--help", check=False)
         assert run.returncode in (0,), (name, run)
         assert "tools/" in run.stdout
@@ -124,6 +125,56 @@ def test_a_machine_without_the_packages_gets_them():
         assert run.returncode == 0 and "libraft-dev" in asked and "librocksdb-dev" in asked, (run, asked)
     finally:
         shutil.rmtree(folder)
+
+
+def private_apt(folder):
+    """A script that makes the real apt resolve against a mirror and a list of installed packages in `folder`, and simulate the installation.
+    Both libraries are installed at version 1. The mirror has version 2 of each, and still has version 1 of libkept."""
+    def entry(name, version, more=""):
+        library = name.removesuffix("-dev")
+        depends = f"Depends: {library} (= {version})\n" * (name != library)
+        return f"Package: {name}\nSource: {library[3:]}\nVersion: {version}\nArchitecture: all\nMaintainer: x\nDescription: x\n{depends}{more}\n"
+
+    for part in "etc/apt/preferences.d", "etc/apt/apt.conf.d", "var/lib/apt/lists/partial", "var/cache/apt/archives/partial":
+        (folder / part).mkdir(parents=True)
+    (folder / "status").write_text("".join(entry(name, 1, "Status: install ok installed\n") for name in ("libkept", "libgone")))
+    (folder / "Packages").write_text("".join(entry(name + kind, version, "Filename: x.deb\nSize: 1\n") for kind in ("", "-dev")
+                                             for name, version in (("libkept", 1), ("libkept", 2), ("libgone", 2))))
+    (folder / "etc/apt/sources.list").write_text(f"deb [trusted=yes] file:{folder} ./\n")
+    (folder / "apt.conf").write_text(f'Dir "{folder}";\nDir::State::status "{folder}/status";\nAPT::Get::Simulate "true";\n')
+    return f"""set -euo pipefail; . {ROOT}/tools/lib.sh; root={folder}; export APT_CONFIG={folder}/apt.conf DPKG_ADMINDIR={folder}
+        distribution() {{ echo debian13; }}; packages() {{ echo "$@"; }}; as_root() {{ "$@"; }}; need_packages """
+
+
+def test_installing_asks_first_and_upgrades_only_what_it_must():
+    with tempfile.TemporaryDirectory(prefix="autonomy-apt-") as name:
+        script, logs = private_apt(pathlib.Path(name)), pathlib.Path(name, "build/logs")
+        for answers, code, steps in ("n", 3, []), ("yn", 3, ["apt-update"]), ("yy", 0, ["apt-install", "apt-update"]):
+            with Terminal([], {"AUTONOMY_ASSUME_YES": ""}, program=["bash", "-c", script + "libkept-dev libgone-dev"], lenient=True) as terminal:
+                for answer, question in zip(answers, ("libgone-dev", "must also: upgrade libgone")):
+                    terminal.wait_for_raw(f"{question}\r\nContinue?", "the question")
+                    os.write(terminal.master, f"{answer}\n".encode())
+                assert terminal.process.wait(300) == code
+            assert sorted(log.stem for log in logs.glob("*")) == steps
+        installed = {line.split()[1] for line in (logs / "apt-install.log").read_text().splitlines() if line.startswith("Inst ")}
+        assert installed == {"libkept-dev", "libgone-dev", "libgone"}, installed
+
+
+def test_a_step_prints_one_line_or_the_end_of_its_log():
+    with tempfile.TemporaryDirectory(prefix="autonomy-apt-") as name:
+        script = private_apt(pathlib.Path(name))
+        good, bad = (subprocess.run(["bash", "-c", script + package], capture_output=True, text=True, check=False)
+                     for package in ("libkept-dev", "nosuch"))
+        assert good.returncode == 0 and len((good.stdout + good.stderr).splitlines()) == 3, good
+        assert bad.returncode == 3 and f"apt-install.log:\n{pathlib.Path(name, 'build/logs/apt-install.log').read_text()}" in bad.stderr, bad
+
+
+def test_cmake_says_what_to_do_about_another_libraft():
+    with tempfile.TemporaryDirectory(prefix="autonomy-libraft-") as folder:
+        pathlib.Path(folder, "raft.pc").write_text("Name: raft\nDescription: as in Ubuntu 24.04\nVersion: 0.22.0\n")
+        run = subprocess.run(["cmake", "-S", ROOT, "-B", folder], env={**os.environ, "PKG_CONFIG_PATH": folder},
+                             capture_output=True, text=True, check=False)
+        assert run.returncode and "tools/build-in-container" in run.stderr, run
 
 
 def test_a_build_without_a_type_is_optimised():

@@ -13,10 +13,10 @@ import subprocess
 import tempfile
 import time
 
-from harness import ROOT, Skip, wait_for
+from harness import Skip, wait_for
 
-# Kept between runs: what debootstrap and apt have fetched. The roots are made anew each time.
-CACHE = pathlib.Path(os.environ.get("AUTONOMY_DEBIAN_CACHE", ROOT / "build/debian"))
+# Kept between runs, for all checkouts: what debootstrap and apt have fetched. The roots are made anew each time.
+CACHE = pathlib.Path(os.environ.get("AUTONOMY_DEBIAN_CACHE", pathlib.Path.home() / ".cache/autonomy/debian"))
 BEYOND_THE_PACKAGE = ["systemd", "man-db"]  # what a server has and debootstrap's least variant doesn't
 NOT_MET = ("Failed getting release", "Couldn't download", "Couldn't retrieve", "Could not resolve", "Temporary failure resolving", "Unable to fetch",
            "Failed to fetch", "Invalid Release", "Unknown error", "Cannot create device", "No space left", "does not have a Release file", "NO_PUBKEY")

@@ -1,25 +1,29 @@
-"""The README's first command on a machine that has nothing yet: it installs what it needs, builds, and there is a cluster to use. And one
+"""The README's commands on a machine that has nothing yet: they install what they need, build, and there is a cluster to use. And one
 cluster on both Debian releases: each reads what the other has written.
 
 The machines are minimal roots of both supported Debian releases, made by mmdebstrap, with /etc/apt/sources.list as their only source. Each has a
 network of its own without a way out, so that no port is anybody else's; apt alone is let out. What a machine fetches and compiles is kept:
-packages in CACHE, objects in this machine's own ccache, which has them already where both run the same release, since the tree lies at the
-same path.
+packages in CACHE, objects in this machine's own ccache, which has them already where both run the same release. Both are mounted only in the
+machine's private namespace, so removing its folder can't reach them.
 """
 import concurrent.futures
 import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
 import time
+import unittest.mock
 from collections.abc import Iterator
 from typing import Any
 
+from examples import check_tutorial, tutorial_script
 from harness import ROOT, Skip, main, wait_for
 from machine import CACHE, NO_SYSTEMD, Machine, connect, fetch, fetched, mirror, need, place
+from pods import configure_podman
 
 CONFIG = "/etc/autonomy/autonomyd.yaml"
 OUTSIDE = "/run/outside"  # the network of this test
@@ -28,15 +32,26 @@ exec nsenter --net={OUTSIDE} "/usr/bin/${{0##*/}}" "$@"
 """
 
 
+def ccache_setting(name: str) -> str:
+    return subprocess.run(["ccache", "-k", name], capture_output=True, text=True, check=True).stdout.strip()
+
+
+def compiler_cache() -> str:
+    folder = ccache_setting("cache_dir")
+    os.makedirs(folder, exist_ok=True)
+    return folder
+
+
 class Minimal:
     """A minimal root; machines are layers over it."""
 
     def __init__(self, codename: str) -> None:
-        need("mmdebstrap", "unshare", "nsenter", "setpriv", "ip", "git")
+        need("mmdebstrap", "unshare", "nsenter", "setpriv", "ip", "git", "ccache")
         self.codename, self.uri = codename, mirror()[0]
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix=f"autonomy-{codename}-", dir=place()))
         self.root = self.folder / "base"
         self.archives = CACHE / f"{codename}-archives"
+        self.tarball = CACHE / f"{codename}-minimal.tar"
         try:
             self.make()
         except BaseException:
@@ -45,20 +60,21 @@ class Minimal:
 
     def make(self) -> None:
         self.archives.mkdir(parents=True, exist_ok=True)
-        tarball = CACHE / f"{self.codename}-minimal.tar"
-        if not tarball.exists():
+        if not self.tarball.exists():
             more = ["--include=ca-certificates"] if self.uri.startswith("https:") else []
             fetch(["mmdebstrap", "--variant=minbase", "--dpkgopt=force-unsafe-io", *more, self.codename, f"{self.folder}/new.tar",
                    f"deb {self.uri} {self.codename} main"], f"making a minimal {self.codename}", env={**os.environ, "TMPDIR": str(self.folder)})
-            shutil.move(f"{self.folder}/new.tar", f"{tarball}.new")
-            os.rename(f"{tarball}.new", tarball)
+            shutil.move(f"{self.folder}/new.tar", f"{self.tarball}.new")
+            os.rename(f"{self.tarball}.new", self.tarball)
         self.root.mkdir()
-        subprocess.run(["tar", "-x", "-C", str(self.root), "--exclude=./dev/*", "-f", str(tarball)], check=True)
+        subprocess.run(["tar", "-x", "-C", str(self.root), "--exclude=./dev/*", "-f", str(self.tarball)], check=True)
         self.sources("")
         others = list((self.root / "etc/apt/sources.list.d").iterdir())
         assert not others, others
         shutil.copy("/etc/resolv.conf", self.root / "etc/resolv.conf")
         (self.root / "etc/dpkg/dpkg.cfg.d/quick").write_text("force-unsafe-io\n")
+        (self.root / "etc/hosts").write_text("127.0.0.1 localhost\n")
+        (self.root / "etc/ccache.conf").write_text(f"max_size = {ccache_setting('max_size')}\nstats_log = /root/ccache.log\n")
         for name in ("apt", "apt-get"):
             (self.root / "usr/local/bin" / name).write_text(APT)
             (self.root / "usr/local/bin" / name).chmod(0o755)
@@ -71,11 +87,7 @@ class Minimal:
 
     @contextlib.contextmanager
     def machine(self, name: str) -> Iterator[Machine]:
-        shared = {f"/proc/{os.getpid()}/ns/net": OUTSIDE, str(self.archives): "/var/cache/apt/archives"}
-        asked = ["ccache", "-k", "cache_dir"] if shutil.which("ccache") else ["true"]
-        objects = subprocess.run(asked, capture_output=True, text=True, check=False).stdout.strip()
-        if objects and pathlib.Path(objects).is_dir():
-            shared[objects] = "/root/.cache/ccache"
+        shared = {f"/proc/{os.getpid()}/ns/net": OUTSIDE, str(self.archives): "/var/cache/apt/archives", compiler_cache(): "/root/.cache/ccache"}
         made = Machine(self, name, init=NO_SYSTEMD, shared=shared)
         try:
             yield made
@@ -100,10 +112,23 @@ def copy_tree(where: Machine) -> None:
     subprocess.run(["tar", "-x", "-C", str(copy), "--no-same-owner"], input=packed, check=True)
 
 
+def clone_tree(where: Machine) -> None:
+    """The same with a repository. git would resolve the machine's path to this machine's root, so it clones elsewhere."""
+    copy_tree(where)
+    subprocess.run(["git", "clone", "--quiet", "--depth", "1", ROOT.as_uri(), where.folder / "clone"], check=True)
+    shutil.copytree(where.folder / "clone/.git", where.path(f"{ROOT}/.git"))
+
+
+def run_in_tree(where: Machine, text: str, patience_s: int = 3600) -> "subprocess.CompletedProcess[str]":
+    """The locale is part of ccache's keys, so it is the one that this process was started with. Python may have added LC_CTYPE since."""
+    locale = [os.fsdecode(word) for word in pathlib.Path("/proc/self/environ").read_bytes().split(b"\0") if word.startswith((b"LANG=", b"LC_"))]
+    return where.run("env", "-u", "LANG", "-u", "DEBIAN_FRONTEND", *locale, "bash", "-ec", f"cd '{ROOT}'\n{text}", check=False,
+                     timeout_s=patience_s, environment={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"})
+
+
 def shell(where: Machine, text: str, patience_s: int = 1200) -> str:
     """What it prints, typed in the tree."""
-    ended = where.run("bash", "-c", f"cd '{ROOT}' && {text}", check=False, timeout_s=patience_s,
-                      environment={"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"})
+    ended = run_in_tree(where, text, patience_s)
     fetched(ended, text)
     return ended.stdout
 
@@ -112,6 +137,62 @@ def timed(what: str, begin: float) -> float:
     now = time.monotonic()
     print(f"{what}: {now - begin:.0f} s", flush=True)
     return now
+
+
+def test_the_readme_and_the_tutorial() -> None:
+    """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same."""
+    up, quick = re.findall(r"^```sh\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)[0].splitlines()
+    now = time.monotonic()
+    base = Minimal(mirror()[1])
+    try:
+        with base.machine("new") as where:
+            clone_tree(where)
+            now = timed("a minimal root", now)
+            said = {}
+            for command in up, quick:
+                print(f"$ {command}", flush=True)
+                ended = run_in_tree(where, f"exec 2>&1\n{command}")
+                said[command] = ended.stdout.splitlines()
+                print(*(f"  | {line}" for line in said[command]), sep="\n")
+                assert ended.returncode == 0, f"exit {ended.returncode} from {command}"
+                now = timed("it took", now)
+            assert len(said[up]) < 40, "the first command's output doesn't fit on a screen"
+            assert re.fullmatch(r"[1-9]\d* passed, 0 failed, 0 skipped", said[quick][-1]), said[quick][-1]
+            assert not where.path("/usr/include/systemd").exists(), "libsystemd-dev can force an upgrade of systemd"
+            print(shell(where, "ccache --show-log-stats"), end="")
+            check_tutorial(run_in_tree(where, tutorial_script()))
+            timed("the tutorial", now)
+    finally:
+        base.remove()
+
+
+def test_a_container_builds_the_image_and_the_tarball() -> None:
+    """The command finds only podman and a shell's usual tools. Its tarball then runs on a machine that has none of our libraries."""
+    need("podman", "runc")
+    base = Minimal("bookworm")
+    try:
+        with tempfile.TemporaryDirectory(prefix="autonomy-container-") as name, unittest.mock.patch.dict(os.environ):
+            folder = pathlib.Path(name)
+            configure_podman(folder)
+            (folder / "bin").mkdir()
+            for program in "bash basename cat dirname mkdir mktemp mv rm sed tail tar tee podman git".split():
+                (folder / "bin" / program).symlink_to(str(shutil.which(program)))
+            script = f"""podman import --quiet {base.tarball} localhost/base
+                PATH={folder}/bin tools/build-in-container --base localhost/base --cache {compiler_cache()} --to {folder}/out >{folder}/printed
+                [ -z "$(podman ps --all --quiet)" ]
+                podman run --rm --network none "$(head -n 1 {folder}/printed)" --version"""
+            ended = subprocess.run(["unshare", "--mount", "--propagation", "private", "bash", "-ec", script], cwd=ROOT,
+                                   capture_output=True, text=True, check=False)
+            print(fetched(ended, "tools/build-in-container"))
+            image, tarball = (folder / "printed").read_text().splitlines()
+            commit = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True, check=True).stdout[:12]
+            version = f"autonomyd {image.split(':')[1]} ({commit})\n"
+            assert ended.stdout.endswith(version), ended.stdout
+            with base.machine("other") as where:
+                shutil.copy(tarball, where.path("/root"))
+                assert where.run("sh", "-c", "cd /root && tar -xzf *.tar.gz && */sbin/autonomyd --version").stdout == version
+    finally:
+        base.remove()
 
 
 def first_command_to_package(codename: str) -> None:

@@ -65,7 +65,7 @@ def wait_killed(guest: Guest, exits: int) -> None:
 
 
 def upgrade_agent(guest: Guest) -> None:
-    """The last release leaves a keeper and its worker in the service's own group, where they are in the way of controllers."""
+    """Release 0.3.0 leaves a keeper and its worker in the service's own group, where they are in the way of controllers."""
     guest.run("cd /etc/autonomy; mv edged.yaml new.yaml; grep -v '^journal\\|^metrics' new.yaml >edged.yaml")
     guest.run("cd /usr/sbin; mv edged edged.new; mv edged.released edged; systemctl start edged")
     until("the agent", lambda: "guest" in guest.run("edgectl status", None))

@@ -6,10 +6,16 @@ file(GLOB relay_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/relay/*.c)
 add_library(autonomy_relay STATIC ${relay_sources})
 target_link_libraries(autonomy_relay PUBLIC autonomy_kv autonomy_disk autonomy_serve autonomy_http_call Threads::Threads)
 
+# What decides without I/O, clock or lock. The simulator links it too.
+set(rule_sources flags/flags_state.c sync/node_choice.c sync/patience.c sync/sync_answer.c sync/sync_state.c)
+add_library(autonomy_edge_rules STATIC ${rule_sources})
+target_link_libraries(autonomy_edge_rules PUBLIC autonomy_evaluation autonomy_base)
+
 file(GLOB_RECURSE edge_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 list(FILTER edge_sources EXCLUDE REGEX "^(main\\.c|edgectl/|relay/|serve/)")
+list(REMOVE_ITEM edge_sources ${rule_sources})
 add_library(autonomy_edge STATIC ${edge_sources})
-target_link_libraries(autonomy_edge PUBLIC autonomy_relay autonomy_evaluation autonomy_disk autonomy_tarball Threads::Threads)
+target_link_libraries(autonomy_edge PUBLIC autonomy_edge_rules autonomy_relay autonomy_evaluation autonomy_disk autonomy_tarball Threads::Threads)
 add_executable(edged main.c)
 target_link_libraries(edged PRIVATE autonomy_commit autonomy_edge)
 

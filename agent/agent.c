@@ -97,8 +97,7 @@ void agent_note_contact(struct agent *self, const struct contact *contact)
     const uint64_t before_ms = self->contact.answered_ms;
     self->contact = *contact;
     self->contact.answered_ms = contact->answered ? clock_utc_ms() : before_ms;
-    if (contact->answered || self->lost_ms == 0)
-        self->lost_ms = contact->answered ? 0 : clock_monotonic_ms();
+    self->lost_ms = contact->lost_ms;
     pthread_mutex_unlock(&self->lock);
 }
 

@@ -61,6 +61,7 @@ struct contact {
     enum contact_fault fault;
     char followed[65]; /* the cluster, with CONTACT_CLUSTER */
     bool answered;
+    uint64_t lost_ms;     /* as in struct sync_state */
     uint64_t answered_ms; /* when it last did, since 1970; 0: not since the start */
 };
 /** @param contact  but for `answered_ms` */

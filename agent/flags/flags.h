@@ -10,12 +10,11 @@
 
 #include <stdbool.h>
 
+#include "agent/flags/flags_state.h"
 #include "agent/settings.h"
 #include "base/clock.h"
-#include "base/hash.h"
 
-#define EDGE_FLAGS_FILE      "flags.json"
-#define EDGE_FLAGS_TAG_BYTES (2 * DIGEST_BYTES + 1)
+#define EDGE_FLAGS_FILE "flags.json"
 
 struct flag_snapshot;
 struct edge_flags;

@@ -232,6 +232,16 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     return ERROR_OK;
 }
 
+json_t *sync_staged(const struct sync_answer *answer)
+{
+    json_t *staged = NULL;
+    if (answer->node_level < LEVEL_4 && !answer->hold)
+        return json_array(); /* that cluster has none */
+    if (answer->staged.bytes > 0)
+        (void)!value_to_json(answer->staged, &staged, NULL);
+    return staged;
+}
+
 /* --- what was seen --- */
 
 void seen_pack(const struct seen *seen, struct bytes *out)

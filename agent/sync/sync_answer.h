@@ -46,6 +46,8 @@ struct sync_answer {
  * @param arena  gets the texts of `seen`, `hold` and `canary_of` */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
                           struct error *error) MUST_USE;
+/** The list of staged flag changes. @return a new reference; NULL: as before */
+struct json_t *sync_staged(const struct sync_answer *answer);
 
 /** What is kept of `seen` over a restart. */
 void seen_pack(const struct seen *seen, struct bytes *out);

@@ -1,7 +1,6 @@
 #include "agent/sync/sync_request.h"
 
 #include <jansson.h>
-#include <string.h>
 
 #include "agent/flags/flags.h"
 #include "agent/sync/artifact_report.h"
@@ -88,31 +87,4 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     CHECK(written, "a report has bounds");
     json_decref(json);
     return looked;
-}
-
-struct waiting {
-    const struct sync_answer *answer;
-    uint32_t count;
-};
-
-static void count_waiting(void *context, const struct unit_report *report)
-{
-    struct waiting *self = context;
-    const struct sync_answer *answer = self->answer;
-    if (!report->hold.told[0])
-        return;
-    for (uint32_t i = 0; i < answer->offer_count; i++)
-        self->count += strcmp(answer->offers[i].name, report->name) == 0 &&
-                       strcmp(answer->offers[i].offer_id, report->hold.id) == 0;
-    for (uint32_t i = 0; i < answer->restart_count; i++)
-        self->count += strcmp(answer->restarts[i].name, report->name) == 0 &&
-                       strcmp(answer->restarts[i].order.id, report->hold.id) == 0;
-}
-
-bool sync_is_at_work(struct agent *agent, const struct sync_answer *last)
-{
-    struct waiting waiting = {.answer = last};
-    if (last->node_level >= LEVEL_3) /* else its node wouldn't end a long wait when an offer is withdrawn */
-        (void)agent_each(agent, count_waiting, &waiting);
-    return last->offer_count + last->restart_count > waiting.count;
 }

@@ -10,5 +10,3 @@
 /** The request's body. @param out  appended to @return whether all artifacts were looked at since the start */
 bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
                 const char *incarnation, uint64_t seq, struct bytes *out);
-/** Whether the host is at work on something that this answer asks for; what waits is no work. */
-bool sync_is_at_work(struct agent *agent, const struct sync_answer *last);

@@ -1,130 +1,96 @@
-/* The agent of a simulated host. It polls with the timing of agent/sync/sync.c, and chooses its node by the real rule. */
+/* The agent of a simulated host: drives the real agent/sync/sync_state.h over the simulated network. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
-#include "base/backoff.h"
 #include "chaos/sim/whole/fakes.h"
 #include "chaos/sim/whole/fleet.h"
-
-#define WAIT_S         30u
-#define OFFERED_WAIT_S 1u
-#define ANSWER_MS      40000u
-#define VISIT_MS       3000u
-#define PAUSE_MIN_MS   50u
 
 struct fleet fleet;
 
 static void ask_node(void *context);
-static void pause_at_node(void *context);
 
-static void take_flags(struct sim_host *host, const char *text, bool killed_only)
+static void take_answer(struct sim_host *host, struct span text)
 {
-    uint8_t digest[DIGEST_BYTES];
-    if (text[0] == '\0')
-        return;
-    json_t *file = json_loads(text, 0, NULL);
-    const json_t *flag = json_object_get(json_object_get(file, "flags"), FLEET_FLAG);
-    const bool is_killed = json_is_false(
-        json_object_get(json_object_get(flag, "variants"), member_text(flag, "defaultVariant")));
-    hash_once(text, strlen(text), digest);
-    hex_encode(digest, sizeof digest, killed_only ? host->killed_tag : host->flags_tag);
-    REQUIRE(is_killed || killed_only || !host->flag_is_killed, "switch", "%s turns a killed flag on again",
-            host->name);
-    host->flag_is_killed |= is_killed;
-    json_decref(file);
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    REQUIRE(sync_read(text, &arena, &host->answer, &error) == ERROR_OK && host->answer.unread[0] == '\0',
+            "http", "%s can't read its answer: %s%s", host->name, error.message, host->answer.unread);
+    const struct sync_verdict verdict = sync_note_answer(&host->sync, &host->answer, host->has_changed);
+    agent_flags_take(host, &verdict);
+    for (uint32_t i = 0; verdict.takes_offers && i < host->answer.offer_count; i++)
+        programs_take_offer(host, &host->answer.offers[i], host->answer.seen.index);
+    arena_done(&arena);
 }
 
-static void take_answer(struct sim_host *host, const json_t *answer)
+static void end_pause(void *context)
 {
-    const json_t *offers = json_object_get(answer, "offers");
-    const struct node_answer node = {.is_stale = json_is_true(json_object_get(answer, "stale")),
-                                     .must_stay = json_is_true(json_object_get(answer, "stay")),
-                                     .is_held = member_text(answer, "hold")[0] != '\0',
-                                     .has_flags = member_text(answer, "flags")[0] != '\0',
-                                     .generation = member_number(answer, "generation"),
-                                     .index = member_number(answer, "index")};
-    const bool follows = node_choice_note_answer(&host->choice, &node);
-    take_flags(host, member_text(answer, "flags"),
-               !follows || json_is_true(json_object_get(answer, "flags_killed_only")));
-    if (fleet.composes_flags)
-        agent_flags_take(host, answer,
-                         !follows || json_is_true(json_object_get(answer, "flags_killed_only")));
-    if (!follows)
-        return;
-    host->failures = 0;
-    host->in_touch = true;
-    host->has_offers = json_array_size(offers) > 0;
-    host->pause_ms = member_number(answer, "sync_after_ms");
-    for (size_t i = 0; i < json_array_size(offers); i++)
-        programs_take_offer(host, json_array_get(offers, i), node.index);
-    if (node.is_held)
-        return;
-    json_decref(host->seen);
-    host->seen = json_pack("{s:s, s:I, s:I}", "cluster_id", member_text(answer, "cluster_id"), "generation",
-                           (json_int_t)node.generation, "index", (json_int_t)node.index);
+    struct sim_host *host = context;
+    sync_end_pause(&host->sync);
+    ask_node(host);
+}
+
+static void begin_pause(struct sim_host *host)
+{
+    const bool is_older_agent = (host - fleet.hosts) % 4 == 3; /* it never pauses at a node */
+    const uint64_t ms = sync_begin_pause(&host->sync, is_older_agent ? LEVEL_3 : host->answer.node_level,
+                                         (uint32_t)random_next(&world.random), world.now_ms);
+    if (host->has_changed)
+        alarm_set(&host->pause, 0, ask_node, host);
+    else
+        alarm_set(&host->pause, ms, end_pause, host);
 }
 
 static void on_answer(void *context, const struct client_answer *answer)
 {
     struct sim_host *host = context;
-    json_t *json = json_loadb((const char *)answer->body.data, answer->body.bytes, 0, NULL);
     host->call = NULL;
-    REQUIRE(answer->status != 400 && answer->status != 422 && answer->status != 500, "http", "%s gets %u: %s",
-            host->name, answer->status, member_text(json, "detail"));
-    if (answer->status != 200 && !node_choice_is_visit(&host->choice)) {
-        host->in_touch = false;
-        host->pause_ms = backoff_spread(backoff_ms(SECOND_MS, 30 * SECOND_MS, host->failures++),
-                                        (uint32_t)random_next(&world.random));
+    REQUIRE(answer->status != 400 && answer->status != 422 && answer->status != 500, "http",
+            "%s gets %u: %.*s", host->name, answer->status, (int)answer->body.bytes,
+            (const char *)answer->body.data);
+    sync_end_request(&host->sync, answer->status, &host->answer);
+    if (answer->status == 200) {
+        take_answer(host, answer->body);
+    } else if (sync_note_failure(&host->sync, world.now_ms)) {
+        agent_flags_unheard(host);
+        host->has_changed = false; /* only a later change ends the backoff */
     }
-    if (answer->status == 200)
-        take_answer(host, json);
-    else
-        node_choice_note_failure(&host->choice);
-    const bool is_visit = node_choice_is_visit(&host->choice);
-    const bool is_older_agent = (host - fleet.hosts) % 4 == 3;
-    if (answer->status == 200 && !is_visit && !is_older_agent)
-        alarm_set(&host->pause, 1, pause_at_node, host);
-    else
-        alarm_set(&host->pause, is_visit ? PAUSE_MIN_MS : host->pause_ms, ask_node, host);
-    json_decref(json);
+    begin_pause(host);
 }
 
-static void send_sync(struct sim_host *host, uint64_t pause_ms)
+static json_t *describe_host(struct sim_host *host)
 {
-    const bool is_visit = node_choice_is_visit(&host->choice);
-    const uint32_t wait_s = !host->in_touch || is_visit ? 0 : host->has_offers ? OFFERED_WAIT_S : WAIT_S;
-    char path[96];
+    const struct seen *seen = &host->sync.seen;
+    agent_flags_note_versions(host);
     json_t *body = programs_describe(host);
-    if (fleet.composes_flags)
-        agent_flags_report(host, body);
-    json_object_update_new(body, json_pack("{s:o, s:I, s:O*, s:s, s:s}", "incarnation",
-                                           json_sprintf("%" PRIu64, host->incarnation), "seq",
-                                           (json_int_t)++host->seq, "seen", host->seen, "flags",
-                                           host->flags_tag, "flags_seen", host->killed_tag));
-    snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%" PRIu64 "ms", host->name, wait_s,
-             pause_ms);
-    host->is_offline = false;
-    host->asked_index = reference_index();
-    host->call =
-        fake_http_send(WORLD_OUTSIDE, &(struct client_request){.base = world.processes[host->choice.next].url,
-                                                               .path = path,
-                                                               .json = body,
-                                                               .timeout_ms = is_visit ? VISIT_MS : ANSWER_MS,
-                                                               .done = on_answer,
-                                                               .context = host});
-    json_decref(body);
+    agent_flags_report(host, body);
+    json_object_set_new(body, "incarnation", json_sprintf("%" PRIu64, host->incarnation));
+    json_object_set_new(body, "seq", json_integer((json_int_t)++host->seq));
+    if (seen->cluster_id != NULL)
+        json_object_set_new(body, "seen",
+                            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
+                                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    return body;
 }
 
 static void ask_node(void *context)
 {
-    send_sync(context, 0);
-}
-
-static void pause_at_node(void *context)
-{
     struct sim_host *host = context;
-    send_sync(host, host->pause_ms);
+    char path[96];
+    json_t *body = describe_host(host);
+    const struct sync_timing timing = sync_begin_request(&host->sync, &host->answer, 0, world.now_ms);
+    snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%ums", host->name, timing.wait_s,
+             timing.pause_ms);
+    host->is_offline = host->has_changed = false;
+    host->asked_index = reference_index();
+    host->call = fake_http_send(WORLD_OUTSIDE,
+                                &(struct client_request){.base = world.processes[host->sync.choice.next].url,
+                                                         .path = path,
+                                                         .json = body,
+                                                         .timeout_ms = (uint32_t)timing.timeout_ms,
+                                                         .done = on_answer,
+                                                         .context = host});
+    json_decref(body);
 }
 
 static void ask_again_in(struct sim_host *host, uint64_t ms)
@@ -136,14 +102,18 @@ static void ask_again_in(struct sim_host *host, uint64_t ms)
 
 void agent_report(struct sim_host *host)
 {
-    if (!host->is_offline)
+    host->has_changed = true;
+    if (!host->is_offline && (host->call == NULL || sync_may_replace(&host->sync, world.now_ms)))
         ask_again_in(host, 0);
 }
 
 void agent_disconnect(struct sim_host *host, uint64_t ms)
 {
     host->is_offline = true;
-    host->in_touch = false;
+    sync_end_request(&host->sync, 0, &host->answer);
+    while (!sync_note_failure(&host->sync, world.now_ms)) /* a visit fails first, then the home node */
+        continue;
+    agent_flags_unheard(host);
     ask_again_in(host, ms);
 }
 
@@ -161,7 +131,8 @@ void fleet_open(uint32_t count)
         *host = (struct sim_host){
             .site = world_chance(40) ? "lab" : NULL,
             .programs[PROGRAM_WEB] = {.version = "1.0", .started_ms = world.now_ms},
-            .choice = {.count = world.count, .next = home, .home = home, .visits = fleet.count}};
+            .sync.choice = {.count = world.count, .next = home, .home = home, .visits = fleet.count}};
+        agent_flags_init(host);
         if (fleet.starts_empty)
             host->programs[PROGRAM_WEB].version[0] = '\0';
         snprintf(host->name, sizeof host->name, "w%u", fleet.count);

@@ -1,49 +1,88 @@
-/* The flags of a simulated host, composed by the real code. Its web program is unhealthy while FLEET_STAGED is negative. */
-#include "base/evaluation/compose.h"
-#include "base/evaluation/flag_file.h"
+/* The flags of a simulated host: drives the real agent/flags/flags_state.h. Its web program is unhealthy while FLEET_STAGED is negative. */
 #include "chaos/sim/whole/fleet.h"
 
-static void compose_flags(struct sim_host *host)
+#define LEASE_MS  (5 * MINUTE_MS)
+#define CANARY_MS (5 * MINUTE_MS)
+
+static const json_t *value_of(const json_t *file, const char *key)
 {
-    struct sim_program *web = &host->programs[PROGRAM_WEB];
-    json_t *versions = json_pack("{s:[s, s*]}", "web", web->version,
-                                 alarm_is_set(&host->switching) ? host->next.version : NULL);
-    json_t *own = flag_file_compose(host->shared, (struct host_flags){host->staged, versions});
-    const json_t *flag =
-        json_object_get(json_object_get(own != NULL ? own : host->shared, "flags"), FLEET_STAGED);
-    const int64_t value = json_integer_value(
-        json_object_get(json_object_get(flag, "variants"), member_text(flag, "defaultVariant")));
-    host->value_has_fallen |= value < host->value;
-    host->value = value;
-    web->unhealthy = value < 0;
-    json_decref(own);
-    json_decref(versions);
+    const json_t *flag = json_object_get(json_object_get(file, "flags"), key);
+    return json_object_get(json_object_get(flag, "variants"), member_text(flag, "defaultVariant"));
 }
 
-void agent_flags_take(struct sim_host *host, const json_t *answer, bool killed_only)
+/* The programs read the flags. @return whether there was a change */
+static bool show_flags(struct sim_host *host, enum flags_change change)
 {
-    json_t *file = json_loads(member_text(answer, "flags"), 0, NULL),
-           *staged = json_object_get(answer, "staged");
-    if (killed_only && host->shared != NULL && flag_file_kill_too(host->shared, file))
-        host->flags_tag[0] = '\0';
-    if (!killed_only && file != NULL) {
-        json_decref(host->shared);
-        host->shared = json_incref(file);
-    }
-    if (!killed_only && staged != NULL) {
-        flag_staged_complete(staged, host->staged);
-        json_decref(host->staged);
-        host->staged = json_incref(staged);
-    }
-    json_decref(file);
-    compose_flags(host);
+    if (change == FLAGS_UNCHANGED)
+        return false;
+    json_t *own = flag_file_compose(host->flags.file, host->flags.host);
+    const json_t *file = own != NULL ? own : host->flags.file;
+    const int64_t value = json_integer_value(value_of(file, FLEET_STAGED));
+    const bool is_killed = json_is_false(value_of(file, FLEET_FLAG));
+    REQUIRE(is_killed || !host->flag_is_killed, "switch", "%s turns a killed flag on again", host->name);
+    host->flag_is_killed = is_killed;
+    host->value_has_fallen |= value < host->value;
+    host->value = value;
+    if (fleet.composes_flags)
+        host->programs[PROGRAM_WEB].unhealthy = value < 0;
+    flags_state_note_write(&host->flags, true, world.now_ms);
+    json_decref(own);
+    return true;
+}
+
+static void turn(void *context)
+{
+    struct sim_host *host = context;
+    while (show_flags(host, flags_state_turn(&host->flags, world.now_ms)))
+        continue;
+    const uint64_t due_ms = flags_state_due_ms(&host->flags);
+    if (due_ms != UINT64_MAX)
+        alarm_set(&host->flags_turn, due_ms - world.now_ms, turn, host);
+}
+
+void agent_flags_init(struct sim_host *host)
+{
+    flags_state_init(&host->flags, LEASE_MS, CANARY_MS);
+}
+
+void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict)
+{
+    struct error error = {0};
+    struct flags_news news;
+    json_t *staged = sync_staged(&host->answer);
+    REQUIRE(flags_news_read(host->answer.flags, verdict->killed_only, staged, &news, &error), "http",
+            "%s can't read its flags: %s", host->name, error.message);
+    if (!verdict->is_foreign)
+        flags_state_heard(&host->flags, world.now_ms);
+    (void)show_flags(host, flags_state_take(&host->flags, &news, world.now_ms));
+    flags_news_done(&news);
+    json_decref(staged);
+    turn(host);
+}
+
+void agent_flags_unheard(struct sim_host *host)
+{
+    flags_state_unheard(&host->flags, world.now_ms);
+    turn(host);
+}
+
+void agent_flags_note_versions(struct sim_host *host)
+{
+    const char *now = host->programs[PROGRAM_WEB].version;
+    const bool switches = alarm_is_set(&host->switching) && host->program == PROGRAM_WEB;
+    (void)show_flags(
+        host, flags_state_note_versions(&host->flags, "web", now, switches ? host->next.version : now));
 }
 
 void agent_flags_report(struct sim_host *host, json_t *body)
 {
-    compose_flags(host);
+    const json_t *staged = host->flags.host.staged;
+    json_object_update_new(body,
+                           json_pack("{s:s, s:s}", "flags", host->flags.tag, "flags_seen", host->flags.seen));
+    if (!fleet.composes_flags)
+        return;
     json_object_update_new(body, json_pack("{s:s, s:b}", "agent_version", "0.4.0", "takes_staged", 1));
-    for (size_t i = 0; i < json_array_size(host->staged); i++)
+    for (size_t i = 0; i < json_array_size(staged); i++)
         json_array_append_new(json_object_get(body, "artifacts"),
-                              flag_staged_report(json_array_get(host->staged, i), true, true));
+                              flag_staged_report(json_array_get(staged, i), true, true));
 }

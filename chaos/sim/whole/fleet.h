@@ -1,7 +1,8 @@
 /* Simulated hosts. Each runs two programs, and speaks the agent's protocol to real nodes. */
 #pragma once
 
-#include "agent/sync/node_choice.h"
+#include "agent/flags/flags_state.h"
+#include "agent/sync/sync_state.h"
 #include "chaos/sim/whole/world.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
@@ -45,15 +46,15 @@ struct sim_host {
     bool is_offline, gone;                 /* gone: offline for good */
 
     /* Its agent. */
-    struct alarm pause;
+    struct alarm pause, flags_turn;
     struct client_call *call;
-    struct node_choice choice;
-    uint64_t incarnation, seq, failures, pause_ms;
+    struct sync_state sync;
+    struct sync_answer answer; /* the last one; its texts are gone */
+    bool has_changed;          /* since the request began */
+    uint64_t incarnation, seq;
     uint64_t asked_index; /* committed when the request left */
-    json_t *seen;
-    bool in_touch, has_offers, flag_is_killed;
-    char flags_tag[2 * DIGEST_BYTES + 1], killed_tag[2 * DIGEST_BYTES + 1];
-    json_t *shared, *staged;
+    struct flags_state flags;
+    bool flag_is_killed;
     int64_t value; /* of FLEET_STAGED */
     bool value_has_fallen;
 };
@@ -81,7 +82,11 @@ void agent_disconnect(struct sim_host *host, uint64_t ms);
 void agent_reconnect(struct sim_host *host);
 
 /* agent_flags.c */
-void agent_flags_take(struct sim_host *host, const json_t *answer, bool killed_only);
+void agent_flags_init(struct sim_host *host);
+void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict);
+void agent_flags_unheard(struct sim_host *host);
+/** Call it when PROGRAM_WEB may have begun or ended a switch. */
+void agent_flags_note_versions(struct sim_host *host);
 void agent_flags_report(struct sim_host *host, json_t *body);
 
 /* programs.c */
@@ -90,7 +95,7 @@ uint32_t fleet_count_running(const char *version);
 /** The labels and artifacts that the host reports: a new reference. */
 json_t *programs_describe(const struct sim_host *host);
 /** @param index  of the answer that brought the offer */
-void programs_take_offer(struct sim_host *host, const json_t *offer, uint64_t index);
+void programs_take_offer(struct sim_host *host, const struct offer *offer, uint64_t index);
 
 /* fleet_accidents.c */
 void fleet_accident(void);

@@ -403,7 +403,7 @@ static bool has_work(const struct sim_host *host, struct arena *arena)
     const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
     host_orders_done(&orders);
     json_decref(said);
-    return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->in_touch;
+    return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->sync.in_touch;
 }
 
 /* A monitor whose hosts have all gone on to other versions hears nothing, and rightly waits. At level 2, a host that comes

@@ -1,6 +1,5 @@
 /* The programs of a simulated host: how they switch, fail and count requests. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "chaos/sim/whole/fleet.h"
@@ -75,23 +74,22 @@ static void end_switch(void *context)
         alarm_clear(&host->decay);
 }
 
-void programs_take_offer(struct sim_host *host, const json_t *offer, uint64_t index)
+void programs_take_offer(struct sim_host *host, const struct offer *offer, uint64_t index)
 {
     const uint32_t program =
-        strcmp(member_text(offer, "name"), fleet_program_names[PROGRAM_APP]) == 0 ? PROGRAM_APP : PROGRAM_WEB;
-    if (alarm_is_set(&host->switching) ||
-        strcmp(host->programs[program].offer_id, member_text(offer, "offer_id")) == 0)
+        strcmp(offer->name, fleet_program_names[PROGRAM_APP]) == 0 ? PROGRAM_APP : PROGRAM_WEB;
+    if (alarm_is_set(&host->switching) || strcmp(host->programs[program].offer_id, offer->offer_id) == 0)
         return;
     if (host->is_outside_window) {
-        snprintf(host->waiting_id, sizeof host->waiting_id, "%s", member_text(offer, "offer_id"));
+        (void)text_print(host->waiting_id, sizeof host->waiting_id, "%s", offer->offer_id);
         return;
     }
     host->program = program;
-    host->goes_back = strcmp(member_text(offer, "action"), "revert") == 0;
+    host->goes_back = offer->revert;
     host->next = (struct sim_program){.activated = !host->goes_back};
-    snprintf(host->next.version, sizeof host->next.version, "%s",
-             json_object_get(offer, "remove") ? "" : member_text(offer, "version"));
-    snprintf(host->next.offer_id, sizeof host->next.offer_id, "%s", member_text(offer, "offer_id"));
+    (void)text_print(host->next.version, sizeof host->next.version, "%s",
+                     offer->remove ? "" : offer->release.version);
+    (void)text_print(host->next.offer_id, sizeof host->next.offer_id, "%s", offer->offer_id);
     world_note(host->goes_back ? "host-reverts" : "host-updates", WORLD_OUTSIDE,
                (uint64_t)(host - fleet.hosts), fleet_number(host->next.version));
     alarm_set(&host->switching, host->is_slow ? SLOW_SWITCH_MS : world_draw(20, SWITCH_MAX_MS), end_switch,

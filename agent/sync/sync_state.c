@@ -1,0 +1,156 @@
+#include "agent/sync/sync_state.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/backoff.h"
+
+#define WAIT_MS        30000u
+#define OFFERED_WAIT_S 1u
+#define CONNECT_MS     5000u
+#define VISIT_MS       3000u /* to another node; meanwhile nothing is heard from the home node */
+#define AFTER_MIN_MS   50u   /* between two requests on average, whatever the answers say */
+#define BURST_REQUESTS 4u    /* may follow each other at once */
+#define BACKOFF_MIN_MS 1000u
+#define BACKOFF_MAX_MS 30000u
+
+/* --- a request --- */
+
+uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report)
+{
+    uint32_t count = 0;
+    /* An older node wouldn't end a long wait when an offer is withdrawn. */
+    if (last->node_level < LEVEL_3 || !report->hold.told[0])
+        return 0;
+    for (uint32_t i = 0; i < last->offer_count; i++)
+        count += strcmp(last->offers[i].name, report->name) == 0 &&
+                 strcmp(last->offers[i].offer_id, report->hold.id) == 0;
+    for (uint32_t i = 0; i < last->restart_count; i++)
+        count += strcmp(last->restarts[i].name, report->name) == 0 &&
+                 strcmp(last->restarts[i].order.id, report->hold.id) == 0;
+    return count;
+}
+
+/** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
+static uint32_t wait_s(const struct sync_state *self, bool is_at_work, uint64_t now_ms)
+{
+    if (!self->in_touch || node_choice_is_visit(&self->choice))
+        return 0;
+    const uint32_t left_s = (uint32_t)((patience_left_ms(&self->patience, WAIT_MS, now_ms) + 999) / 1000);
+    return left_s > OFFERED_WAIT_S && is_at_work ? OFFERED_WAIT_S : left_s;
+}
+
+/** Only one request carries the pause, so whatever makes the agent ask again also ends it. */
+static uint32_t take_pause_ms(struct sync_state *self, uint64_t now_ms)
+{
+    const uint64_t ends_ms = self->pause_ends_ms;
+    self->pause_ends_ms = 0;
+    return ends_ms > now_ms ? (uint32_t)(ends_ms - now_ms) : 0;
+}
+
+struct sync_timing sync_begin_request(struct sync_state *self, const struct sync_answer *last,
+                                      uint32_t waiting, uint64_t now_ms)
+{
+    const bool is_visit = node_choice_is_visit(&self->choice);
+    patience_note_request(&self->patience, now_ms);
+    const uint64_t left_ms = patience_left_ms(&self->patience, is_visit ? VISIT_MS : SYNC_ANSWER_MS, now_ms);
+    return (struct sync_timing){
+        .wait_s = wait_s(self, last->offer_count + last->restart_count > waiting, now_ms),
+        .pause_ms = take_pause_ms(self, now_ms),
+        /* Grows with each failure: a fleet that comes back at once, and gives up at once, would never get in. */
+        .connect_ms =
+            is_visit ? VISIT_MS / 2 : CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
+        .timeout_ms = left_ms > 0 ? left_ms : 1, /* 0 would be unlimited */
+    };
+}
+
+bool sync_may_replace(const struct sync_state *self, uint64_t now_ms)
+{
+    return patience_left_ms(&self->patience, WAIT_MS, now_ms) > 0;
+}
+
+void sync_end_request(struct sync_state *self, unsigned status, struct sync_answer *last)
+{
+    patience_note_end(&self->patience);
+    if (status == 401) /* the next token is tried without a wait */
+        self->in_touch = false;
+    if (status == 422)
+        last->node_level = 0;
+}
+
+/* --- what comes of it --- */
+
+bool sync_note_seen(struct sync_state *self, const struct seen *seen)
+{
+    if (self->seen.cluster_id && strcmp(seen->cluster_id, self->cluster_id) == 0 &&
+        seen->generation == self->seen.generation && seen->index == self->seen.index)
+        return false;
+    snprintf(self->cluster_id, sizeof self->cluster_id, "%s", seen->cluster_id);
+    self->seen = (struct seen){self->cluster_id, seen->generation, seen->index};
+    return true;
+}
+
+struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_answer *answer,
+                                     bool has_changed)
+{
+    const bool is_visit = node_choice_is_visit(&self->choice);
+    const bool is_foreign =
+        answer->hold && self->seen.cluster_id && strcmp(answer->seen.cluster_id, self->seen.cluster_id) != 0;
+    /* An older node never says that it is stale. */
+    const struct node_answer node = {.is_stale = answer->stale || (is_visit && answer->node_level < LEVEL_4),
+                                     .must_stay = answer->stay,
+                                     .is_held = answer->hold != NULL,
+                                     .has_flags = answer->flags.bytes > 0,
+                                     .generation = answer->seen.generation,
+                                     .index = answer->seen.index};
+    if (!node_choice_note_answer(&self->choice, &node))
+        return (struct sync_verdict){.is_foreign = is_foreign, .killed_only = true};
+    self->failures = 0;
+    self->lost_ms = 0;
+    self->in_touch = true;
+    self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
+    return (struct sync_verdict){
+        .is_foreign = is_foreign,
+        .killed_only = answer->flags_killed_only,
+        .follows = true,
+        .has_moved = is_visit,
+        .takes_offers = !has_changed,                    /* else they are about what was here before */
+        .takes_restarts = !has_changed && !answer->hold, /* a restart that waits goes on waiting */
+        .has_seen_more = !answer->hold && sync_note_seen(self, &answer->seen),
+    };
+}
+
+bool sync_note_failure(struct sync_state *self, uint64_t now_ms)
+{
+    const bool is_visit = node_choice_is_visit(&self->choice);
+    node_choice_note_failure(&self->choice);
+    if (is_visit)
+        return false;
+    self->in_touch = false;
+    if (self->failures++ == 0)
+        self->lost_ms = now_ms;
+    return true;
+}
+
+/* --- between two requests --- */
+
+uint64_t sync_begin_pause(struct sync_state *self, uint64_t node_level, uint32_t random, uint64_t now_ms)
+{
+    self->paused_ms = 0;
+    if (self->failures > 0)
+        return backoff_spread(backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures - 1), random);
+    if (node_choice_is_visit(&self->choice))
+        return AFTER_MIN_MS;
+    if (node_level < LEVEL_4 || self->pause_ms > WAIT_MS)
+        return self->pause_ms;
+    self->paused_ms = now_ms; /* the node can hold a request, so a kill switch arrives meanwhile */
+    return self->paced_ms >= now_ms + BURST_REQUESTS * AFTER_MIN_MS ? AFTER_MIN_MS : 0;
+}
+
+void sync_end_pause(struct sync_state *self)
+{
+    if (self->paused_ms == 0)
+        return;
+    self->paced_ms = (self->paced_ms > self->paused_ms ? self->paced_ms : self->paused_ms) + AFTER_MIN_MS;
+    self->pause_ends_ms = self->paused_ms + self->pause_ms;
+}

@@ -1,0 +1,72 @@
+/* The decisions of the sync: whom to ask, how long to wait, and what to take from an answer. No I/O, clock or lock.
+ *
+ * sync.c and the simulator drive it in the same order. Times are by the steady clock.
+ *
+ *     sync_begin_request()    again after a change on the host, if sync_may_replace()
+ *     sync_end_request()
+ *     sync_note_answer() or sync_note_failure()
+ *     sync_begin_pause()
+ *     sync_end_pause()        unless the host has changed since the request began */
+#pragma once
+
+#include "agent/sync/node_choice.h"
+#include "agent/sync/patience.h"
+#include "agent/sync/sync_answer.h"
+
+#define SYNC_ANSWER_MS 40000u /* a node that answers nothing for so long is gone */
+
+/** The owner sets `choice`, and leaves the rest zero. Not to be copied: `seen` points into it. */
+struct sync_state {
+    struct node_choice choice;
+    struct patience patience;
+    struct seen seen;
+    char cluster_id[65];
+    bool in_touch;          /* the last request was answered: the next one may wait */
+    uint64_t failures;      /* in a row, visits aside */
+    uint64_t lost_ms;       /* since when no node answers; 0: one does */
+    uint64_t pause_ms;      /* that the home node asked for last */
+    uint64_t paused_ms;     /* when a pause began that is to be spent at the node; 0: this one isn't */
+    uint64_t pause_ends_ms; /* until then, the node holds the next request unless a kill switch comes */
+    uint64_t paced_ms;      /* when the next request would start if there were no bursts */
+};
+
+/** Of a request, which goes to `choice.next`. */
+struct sync_timing {
+    uint32_t wait_s, pause_ms; /* for the node */
+    uint64_t connect_ms, timeout_ms;
+};
+
+/** What the host does with an answer. It always takes the kill switches. */
+struct sync_verdict {
+    bool is_foreign;  /* it is another cluster's, and doesn't renew the lease of the flags */
+    bool killed_only; /* its other flags say nothing */
+    bool follows;     /* false: a visit in vain, and all below are false too */
+    bool has_moved;   /* to a new home node */
+    bool takes_offers;
+    bool takes_restarts; /* and the list of canaries */
+    bool has_seen_more;  /* `seen` must be stored */
+};
+
+/** How many offers and restarts of the last answer wait at this artifact. What waits is no work. */
+uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report);
+/** @param waiting  the sum of sync_count_waiting() over all artifacts */
+struct sync_timing sync_begin_request(struct sync_state *self, const struct sync_answer *last,
+                                      uint32_t waiting, uint64_t now_ms);
+/** Once an answer is due, the next report waits for it, however fast things change on the host. */
+bool sync_may_replace(const struct sync_state *self, uint64_t now_ms);
+/** @param status  of HTTP; 0: there was no answer
+ * @param last    forgets its level if this node may be an older one */
+void sync_end_request(struct sync_state *self, unsigned status, struct sync_answer *last);
+
+/** @param has_changed  the host has, since the request began */
+struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_answer *answer,
+                                     bool has_changed);
+/** @return whether contact is lost, which a failed visit doesn't show */
+bool sync_note_failure(struct sync_state *self, uint64_t now_ms);
+/** @return whether that is news */
+bool sync_note_seen(struct sync_state *self, const struct seen *seen);
+
+/** @param node_level  of the last answer
+ * @return how long the host sleeps before its next request, unless it changes */
+uint64_t sync_begin_pause(struct sync_state *self, uint64_t node_level, uint32_t random, uint64_t now_ms);
+void sync_end_pause(struct sync_state *self);

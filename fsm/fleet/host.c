@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/host_facts.h"
 #include "base/semver.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/evidence.h"
@@ -37,6 +38,18 @@ static const struct field worker_fields[] = {
     ROW(host_worker, exits, FIELD_U64, .max = MONITOR_COUNT_MAX),
 };
 static const struct schema worker_schema = SCHEMA("host worker", struct host_worker, worker_fields);
+
+static const struct field facts_fields[] = {
+    ARTIFACT_TEXT(host_facts, installed, .min = 1, .max = VERSION_BYTES_MAX, .omit_empty = true,
+                  .help = "the installed version, healthy or not; absent: none"),
+    ARTIFACT_TEXT(host_facts, next, .min = 1, .max = VERSION_BYTES_MAX, .omit_empty = true,
+                  .help = "the other version of a switch or a return"),
+    ROW(host_facts, health, FIELD_ENUM, .names = artifact_health_names, .names_count = ARTIFACT_HEALTH_COUNT),
+    ROW(host_facts, activity, FIELD_ENUM, .names = artifact_activity_names, .names_count = ACTIVITY_COUNT),
+    ROW(host_facts, failure, FIELD_ENUM, .names = artifact_failure_names, .names_count = FAILURE_COUNT,
+        .help = "where the offer in `offer_id` failed"),
+};
+static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 
 static const struct field told_fields[] = {
     ROW(host_told, name, FIELD_NAME, .required = true, .help = "the artifact"),
@@ -72,6 +85,8 @@ static const struct field told_fields[] = {
         .help = "artifacts whose workers read these files; all when absent"),
     ROW(host_told, worker, FIELD_STRUCT, .schema = &worker_schema, .omit_empty = true, .level = LEVEL_4,
         .help = "leave it out: the node fills it from `sample`"),
+    ROW(host_told, facts, FIELD_STRUCT, .schema = &facts_schema, .omit_empty = true, .level = LEVEL_5,
+        .help = "the artifact's state as codes; only for nodes whose `node_level` is 5 or more"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -145,11 +160,16 @@ struct store_key host_key(const char *host_id)
 bool host_row_is_empty(const struct host_artifact *row)
 {
     return row->plan_id == NULL && row->told.version == NULL && row->told.offer_id == NULL &&
-           row->told.on == NULL && row->pin == NULL;
+           row->told.on == NULL && row->pin == NULL && !host_has_facts(&row->told);
 }
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
+    if (level >= LEVEL_5) {
+        host_trim_facts(told);
+        return;
+    }
+    told->facts = (struct host_facts){0};
     if (level >= LEVEL_4)
         return;
     told->files = false;
@@ -181,11 +201,6 @@ bool host_key_is(struct span key)
 
 /* --- flags --- */
 
-bool host_name_is_staged(const char *name)
-{
-    return strncmp(name, STAGED_NAME, strlen(STAGED_NAME)) == 0;
-}
-
 void host_hide_staged(struct host *host)
 {
     size_t kept = 0;
@@ -206,50 +221,13 @@ bool host_meets_need(const struct host *host, const char *artifact, const char *
     return row != NULL && host_composes_flags(host) && semver_meets(host_version_on(row), need);
 }
 
-/* --- how it is --- */
+/* --- tallies --- */
 
-bool host_row_is_unhealthy(const struct host_artifact *row)
+static void add_to_tally(uint64_t tally[TALLY_COUNT], struct host_summary summary)
 {
-    return host_end_of(row, &row->told) == HOST_UNWELL || row->told.on != NULL || row->told.restarts > 0;
-}
-
-enum host_health host_health_of(const struct host *host)
-{
-    for (size_t i = 0; i < host->artifact_count && host->silent_ms == 0; i++) {
-        const struct host_artifact *row = &host->artifacts[i];
-        if (!host_name_is_staged(row->told.name) &&
-            (host_end_of(row, &row->told) == HOST_GAVE_UP || host_row_is_unhealthy(row)))
-            return HEALTH_UNWELL;
-    }
-    return host->silent_ms != 0 ? HEALTH_SILENT : host->twin_ms != 0 ? HEALTH_UNWELL : HEALTH_WELL;
-}
-
-bool host_row_is_by_hand(const struct host_artifact *row)
-{
-    return row->by_hand_ms != 0 && (row->version == NULL || row->offered_ms <= row->by_hand_ms);
-}
-
-bool host_row_is_interrupted(const struct host_artifact *row)
-{
-    /* A host without an earlier version looks the same after it has dropped the offer. */
-    const bool had_version = row->on != NULL && strcmp(row->on, "unknown") != 0;
-    return row->version == NULL && row->offer_id != NULL && had_version && !text_given(row->told.version) &&
-           !host_row_is_by_hand(row);
-}
-
-bool host_row_is_changing(const struct host_artifact *row)
-{
-    const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED &&
-                           !host_text_same(row->on, row->version) && !host_row_is_by_hand(row);
-    return (has_offer && host_waits(row) == NULL) || host_row_is_interrupted(row);
-}
-
-bool host_is_changing(const struct host *host)
-{
-    bool is_changing = host->relay_order_count > 0;
-    for (size_t i = 0; i < host->artifact_count && !is_changing; i++)
-        is_changing = host_row_is_changing(&host->artifacts[i]);
-    return is_changing && host->silent_ms == 0;
+    tally[TALLY_HOSTS + summary.health]++;
+    tally[TALLY_HOSTS_CHANGING] += summary.is_changing;
+    tally[TALLY_HOSTS_UNHEALTHY_AT_LEVEL_4] += summary.is_unhealthy_at_level_4;
 }
 
 static bool count_host(void *context, struct span key, struct span value)
@@ -262,8 +240,7 @@ static bool count_host(void *context, struct span key, struct span value)
     arena_init(&one, HOST_ARENA_BYTES);
     if (schema_unpack(&host_schema, value, &one, &host, &error) ==
         ERROR_OK) { /* who needs a damaged one says so */
-        tally[TALLY_HOSTS + host_health_of(&host)]++;
-        tally[TALLY_HOSTS_CHANGING] += host_is_changing(&host);
+        add_to_tally(tally, host_summarize(&host));
         agents_add_host(tally, agents_pack_version(host.agent_version));
     }
     arena_done(&one);
@@ -278,10 +255,13 @@ void host_count(struct reader reader, uint64_t tally[TALLY_COUNT])
 
 void host_uncount(struct apply *apply, const struct host *host)
 {
-    store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health] -= host->there;
-    store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] -= host->stored_changing;
-    if (host->there)
-        agents_remove_host(store_meta(apply->store)->tally, host->stored_agent);
+    uint64_t *tally = store_meta(apply->store)->tally;
+    if (!host->there)
+        return;
+    tally[TALLY_HOSTS + host->stored.health]--;
+    tally[TALLY_HOSTS_CHANGING] -= host->stored.is_changing;
+    tally[TALLY_HOSTS_UNHEALTHY_AT_LEVEL_4] -= host->stored.is_unhealthy_at_level_4;
+    agents_remove_host(tally, host->stored_agent);
 }
 
 /* --- its record --- */
@@ -292,8 +272,7 @@ bool host_read(struct reader reader, const char *host_id, struct arena *arena, s
     if (!reader_get_record(reader, &key, &host_schema, arena, out))
         return false;
     out->there = true;
-    out->stored_health = host_health_of(out);
-    out->stored_changing = host_is_changing(out);
+    out->stored = host_summarize(out);
     out->stored_agent = agents_pack_version(out->agent_version);
     return true;
 }
@@ -304,10 +283,8 @@ void host_write(struct apply *apply, struct host *host)
     store_put_record(apply->store, &key, &host_schema, host);
     host_uncount(apply, host);
     host->there = true;
-    host->stored_health = host_health_of(host);
-    store_meta(apply->store)->tally[TALLY_HOSTS + host->stored_health]++;
-    host->stored_changing = host_is_changing(host);
-    store_meta(apply->store)->tally[TALLY_HOSTS_CHANGING] += host->stored_changing;
+    host->stored = host_summarize(host);
+    add_to_tally(store_meta(apply->store)->tally, host->stored);
     host->stored_agent = agents_pack_version(host->agent_version);
     agents_add_host(store_meta(apply->store)->tally, host->stored_agent);
 }
@@ -342,61 +319,9 @@ const struct host_artifact *host_read_artifact(struct reader reader, const char 
     return host_read(reader, host_id, arena, &host) ? host_artifact(&host, name) : NULL;
 }
 
-const char *host_waits(const struct host_artifact *row)
-{
-    const char *id = row->told.waiting_id;
-    const bool stands =
-        text_given(id) && (host_text_same(id, row->offer_id) || host_text_same(id, row->restart_id));
-    return stands && text_given(row->told.waits) ? row->told.waits : NULL;
-}
-
 bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told)
 {
     return row->restart_id != NULL && host_text_same(row->restart_id, told->restart.restart_id);
-}
-
-bool host_text_same(const char *a, const char *b)
-{
-    return strcmp(a == NULL ? "" : a, b == NULL ? "" : b) == 0;
-}
-
-enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told)
-{
-    if (artifact->version == NULL)
-        return HOST_UNDECIDED;
-    if (host_text_same(artifact->version, told->version))
-        return HOST_DONE;
-    if (!host_text_same(artifact->offer_id, told->offer_id))
-        return HOST_UNDECIDED;
-    return told->failed ? HOST_GAVE_UP : host_row_is_removal(artifact) ? HOST_DONE : HOST_UNWELL;
-}
-
-const char *host_retry_text(const struct host_artifact *row)
-{
-    const char *detail = row != NULL ? row->told.detail : NULL;
-    return detail != NULL && strncmp(detail, AGENT_RETRYING, strlen(AGENT_RETRYING)) == 0 ? detail : NULL;
-}
-
-bool host_row_is_removal(const struct host_artifact *row)
-{
-    return row->action == HOST_REVERT && host_text_same(row->version, HOST_NO_VERSION);
-}
-
-bool host_row_is_uninstalled(const struct host_artifact *row)
-{
-    return host_row_is_removal(row) && host_end_of(row, &row->told) == HOST_DONE;
-}
-
-const char *host_version_on(const struct host_artifact *artifact)
-{
-    const struct host_told *told = &artifact->told;
-    if (!host_text_same(told->version, NULL))
-        return told->version;
-    if (host_row_is_uninstalled(artifact))
-        return NULL;
-    const bool is_done = artifact->version != NULL && !told->failed && !told->by_hand &&
-                         host_text_same(artifact->offer_id, told->offer_id);
-    return is_done ? artifact->version : artifact->on; /* it hasn't been well yet, or isn't any more */
 }
 
 bool host_is_full(const struct host *host, const char *artifact)

@@ -63,6 +63,12 @@ struct host_worker {
     struct monitor_counts counted;
 };
 
+/** See base/host_facts.h. Read them through host_status(): a record has them only if they add something to the other fields. */
+struct host_facts {
+    const char *installed, *next;
+    uint32_t health, activity, failure;
+};
+
 /** What a host says of one artifact. */
 struct host_told {
     const char *name;
@@ -84,6 +90,7 @@ struct host_told {
     const char **readers; /* artifacts whose workers read them; none: all */
     size_t reader_count;
     struct host_worker worker; /* set by the node; never in a record */
+    struct host_facts facts;   /* since level 5 */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -188,6 +195,12 @@ struct host_relay_order {
 enum host_health { HEALTH_WELL, HEALTH_UNWELL, HEALTH_SILENT, HEALTH_COUNT };
 extern const char *const host_health_names[HEALTH_COUNT];
 
+/** What a host adds to the numbers in fsm/tally.h. */
+struct host_summary {
+    enum host_health health;
+    bool is_changing, is_unhealthy_at_level_4;
+};
+
 struct host {
     const char *host_id, *agent_version;
     struct field_pair *labels;
@@ -211,8 +224,7 @@ struct host {
     uint64_t machine_ms;   /* the moment since which this machine has the name */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
-    enum host_health stored_health;
-    bool stored_changing;
+    struct host_summary stored;
     uint64_t stored_agent; /* see agents_pack_version() */
 };
 extern const struct schema host_relay_schema; /* as a host says it */
@@ -228,7 +240,8 @@ void host_write(struct apply *apply, struct host *host);
 bool host_read(struct reader reader, const char *host_id, struct arena *arena, struct host *out);
 /** @return that its worker keeps ending, how often and since when; NULL: it doesn't */
 const char *host_restarts_text(const struct host_told *told, struct arena *arena);
-/** Leaves out what a cluster of this level doesn't know: its leader would refuse the whole report. */
+/** Leaves out what a cluster of this level doesn't know: its leader would refuse the whole report.
+ * From level 5 on, leaves out the facts that add nothing. */
 void host_told_limit(struct host_told *told, uint32_t level);
 /** @return NULL: the host has nothing to do with it */
 struct host_artifact *host_artifact(const struct host *host, const char *name);
@@ -248,13 +261,16 @@ enum host_end {
     HOST_UNWELL, /* it had done it, and the version doesn't run well now */
     HOST_GAVE_UP
 };
-/** The version that it runs, well or not. NULL: none */
+/** The version by which plans place the host, healthy or not. NULL: none. Views show host_status() instead. */
 const char *host_version_on(const struct host_artifact *artifact);
 enum host_end host_end_of(const struct host_artifact *artifact, const struct host_told *told);
+/** Does the report or the record have facts from the agent? */
+bool host_has_facts(const struct host_told *told);
 /** Is its offer a rollback that uninstalls? After a release that does, the host reports HOST_NO_VERSION instead. */
 bool host_row_is_removal(const struct host_artifact *row);
 /** Has it done that? */
 bool host_row_is_uninstalled(const struct host_artifact *row);
+/* The next four are short forms of host_last_status(). */
 /** Is its worker down, failing its probe, or exiting repeatedly? */
 bool host_row_is_unhealthy(const struct host_artifact *row);
 /** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */

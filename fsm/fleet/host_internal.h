@@ -4,6 +4,7 @@
 #include "fsm/apply.h"
 #include "fsm/fleet/host.h"
 
+struct host_summary host_summarize(const struct host *host);
 enum host_health host_health_of(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);
@@ -15,6 +16,18 @@ bool host_told_same(const struct host_told *a, const struct host_told *b);
 bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told);
 /** @return NULL: the host says nothing of it */
 const struct host_told *host_told_of(const struct host_report *report, const char *artifact);
+/** Has it an unfinished offer of another version? */
+bool host_row_has_offer(const struct host_artifact *row);
+
+/** Does it name a healthy version, and no trouble? */
+bool host_told_is_plain(const struct host_told *told);
+/** Drops the facts that follow from the rest of the record, so that a healthy host at rest stores none. */
+void host_trim_facts(struct host_told *told);
+/** An agent's first request to a node has no facts. Those on record stay if the rest of the report is unchanged.
+ * @param now  without a name: the host no longer reports the artifact */
+struct host_facts host_facts_after(const struct host_told *before, const struct host_told *now);
+/** Of trimmed facts. Steps within a switch make no difference, and `version` already says whether it is healthy. */
+bool host_facts_same(const struct host_facts *a, const struct host_facts *b);
 
 extern const struct schema host_relay_order_schema, host_peer_schema;
 /** But for the ends of orders. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/host_facts.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/evidence.h"
@@ -80,6 +81,32 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.waiting_id = told == NULL ? NULL : told->waiting_id;
     row->told.waits = told == NULL ? NULL : told->waits;
     row->told.restart = (struct host_restart_end){0};
+}
+
+/* After a failure, plans wait for a healthy version before they place the host again.
+ * @return whether plans must look again */
+static bool take_facts(const struct apply *apply, struct host_artifact *row, const struct host_told *before,
+                       const struct host_told *told)
+{
+    struct host_facts *facts = &row->told.facts;
+    if (apply->level < LEVEL_5 || (!host_has_facts(before) && (told == NULL || !host_has_facts(told))))
+        return false;
+    *facts = host_facts_after(before, told != NULL ? told : &(struct host_told){0});
+    if (facts->installed != NULL && facts->activity == ACTIVITY_IDLE && !row->told.failed)
+        row->on = facts->installed;
+    if (host_facts_same(&before->facts, facts))
+        return false;
+    row->since_ms = apply->time_ms;
+    return true;
+}
+
+/* The new agent may be an older one, which would never correct the facts on record. */
+static void take_agent_version(struct host *host, const char *version)
+{
+    const bool is_other = !host_text_same(host->agent_version, version);
+    for (size_t i = 0; is_other && i < host->artifact_count; i++)
+        host->artifacts[i].told.facts = (struct host_facts){0};
+    host->agent_version = version;
 }
 
 /* Those that it had before, and behind them what is new. */
@@ -268,7 +295,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
-    host.agent_version = report->agent_version;
+    take_agent_version(&host, report->agent_version);
     host.followed = report->followed;
     host.labels = report->labels;
     host.label_count = report->label_count;
@@ -279,19 +306,19 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     bool *has_evidence = arena_new(apply->arena, count + 1);
     for (size_t i = 0; i < count; i++) {
         struct host_artifact *row = &host.artifacts[i];
-        const uint64_t changed_ms = row->told.changed_ms;
-        const bool kept_ending = row->told.restarts != 0;
+        const struct host_told before = row->told;
         const struct host_told *told = host_told_of(report, row->told.name);
 
         has_evidence[i] =
             host.answers && told != NULL && !host_text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
-        if (row->told.restarts != 0 && !kept_ending)
+        has_evidence[i] |= take_facts(apply, row, &before, told);
+        if (row->told.restarts != 0 && before.restarts == 0)
             note_ending(report, row->told.name, &noted->endings);
-        if (row->told.restarts == 0 && kept_ending)
+        if (row->told.restarts == 0 && before.restarts != 0)
             note_ending(report, row->told.name, &noted->steadied);
-        if (known && row->told.changed_ms != changed_ms && row->told.changed_ms != 0)
+        if (known && row->told.changed_ms != before.changed_ms && row->told.changed_ms != 0)
             record_changed(apply, &host, &row->told);
         if (known && news[i].by_hand)
             note_by_hand(apply, report->host_id, row, news[i].had, &noted->changes);

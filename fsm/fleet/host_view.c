@@ -24,7 +24,9 @@
 
 static bool row_differs(const struct host_artifact *row, const struct host_told *now)
 {
-    return !host_told_same(&row->told, now) || !host_text_same(row->told.waiting_id, now->waiting_id) ||
+    const struct host_facts facts = host_facts_after(&row->told, now);
+    return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &facts) ||
+           !host_text_same(row->told.waiting_id, now->waiting_id) ||
            !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
 }
 

@@ -1,0 +1,133 @@
+#include "fsm/fleet/host_status.h"
+
+#include "fsm/fleet/host_guess.h"
+#include "fsm/fleet/host_internal.h"
+
+const char *const artifact_origin_names[ORIGIN_COUNT] = {"own", "plan", "by_hand"};
+
+/* Preparing and waiting cause no report of their own. They follow from the host's orders. */
+static enum artifact_activity find_activity(const struct host_artifact *row, const struct host_facts *facts)
+{
+    if (facts->activity >= ACTIVITY_SWITCHING)
+        return facts->activity;
+    if (host_waits(row) != NULL)
+        return ACTIVITY_WAITING;
+    if (host_row_has_offer(row))
+        return ACTIVITY_PREPARING;
+    return row->restart_id != NULL ? ACTIVITY_RESTARTING : ACTIVITY_IDLE;
+}
+
+/* An agent names `version` only while that serves. A worker that should serve and doesn't is unhealthy, whatever the reason. */
+static enum artifact_health find_health(const struct host_artifact *row, const struct host_facts *facts,
+                                        enum artifact_activity activity)
+{
+    if (facts->health == ARTIFACT_CRASHING || text_given(row->told.version))
+        return facts->health;
+    if (activity == ACTIVITY_RESTARTING)
+        return ARTIFACT_HEALTH_UNKNOWN;
+    const bool should_serve = host_version_is_known(facts->installed) && !host_activity_is_switch(activity);
+    return should_serve ? ARTIFACT_UNHEALTHY : facts->health;
+}
+
+/* An agent that has followed offers says so when a person changes its version. */
+static enum artifact_origin find_origin(const struct host_artifact *row, const char *version)
+{
+    if (row->told.by_hand)
+        return ORIGIN_BY_HAND;
+    const bool is_wanted = row->version != NULL && (host_text_same(row->version, version) ||
+                                                    host_end_of(row, &row->told) == HOST_DONE);
+    const bool has_followed = version != NULL && row->offer_id != NULL && text_given(row->told.offer_id);
+    return is_wanted || has_followed ? ORIGIN_PLAN : ORIGIN_OWN;
+}
+
+struct host_status host_last_status(const struct host_artifact *row)
+{
+    if (row == NULL)
+        return (struct host_status){0};
+    const struct host_facts facts = host_has_facts(&row->told) ? row->told.facts : host_guess_facts(row);
+    const enum artifact_activity activity = find_activity(row, &facts);
+    return (struct host_status){.version = facts.installed,
+                                .next = facts.next,
+                                .health = find_health(row, &facts, activity),
+                                .activity = activity,
+                                .failure = facts.failure,
+                                .origin = find_origin(row, facts.installed)};
+}
+
+struct host_status host_status(const struct host *host, const struct host_artifact *row)
+{
+    struct host_status status = host_last_status(row);
+    if (host->silent_ms != 0)
+        status.health = ARTIFACT_HEALTH_UNKNOWN;
+    return status;
+}
+
+/* --- questions about one artifact --- */
+
+static bool is_unhealthy(struct host_status status)
+{
+    return status.health == ARTIFACT_UNHEALTHY || status.health == ARTIFACT_CRASHING;
+}
+
+static bool is_changing(struct host_status status)
+{
+    return status.activity == ACTIVITY_PREPARING || host_activity_is_switch(status.activity) ||
+           (status.activity == ACTIVITY_RESTARTING && status.health == ARTIFACT_HEALTH_UNKNOWN);
+}
+
+bool host_row_is_unhealthy(const struct host_artifact *row)
+{
+    return is_unhealthy(host_last_status(row));
+}
+
+bool host_row_is_changing(const struct host_artifact *row)
+{
+    return is_changing(host_last_status(row));
+}
+
+bool host_row_is_interrupted(const struct host_artifact *row)
+{
+    return host_activity_is_switch(host_last_status(row).activity) && row->offer_id != NULL &&
+           !host_row_has_offer(row) && !host_row_is_by_hand(row);
+}
+
+/* --- the whole host --- */
+
+/* Nearly all rows are like this, and every read and write of a record sums them up. */
+static bool is_settled(const struct host_artifact *row)
+{
+    return host_told_is_plain(&row->told) && !host_has_facts(&row->told) &&
+           (row->version == NULL || host_text_same(row->version, row->told.version));
+}
+
+struct host_summary host_summarize(const struct host *host)
+{
+    if (host->silent_ms != 0)
+        return (struct host_summary){.health = HEALTH_SILENT};
+    struct host_summary sum = {.health = host->twin_ms != 0 ? HEALTH_UNWELL : HEALTH_WELL,
+                               .is_changing = host->relay_order_count > 0,
+                               .is_unhealthy_at_level_4 = host->twin_ms != 0};
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        if (is_settled(row))
+            continue;
+        const struct host_status status = host_last_status(row);
+        sum.is_changing |= is_changing(status);
+        if (host_name_is_staged(row->told.name))
+            continue;
+        if (is_unhealthy(status) || host_end_of(row, &row->told) == HOST_GAVE_UP)
+            sum.health = HEALTH_UNWELL;
+        sum.is_unhealthy_at_level_4 |= host_guess_unhealthy_at_level_4(row);
+    }
+    return sum;
+}
+
+enum host_health host_health_of(const struct host *host)
+{
+    return host_summarize(host).health;
+}
+
+bool host_is_changing(const struct host *host)
+{
+    return host_summarize(host).is_changing;
+}

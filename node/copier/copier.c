@@ -88,6 +88,11 @@ static void spread_file(struct copier *self, struct file_job *job)
     job->needed = voters / 2 + 1;
 }
 
+static bool has_enough(const struct file_job *job, struct file_state state)
+{
+    return state.is_stored || (job->kind == FILE_CATCH_UP && state.bytes >= job->wanted_bytes);
+}
+
 static bool find_source(struct copier *self, struct file_job *job)
 {
     const struct consensus_status *now = &self->status.consensus;
@@ -95,8 +100,9 @@ static bool find_source(struct copier *self, struct file_job *job)
         const struct peer peer = find_peer(self, &now->members[i]);
         const struct file_state state =
             peer.url != NULL ? ask_peer(self, peer, job, 0) : (struct file_state){0};
-        job->total_bytes = state.bytes;
         if (state.is_stored)
+            job->total_bytes = state.bytes;
+        if (has_enough(job, state))
             (void)text_print(job->source, sizeof job->source, "%s", peer.url);
     }
     return job->source[0] != '\0';
@@ -113,8 +119,10 @@ static enum error_code copy_chunk(struct copier *self, const struct file_job *jo
             ERROR_OK ||
         state.is_stored)
         return error->code;
-    (void)text_print(path, sizeof path, "/v1/artifacts/%s/files/%s?offset=%" PRIu64, job->id.artifact,
-                     job->id.sha256, state.bytes);
+    (void)text_print(path, sizeof path,
+                     job->kind == FILE_CATCH_UP ? "/v1/internal/files/%s/%s?offset=%" PRIu64
+                                                : "/v1/artifacts/%s/files/%s?offset=%" PRIu64,
+                     job->id.artifact, job->id.sha256, state.bytes);
     if (exchange_ask(self->exchange, "GET", job->source, path, &status, chunk, error) != ERROR_OK)
         return error->code;
     if (status != 200 || chunk->length == 0)
@@ -128,7 +136,7 @@ static bool fetch_file(struct copier *self, struct file_job *job)
 {
     struct error error = {0};
     struct bytes chunk;
-    if (files_find(self->files, &job->id).is_stored)
+    if (has_enough(job, files_find(self->files, &job->id)))
         job->until_ms = 0;
     if (job->until_ms == 0 || !find_source(self, job))
         return false;
@@ -168,7 +176,7 @@ static void fetch_missing(struct copier *self, const struct bytes *needed)
             continue;
         log_warn("files", "this node lacks an archive that a plan needs, and asks the others",
                  "artifact=%s sha256=%s", id->artifact, id->sha256);
-        (void)file_jobs_ask(files_jobs(self->files), id, false);
+        (void)file_jobs_ask(files_jobs(self->files), id, FILE_FETCH);
     }
 }
 
@@ -210,9 +218,11 @@ static void *run_copier(void *context)
             continue;
         }
         job.failure[0] = '\0';
-        if (job.spreads)
+        if (job.kind == FILE_SPREAD)
             spread_file(self, &job);
-        const bool has_received = !job.spreads && fetch_file(self, &job);
+        const bool has_received = job.kind != FILE_SPREAD && fetch_file(self, &job);
+        if (job.kind == FILE_CATCH_UP && !has_received)
+            job.until_ms = 0; /* a request is waiting; its client sends the chunk again */
         file_jobs_put(jobs, &job, has_received);
     }
 }

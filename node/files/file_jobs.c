@@ -6,9 +6,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-#define FETCH_MS  30000u /* that a job outlives its last request */
-#define SPREAD_MS 5000u  /* short, so that no count of copies is old */
-#define PAUSE_MS  200u
+#define FETCH_MS    30000u /* that a job outlives its last request */
+#define SPREAD_MS   5000u  /* short, so that no count of copies is old */
+#define PAUSE_MS    200u
+#define CATCH_UP_MS 2000u /* that a chunk waits for those before it */
 
 struct file_jobs {
     pthread_mutex_t lock;
@@ -18,33 +19,51 @@ struct file_jobs {
 };
 
 /* @return that job, else a free place that is emptied for it, else NULL */
-static struct file_job *find_job(struct file_jobs *self, const struct file_id *id, bool spreads,
+static struct file_job *find_job(struct file_jobs *self, const struct file_id *id, enum file_job_kind kind,
                                  uint64_t now_ms)
 {
     struct file_job *unused = NULL;
     for (struct file_job *job = self->all; job < self->all + FILE_JOBS_MAX; job++)
         if (job->until_ms <= now_ms)
             unused = job;
-        else if (job->spreads == spreads && file_id_same(&job->id, id))
+        else if (job->kind == kind && file_id_same(&job->id, id))
             return job;
     if (unused != NULL)
-        *unused = (struct file_job){.id = *id, .spreads = spreads};
+        *unused = (struct file_job){.id = *id, .kind = kind};
     return unused;
 }
 
-struct file_job file_jobs_ask(struct file_jobs *self, const struct file_id *id, bool spreads)
+struct file_job file_jobs_ask(struct file_jobs *self, const struct file_id *id, enum file_job_kind kind)
 {
     const uint64_t now_ms = clock_monotonic_ms();
     struct file_job found = {.failure = "too many archives are being copied"};
     pthread_mutex_lock(&self->lock);
-    struct file_job *job = find_job(self, id, spreads, now_ms);
+    struct file_job *job = find_job(self, id, kind, now_ms);
     if (job != NULL) {
-        job->until_ms = now_ms + (spreads ? SPREAD_MS : FETCH_MS);
+        job->until_ms = now_ms + (kind == FILE_SPREAD ? SPREAD_MS : FETCH_MS);
         found = *job;
-        pthread_cond_signal(&self->wake);
+        pthread_cond_broadcast(&self->wake);
     }
     pthread_mutex_unlock(&self->lock);
     return found;
+}
+
+void file_jobs_catch_up(struct file_jobs *self, const struct file_id *id, uint64_t total_bytes,
+                        uint64_t wanted_bytes)
+{
+    const uint64_t now_ms = clock_monotonic_ms(), until_ms = now_ms + CATCH_UP_MS;
+    pthread_mutex_lock(&self->lock);
+    struct file_job *job = find_job(self, id, FILE_CATCH_UP, now_ms);
+    if (job != NULL && job->until_ms == 0) {
+        job->until_ms = now_ms + FETCH_MS;
+        job->total_bytes = total_bytes;
+        job->wanted_bytes = wanted_bytes;
+        pthread_cond_broadcast(&self->wake);
+        while (job->kind == FILE_CATCH_UP && job->until_ms != 0 && !self->is_stopped &&
+               clock_monotonic_ms() < until_ms)
+            (void)clock_wait(&self->wake, &self->lock, until_ms);
+    }
+    pthread_mutex_unlock(&self->lock);
 }
 
 bool file_jobs_take(struct file_jobs *self, uint64_t until_ms, struct file_job *out)
@@ -68,12 +87,13 @@ void file_jobs_put(struct file_jobs *self, const struct file_job *job, bool has_
 {
     const uint64_t now_ms = clock_monotonic_ms();
     pthread_mutex_lock(&self->lock);
-    struct file_job *kept = find_job(self, &job->id, job->spreads, now_ms);
+    struct file_job *kept = find_job(self, &job->id, job->kind, now_ms);
     if (kept != NULL) {
         const uint64_t until_ms = job->until_ms == 0 ? 0 : has_received ? now_ms + FETCH_MS : kept->until_ms;
         *kept = *job;
         kept->until_ms = until_ms;
         kept->due_ms = now_ms + (has_received ? 0 : PAUSE_MS);
+        pthread_cond_broadcast(&self->wake);
     }
     pthread_mutex_unlock(&self->lock);
 }
@@ -82,7 +102,7 @@ void file_jobs_stop(struct file_jobs *self)
 {
     pthread_mutex_lock(&self->lock);
     self->is_stopped = true;
-    pthread_cond_signal(&self->wake);
+    pthread_cond_broadcast(&self->wake);
     pthread_mutex_unlock(&self->lock);
 }
 

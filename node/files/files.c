@@ -28,7 +28,6 @@ struct files {
     struct files_options options;
     char folder[PATH_TEXT_BYTES];
     struct file_jobs *jobs;
-    uint64_t due_us; /* the lane's own */
 
     pthread_mutex_t lock; /* of the folder, and of these: */
     struct checked {
@@ -37,6 +36,8 @@ struct files {
         uint64_t until_ms;
     } checked[CHECKED_MAX];
     uint32_t checks;
+    struct file_id corrupt; /* the last file that arrived with another digest */
+    uint64_t due_us;
 };
 
 bool file_id_make(const char *artifact, const char *sha256, struct file_id *out)
@@ -179,7 +180,10 @@ static enum error_code extend_file(struct files *self, const struct file_id *id,
     state->bytes += chunk.bytes;
     if (state->bytes < total_bytes)
         return ERROR_OK;
-    if (delete_if_corrupt(id, partial, error) != ERROR_OK || disk_replace(partial, whole, error) != ERROR_OK)
+    const enum error_code code = delete_if_corrupt(id, partial, error);
+    if (code == ERROR_INVALID)
+        self->corrupt = *id;
+    if (code != ERROR_OK || disk_replace(partial, whole, error) != ERROR_OK)
         return error->code;
     log_info("files", "stored an archive", "artifact=%s sha256=%s", id->artifact, id->sha256);
     state->is_stored = true;
@@ -203,6 +207,15 @@ struct file_state files_find(struct files *self, const struct file_id *id)
     return state;
 }
 
+bool files_should_catch_up(struct files *self, const struct file_id *id, uint64_t offset)
+{
+    pthread_mutex_lock(&self->lock);
+    const struct file_state state = find_state(self, id);
+    const bool should = !state.is_stored && state.bytes < offset && !file_id_same(&self->corrupt, id);
+    pthread_mutex_unlock(&self->lock);
+    return should;
+}
+
 enum error_code files_append(struct files *self, const struct file_id *id, uint64_t total_bytes,
                              uint64_t offset, struct span chunk, struct file_state *out, struct error *error)
 {
@@ -224,15 +237,16 @@ enum error_code files_append(struct files *self, const struct file_id *id, uint6
     return code;
 }
 
-enum error_code files_read(struct files *self, const struct file_id *id, uint64_t offset, void *out,
-                           size_t *length, struct error *error)
+enum error_code files_read(struct files *self, const struct file_id *id, bool may_be_partial, uint64_t offset,
+                           void *out, size_t *length, struct error *error)
 {
     char path[PATH_TEXT_BYTES];
-    if (!files_find(self, id).is_stored)
+    const struct file_state state = files_find(self, id);
+    if (!state.is_stored && !(may_be_partial && offset < state.bytes))
         return error_set(error, ERROR_NOT_FOUND,
                          "this node lacks the archive, and asks the others. If all have lost it, repeating "
                          "`autonomy release` uploads it again");
-    make_path(self, id, WHOLE, path);
+    make_path(self, id, state.is_stored ? WHOLE : PARTIAL, path);
     const int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
         return path_error(error, path);
@@ -286,11 +300,11 @@ uint64_t files_chunk_bytes(const struct files *self)
 
 void files_keep_pace(struct files *self, uint64_t bytes)
 {
-    const uint64_t now_us = clock_monotonic_us();
-    if (self->due_us > now_us)
-        clock_sleep((self->due_us - now_us) / 1000);
-    self->due_us =
-        (self->due_us > now_us ? self->due_us : now_us) + bytes * 1000000 / self->options.bytes_per_s;
+    pthread_mutex_lock(&self->lock);
+    const uint64_t now_us = clock_monotonic_us(), wait_us = self->due_us > now_us ? self->due_us - now_us : 0;
+    self->due_us = now_us + wait_us + bytes * 1000000 / self->options.bytes_per_s;
+    pthread_mutex_unlock(&self->lock);
+    clock_sleep(wait_us / 1000);
 }
 
 struct file_jobs *files_jobs(const struct files *self)

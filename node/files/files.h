@@ -7,7 +7,7 @@
  *   (2) No file counts as stored unless its digest was checked recently. A corrupt one is deleted.
  *   (3) Files leave several times the node's reserve free.
  *
- * Threads: any that may wait for the disk: the lane for files, and the copier. */
+ * Threads: any that may wait for the disk: the lanes for files and uploads, and the copier. */
 #pragma once
 
 #include "base/bytes.h"
@@ -43,19 +43,22 @@ struct file_jobs *files_jobs(const struct files *self);
 /** Without checking its digest. */
 bool files_exist(const struct files *self, const struct file_id *id);
 struct file_state files_find(struct files *self, const struct file_id *id);
+/** Whether the bytes before `offset` should be fetched from other nodes' unfinished copies. Not after the file has turned out corrupt:
+ * the nodes would pass the bad bytes back and forth. */
+bool files_should_catch_up(struct files *self, const struct file_id *id, uint64_t offset);
 /** Adds a chunk if the file ends at `offset`, and else only says where it ends. An empty chunk asks whether the file would fit.
  * @return ERROR_TOO_BIG, ERROR_NO_SPACE, ERROR_IO; ERROR_INVALID: the whole has another digest, and is dropped */
 enum error_code files_append(struct files *self, const struct file_id *id, uint64_t total_bytes,
                              uint64_t offset, struct span chunk, struct file_state *out,
                              struct error *error) MUST_USE;
 /** Fills `out`, which has room for files_chunk_bytes(). @param length  0 at the end  @return ERROR_NOT_FOUND, ERROR_IO */
-enum error_code files_read(struct files *self, const struct file_id *id, uint64_t offset, void *out,
-                           size_t *length, struct error *error) MUST_USE;
+enum error_code files_read(struct files *self, const struct file_id *id, bool may_be_partial, uint64_t offset,
+                           void *out, size_t *length, struct error *error) MUST_USE;
 /** Deletes what hasn't been uploaded within the last hour, unless it is needed. */
 void files_sweep(struct files *self, bool (*is_needed)(void *context, const struct file_id *id),
                  void *context);
 
 /** Small enough that one chunk fills a link of the configured rate for only a moment. */
 uint64_t files_chunk_bytes(const struct files *self);
-/** Sleeps until so many more bytes are within that rate. Only for the lane. */
+/** Sleeps until so many more bytes are within that rate. Only for the lanes. */
 void files_keep_pace(struct files *self, uint64_t bytes);

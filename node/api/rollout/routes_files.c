@@ -1,4 +1,4 @@
-/* Uploads and downloads of archives, one chunk a request. The disk is only touched in the lane for files. */
+/* Uploads and downloads of archives, one chunk a request. The disk is only touched in the lanes for files and uploads. */
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,6 +64,7 @@ static void answer_state(struct request *request, struct file_state state, struc
 
 /* --- uploading --- */
 
+/* Behind a load balancer, the chunks before this one may have gone to other nodes. */
 static void store_chunk(struct request *request)
 {
     const struct question *question = request->parsed;
@@ -71,12 +72,14 @@ static void store_chunk(struct request *request)
     struct error error = {0};
     struct file_state state;
     files_keep_pace(files, request->body.length);
+    if (files_should_catch_up(files, &question->id, question->offset))
+        file_jobs_catch_up(files_jobs(files), &question->id, question->total_bytes, question->offset);
     if (files_append(files, &question->id, question->total_bytes, question->offset,
                      bytes_span(&request->body), &state, &error) != ERROR_OK)
         problem_error(request, &error);
     else
         answer_state(request, state,
-                     state.is_stored ? file_jobs_ask(files_jobs(files), &question->id, true)
+                     state.is_stored ? file_jobs_ask(files_jobs(files), &question->id, FILE_SPREAD)
                                      : (struct file_job){0});
 }
 
@@ -88,7 +91,7 @@ static void upload_chunk(struct request *request)
     if (question->total_bytes == 0)
         problem_answer(request, 422, "invalid_field", "bytes: give the size of the whole file");
     else if (access_covers(request, &upload, question->id.artifact))
-        request_lane(request, LANE_FILES, store_chunk);
+        request_lane(request, LANE_UPLOADS, store_chunk);
 }
 
 static void look_for_copy(struct request *request)
@@ -105,7 +108,7 @@ static void look_for_copy(struct request *request)
     else if (state.is_stored)
         answer_state(request, state, (struct file_job){0});
     else
-        answer_state(request, state, file_jobs_ask(files_jobs(files), &question->id, false));
+        answer_state(request, state, file_jobs_ask(files_jobs(files), &question->id, FILE_FETCH));
 }
 
 static void find_copy(struct request *request)
@@ -121,7 +124,7 @@ static void free_chunk(void *chunk)
     chunks_in_memory--;
 }
 
-static void send_chunk(struct request *request)
+static void send_chunk(struct request *request, bool may_be_partial)
 {
     const struct question *question = request->parsed;
     struct files *files = server_files(request->server);
@@ -134,15 +137,31 @@ static void send_chunk(struct request *request)
     }
     void *chunk = memory_new(files_chunk_bytes(files));
     chunks_in_memory++;
-    if (files_read(files, &question->id, question->offset, chunk, &length, &error) != ERROR_OK) {
+    if (files_read(files, &question->id, may_be_partial, question->offset, chunk, &length, &error) !=
+        ERROR_OK) {
         free_chunk(chunk);
-        (void)file_jobs_ask(files_jobs(files), &question->id, false);
+        (void)file_jobs_ask(files_jobs(files), &question->id, FILE_FETCH);
         problem_error(request, &error);
         return;
     }
     files_keep_pace(files, length);
     bytes_init(&no_head, 0);
     answer_shared(request, BYTES_TYPE, &no_head, span_of(chunk, length), free_chunk, chunk);
+}
+
+static void send_stored_chunk(struct request *request)
+{
+    send_chunk(request, false);
+}
+
+static void send_received_chunk(struct request *request)
+{
+    send_chunk(request, true);
+}
+
+static void share_chunk(struct request *request)
+{
+    request_lane(request, LANE_FILES, send_received_chunk);
 }
 
 /* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it. */
@@ -166,7 +185,7 @@ static void download_chunk(struct request *request)
     if (check_host(request, question->id.artifact, &error) != ERROR_OK)
         problem_error(request, &error);
     else
-        request_lane(request, LANE_FILES, send_chunk);
+        request_lane(request, LANE_FILES, send_stored_chunk);
 }
 
 const struct route files_routes[] = {
@@ -185,5 +204,9 @@ const struct route files_routes[] = {
         .query = "bytes", .id = "find_file",
         .about = "Between nodes: how much of an archive is here; with `bytes`, the rest is fetched.",
         ANSWERS(&upload_shape)),
+    /* Not fuzzed as "GET /v1/internal/files/{artifact}/{sha256}": needs a file store; see test_uploads.py */
+    ACT("GET", "/v1/internal/files/{artifact}/{sha256}", share_chunk, .prepare = read_question,
+        .query = "offset", .content = BYTES_TYPE, .id = "share_file",
+        .about = "Between nodes: one chunk of an archive whose upload may be unfinished."),
     {0},
 };

@@ -615,6 +615,7 @@ def use_files(judge):
     judge.ask("PUT", f"{path}?bytes={len(content)}", content, 200, {"Content-Type": "application/octet-stream"})
     assert judge.until("GET", path, None, 200).body == content
     judge.ask("POST", f"/v1/internal/files/shop/{digest}", status=200)
+    judge.ask("GET", f"/v1/internal/files/shop/{digest}", status=200)
 
 
 def use_staged_flags_and_pins(judge):

@@ -16,7 +16,9 @@ from typing import Any
 from edge import Host
 from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
+from agent.test_edge_fleet import enrol
 from flags.test_flags import Programs, define, set_flag
+from rollout.test_uploads import pack_large, stored
 from unpacked import library_folders, unpacked
 
 NAME = "autonomy.localhost"  # libcurl resolves it without a name server; other clients use 127.0.0.1
@@ -186,6 +188,32 @@ def test_hosts_are_set_up_through_a_proxy() -> None:
                 with host:
                     cli(env, "wait", "settled", "--hosts", name, "--timeout", "50s")
                 assert "needs encryption" in cli(env, "fleet", "add", name, "--url", f"http://{NAME}:{port}", check=False).stderr
+
+
+def test_uploads_through_nginx_are_sent_once_and_survive_a_dead_node() -> None:
+    """With max_fails=0, nginx tries the dead node in every round, so a small file meets as many failures as a large one would."""
+    site = Site(3)
+    with site.cluster as cluster:
+        cluster.make_people_admins()
+        with Host([node.url for node in cluster.nodes], name="web-1", **enrol(cluster, "web-1")) as host:
+            cli(cli_env(cluster), "wait", "settled", "--hosts", "web-1", "--timeout", "50s")
+            for version, setting in (("1", "fail_timeout=2s"), ("2", "fail_timeout=2s"), ("3", "max_fails=0")):
+                archive, port, log = pack_large(cluster, version, 16), free_port(), cluster.folder / f"access-{version}"
+                text = site.localize(printed("nginx, ending TLS", "nginx"), port).replace("server {", f"server {{ access_log {log} short;")
+                text = text.replace("fail_timeout=2s", setting)
+                with proxy("nginx", "log_format short '$request_method $status $request_length';" + text, port, cluster.folder):
+                    env = log_in(site, port, True)
+                    if version == "2":
+                        cluster.nodes[2].kill()
+                        cluster.wait_leader()
+                    cli(env, "release", str(archive.path), "--prove", "1s", "--reason", "test", "--timeout", "30s", timeout_s=180)
+                assert json.loads((host.artifact("rules") / "current/artifact.yaml").read_text())["version"] == version
+                assert sum(stored(node, archive).exists() for node in cluster.nodes) >= 2
+                puts = [line.split() for line in log.read_text().splitlines() if line.startswith("PUT")]
+                times = sum(int(size) for _, _, size in puts) / archive.path.stat().st_size
+                failures = sum(status == "502" for _, status, _ in puts)
+                print(f"# version {version}: sent {times:.2f} times, with {failures} failures")
+                assert times >= 1 and (failures > 6 if version == "3" else times < 1.5)
 
 
 def test_flags_under_a_path_prefix() -> None:

@@ -14,18 +14,20 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/transfer.h"
 
-#define REQUEST_MS  40000u /* a node checks the whole file after the last chunk */
-#define STALLED_MS  20000u /* without progress: the next node */
-#define POLL_MS     100u
-#define ROUNDS      3u /* through all nodes */
-#define RESENDS_MAX 16u
-#define LINE_MS     10000u
+#define REQUEST_MS   40000u /* a node checks the whole file after the last chunk */
+#define STALLED_MS   20000u /* without progress: the next node */
+#define POLL_MS      100u
+#define ROUNDS       3u /* through all nodes, without progress */
+#define RESTARTS_MAX 3u /* times that sending the whole file counts as progress */
+#define RESENDS_MAX  16u
+#define LINE_MS      10000u
 
 struct upload {
     struct cli *cli;
     const char *route;
     int file;
     uint64_t bytes, printed_ms;
+    uint64_t taken_bytes, copied_bytes; /* over all attempts: what nodes took from us, and from each other */
     void *buffer;
     const char *failure; /* of the most telling attempt */
     enum cli_exit exit;
@@ -56,7 +58,8 @@ static void show_progress(struct upload *self, const struct node_upload *node)
     fprintf(self->cli->err, "%s\n", progress->what);
 }
 
-/* Behind a load balancer, a chunk may reach a node that has less. It is then sent again, rather than starting over. */
+/* Behind a load balancer, a chunk may reach a node that has less and can't catch up in time. It is then sent again, rather
+ * than starting over. */
 static void take_answer(struct cli *cli, struct node_upload *node, const json_t *answer)
 {
     const uint64_t received = (uint64_t)json_integer_value(json_object_get(answer, "received")),
@@ -99,7 +102,12 @@ static enum step send_chunk(struct upload *self, struct node_upload *node)
                                ? STEP_REFUSED
                                : STEP_UNANSWERED;
     if (step == STEP_DONE) {
+        const uint64_t end = node->received + (uint64_t)length;
         take_answer(cli, node, transfer.answer.json);
+        if (node->received == end && self->taken_bytes < RESTARTS_MAX * self->bytes)
+            self->taken_bytes += (uint64_t)length;
+        if (node->copied_bytes > self->copied_bytes)
+            self->copied_bytes = node->copied_bytes;
     } else if (step == STEP_REFUSED || self->exit == CLI_UNREACHABLE) {
         self->failure = arena_printf(&cli->arena, "%s: %s", node->url, transfer.answer.message);
         self->exit = step == STEP_UNANSWERED              ? CLI_UNREACHABLE
@@ -148,15 +156,20 @@ static bool upload_somewhere(struct upload *self)
     uint32_t first = 0;
     while (first + 1 < count && client->urls[first].url != client->answered_url)
         first++;
-    for (uint32_t turn = 0; turn < ROUNDS * count; turn++) {
+    const uint32_t failures_max = ROUNDS * (count > 1 ? count : 2); /* a single URL may be a load balancer */
+    for (uint32_t turn = 0, failures = 0; failures < failures_max; turn++) {
+        const uint64_t before_bytes = self->taken_bytes + self->copied_bytes;
         const uint32_t place = (first + turn) % count;
+        failures++;
         if (has_refused[place] || !is_ours(client, &client->urls[place]))
             continue;
-        clock_sleep(turn / count * 1000ull);
+        clock_sleep(failures > count ? 1000 : 0);
         const enum step step = upload_to(self, client->urls[place].url);
         if (step == STEP_DONE)
             return true;
         has_refused[place] = step == STEP_REFUSED;
+        if (self->taken_bytes + self->copied_bytes > before_bytes)
+            failures = 0;
     }
     return false;
 }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/worker/keeper_log.h"
+#include "base/archive/tarball.h"
 #include "base/bytes.h"
 #include "base/crypto/signature.h"
 #include "base/disk/file.h"
@@ -44,9 +45,9 @@ static const struct field flag_fields[] = {
 static const struct schema flags_schema = SCHEMA("flags", struct edge_flag_settings, flag_fields);
 
 static const struct edge_limits standard = {
-    .archive_bytes = 2048 * MIB,
-    .unpacked_bytes = 8192 * MIB,
-    .files = 100000,
+    .archive_bytes = TARBALL_DEFAULT_ARCHIVE_BYTES,
+    .unpacked_bytes = TARBALL_DEFAULT_UNPACKED_BYTES,
+    .files = TARBALL_DEFAULT_FILES,
     .free_bytes = 256 * MIB,
     .fetch_seconds = 600,
     .check_seconds = 60,

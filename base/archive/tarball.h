@@ -25,6 +25,15 @@
 #define TARBALL_SMALL_BYTES (16u * 1024u * 1024u)
 #define TARBALL_FILES_MAX   10000000u /* that any host's limits.files allows */
 
+/* A host's limits, unless its settings have others. */
+#define TARBALL_DEFAULT_ARCHIVE_BYTES  (2ull << 30)
+#define TARBALL_DEFAULT_UNPACKED_BYTES (8ull << 30)
+#define TARBALL_DEFAULT_FILES          100000u
+
+struct tarball_totals {
+    uint64_t archive_bytes, unpacked_bytes, files;
+};
+
 enum tarball_kind { TARBALL_TAR, TARBALL_ZIP, TARBALL_PROGRAM };
 
 struct tarball_bounds {
@@ -37,6 +46,7 @@ struct tarball_bounds {
     /** Asked about every megabyte; false ends it with ERROR_CLOSED. May be NULL. */
     bool (*go_on)(void *context);
     void *context;
+    struct tarball_totals *totals; /* gets what tarball_unpack() has counted; may be NULL */
 };
 
 struct tarball; /* one that is being written */

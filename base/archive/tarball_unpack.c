@@ -238,6 +238,9 @@ enum error_code tarball_unpack(const char *file, const char *folder, const struc
     enum error_code code = tarball_reader_open(&self.reader, file, bounds, error);
     if (code == ERROR_OK)
         code = unpack_all(&self, error);
+    if (code == ERROR_OK && bounds->totals)
+        *bounds->totals =
+            (struct tarball_totals){(uint64_t)self.reader.file_bytes, self.reader.bytes, self.files};
     tarball_reader_close(&self.reader);
     close(self.root);
     return code;

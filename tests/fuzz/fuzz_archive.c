@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/archive/programs.h"
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
 #include "base/disk/disk.h"
@@ -45,6 +46,13 @@ static void check_refusal(const struct error *error, enum error_code code)
     CHECK(!strstr(error->message, fuzz_folder()), "%s", error->message);
 }
 
+static void check_warning(void *context, const char *warning)
+{
+    (void)context;
+    CHECK(utf8_valid(warning, strlen(warning)) && !strstr(warning, fuzz_folder()), "%s", warning);
+    fuzz_reached("program doubted");
+}
+
 static void check_manifest(const char *file)
 {
     enum tarball_kind kind = TARBALL_TAR;
@@ -59,6 +67,8 @@ static void check_manifest(const char *file)
           "%s", error.message);
     if (code == ERROR_OK)
         fuzz_reached("%s unpacked", kind == TARBALL_TAR ? "tar" : kind == TARBALL_ZIP ? "zip" : "program");
+    if (code == ERROR_OK)
+        check_refusal(&error, programs_check(folder, &artifact, check_warning, NULL, &error));
     arena_done(&arena);
 }
 

@@ -10,8 +10,11 @@ FILE, FOLDER, LINK = stat.S_IFREG | 0o644, stat.S_IFDIR | 0o755, stat.S_IFLNK | 
 FLAT: list[Entry] = [("artifact.yaml", FILE, b"name: app\nversion: 1\n"), ("bin/", FOLDER, b""), ("bin/run", FILE, b"#!/bin/sh\n"),
                      ("bin/again", LINK, b"../bin/run")]
 TOP = [("app-1/" + name, mode, content) for name, mode, content in FLAT]
+COMMANDS: list[Entry] = [
+    ("artifact.yaml", FILE, b"name: app\nversion: 1\ncheck: [bin/again]\nbefore: [loop/x]\napply: [./perl]\nworker: {command: [./env]}\n"),
+    *FLAT[1:], ("loop", LINK, b"loop/y"), ("perl", FILE, b"#!/usr/bin/perl -w\r\n"), ("env", FILE, b"#! /usr/bin/env sh\r\n")]
 SHAPES: dict[str, list[Entry]] = {"flat": FLAT, "top": TOP, "top-link-up": [*TOP, ("app-1/up", LINK, b"../app-1")],
-                                  "up": [*FLAT, ("a/../../b", FILE, b"x")]}
+                                  "up": [*FLAT, ("a/../../b", FILE, b"x")], "commands": COMMANDS}
 
 
 def as_tar(entries: list[Entry]) -> bytes:

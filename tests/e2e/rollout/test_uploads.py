@@ -1,12 +1,15 @@
 """The cluster carries the archive: uploads, copies between nodes, downloads, and what goes wrong on the way."""
+import json
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import tarfile
+import tempfile
 
 from edge import Archive, Host, add_file, manifest
-from harness import BIN, Skip, cli_env, main, wait_for
+from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import pack_rules, release, run, versions
 
@@ -112,6 +115,90 @@ def test_upload_that_was_cut_off_continues():
         assert versions(hosts) == ["1"]
         for path in (f"/v1/artifacts/rules/files/{name}" for name in ("..?bytes=1", "0" * 64, "0" * 64 + "?bytes=1")):
             assert node.ask("PUT", path, b"xy").status in (400, 404, 422), path
+
+
+def test_any_node_takes_a_chunk_but_copies_bad_bytes_only_once():
+    with Cluster(2) as cluster:
+        archive, (first, second) = pack_large(cluster, "1", 0), cluster.nodes
+        content, route = archive.path.read_bytes(), f"/v1/artifacts/rules/files/{archive.sha256}"
+
+        def put(node, offset, chunk):
+            return node.ask("PUT", f"{route}?bytes={len(content)}&offset={offset}", chunk)
+
+        put(first, 0, b"wrong")
+        wait_for("the second chunk", lambda: put(second, 5, content[5:9]).json()["received"] == 9)
+        assert second.ask("GET", route).status == 404, "hosts get only whole files"
+        assert b"instead of" in put(second, 9, content[9:]).body
+        assert put(second, 5, content[5:9]).json()["received"] == 0
+        assert put(second, 0, content).json()["stored"]
+
+
+def pack_scripts(cluster, version, symlinks=None, **about):
+    def fill(tar):
+        for name, line in ("good", "#!/bin/sh"), ("crlf", "#!/bin/sh\r"), ("env", "#!/usr/bin/env sh\r"), ("bom", "\ufeff#!/bin/sh"):
+            add_file(tar, f"bin/{name}", f"{line}\nexit 0\n".encode(), 0o755)
+        add_file(tar, "bin/perl", b"#!/usr/bin/perl -w\r\nexit 0;\r\n", 0o755)
+        add_file(tar, "bin/plain", b"#!/bin/sh\n")
+        for name, target in {"sbin": "bin", "link": "sbin/good", "dangling": "bin/none", "loop": "loop", **(symlinks or {})}.items():
+            add_file(tar, name, b"", type=tarfile.SYMTYPE, linkname=target)
+    return Archive(cluster.folder, {**manifest("rules", version), **about}, fill, "w")
+
+
+def test_broken_archives_are_refused_before_the_upload():
+    with fleet(1, nodes=1) as (cluster, _):
+        def check_refused(archive, cause):
+            for words in (), ("--dry-run",), ("--url", f"file://{archive.path}"):
+                assert cause in release(cluster, archive, *words, code=1)
+
+        for mode in "w", "w:gz":
+            archive = Archive(cluster.folder, manifest("rules", "1"), lambda tar: add_file(tar, "content", os.urandom(MIB)), mode)
+            os.truncate(archive.path, MIB - 1000)
+            check_refused(archive, "runcated")
+        for program, cause in (("bin/none", "isn't in the archive"), ("./dangling", "isn't in the archive"), ("./loop", "isn't in the archive"),
+                               ("./bin", "is a folder"), ("sbin/plain", "isn't executable"), ("bin/crlf", "has Windows"),
+                               ("bin/env", "has Windows")):
+            check_refused(pack_scripts(cluster, "1", worker={"command": [program]}), f"worker.command: {program} {cause}")
+        for hook in "check", "before", "apply":
+            check_refused(pack_scripts(cluster, "1", **{hook: ["bin/plain"]}), f"{hook}: bin/plain isn't executable")
+        check_refused(pack_scripts(cluster, "1", apply=["true"], probe={"command": ["bin/crlf"]}), "probe.command: bin/crlf")
+        check_refused(pack_scripts(cluster, "1", check=["true"], worker={"command": ["bin/plain"]}), "isn't executable")
+        node = cluster.nodes[0]
+        assert not (node.data / "files").exists() and node.ask("GET", "/v1/rollouts").json()["items"] == []
+
+
+def test_archives_that_may_work_are_released():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        def list_warnings(archive, tmpdir=cluster.folder):
+            done = cli({**cli_env(cluster), "TMPDIR": str(tmpdir)}, "release", str(archive.path), "--dry-run", "--output", "json", timeout_s=180)
+            assert not list(cluster.folder.glob("autonomy-check-*"))
+            return "\n".join(warning for warning in json.loads(done.stdout)["warnings"] if warning in done.stderr)
+
+        for program in "true", "/opt/none", "bin/${ARCH}", "../../data/tool", "./link", "via/tool":
+            assert not list_warnings(pack_scripts(cluster, "1", {"host": "/opt/none", "via": "host/bin"}, check=[program])), program
+        assert not list_warnings(pack_scripts(cluster, "1", {"host": "/opt/none"}, links=[{"from": "host/a", "to": "/opt/a"}]))
+        assert "wasn't checked" in list_warnings(pack_scripts(cluster, "1"), cluster.folder / "none")
+        assert "hold: bin/none" in list_warnings(pack_scripts(cluster, "1", hold=["bin/none"]))
+
+        def fill(tar):
+            entry = tarfile.TarInfo(".")  # counts as a file does, and is quick to unpack
+            entry.type = tarfile.DIRTYPE
+            tar.fileobj.write(entry.tobuf() * 110_000)
+
+        assert re.search("110001 files.*limits.files", list_warnings(Archive(cluster.folder, manifest("rules", "1"), fill, "w")))
+        made = pack_scripts(cluster, "2", check=["sh", "-c", "cp bin/good made; chmod +x bin/plain"], before=["bin/plain"], apply=["./made"])
+        assert "warning: apply: ./made isn't in the archive" in release(cluster, made) and versions(hosts) == ["2"]
+        said = release(cluster, pack_scripts(cluster, "3", check=["bin/perl"], before=["bin/bom"]))
+        assert "CRLF" in said and "byte order mark" in said and versions(hosts) == ["3"]
+
+
+def test_build_warns_about_secrets():
+    with tempfile.TemporaryDirectory() as folder:
+        for name in "artifact.yaml", ".git/config", ".gitignore", ".env", ".env.example", "api/.env.production":
+            path = pathlib.Path(folder, "app", name)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("name: app\nversion: 1\n")
+        said = cli({}, "artifact", "build", f"{folder}/app", "--archive", f"{folder}/app.tar.gz").stderr
+        assert sorted(re.findall(r"warning: \S+/app/(\S+)", said)) == [".env", ".git", "api/.env.production"]
 
 
 def test_only_files_that_may_be_needed_are_kept():

@@ -1,5 +1,5 @@
 /* `autonomy artifact build`, `sign` and `keygen`: what hosts fetch, made and signed without a server. */
-#include <errno.h>
+#include <fts.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,13 +8,12 @@
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
 #include "base/crypto/signature.h"
-#include "base/disk/disk.h"
 #include "base/disk/file.h"
-#include "base/disk/path.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/archive_check.h"
 
 #define SHA256_TEXT_BYTES (2 * DIGEST_BYTES + 1)
 
@@ -152,6 +151,30 @@ static bool is_within(const char *path, const char *folder)
     return within;
 }
 
+static bool may_hold_secrets(const char *name)
+{
+    static const char *const templates[] = {".env.example", ".env.sample", ".env.template", ".env.dist"};
+    for (size_t i = 0; i < sizeof templates / sizeof templates[0]; i++)
+        if (strcmp(name, templates[i]) == 0)
+            return false;
+    return strcmp(name, ".git") == 0 || strcmp(name, ".env") == 0 || strncmp(name, ".env.", 5) == 0;
+}
+
+static void warn_of_secrets(struct cli *cli, const char *folder)
+{
+    char *const roots[] = {arena_printf(&cli->arena, "%s", folder), NULL};
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_COMFOLLOW | FTS_NOCHDIR, NULL);
+    if (walk == NULL)
+        return;
+    for (const FTSENT *entry; (entry = fts_read(walk)) != NULL;)
+        if ((entry->fts_info == FTS_F || entry->fts_info == FTS_D) && may_hold_secrets(entry->fts_name))
+            fprintf(cli->err,
+                    "autonomy: warning: %s was packed, so every host gets any secrets in it; if that isn't "
+                    "intended, pack a folder without it\n",
+                    printable(cli, entry->fts_path));
+    (void)fts_close(walk);
+}
+
 static enum cli_exit build_folder(struct cli *cli)
 {
     struct artifact artifact;
@@ -167,6 +190,7 @@ static enum cli_exit build_folder(struct cli *cli)
     const char *path = archive_path(cli, &artifact);
     if (tarball_pack(cli->positional[0], path, &error) != ERROR_OK)
         return error.code == ERROR_DENIED ? refuse_file(cli, &error) : refuse(cli, &error);
+    warn_of_secrets(cli, cli->positional[0]);
     return sign_and_print(cli, &artifact, path, key);
 }
 
@@ -241,54 +265,6 @@ static const struct command artifact_build_row = {
 
 /* --- sign --- */
 
-static bool is_not_interrupted(void *context)
-{
-    (void)context;
-    return !interrupt_seen();
-}
-
-/** Does what a host does before it runs anything, as one whose settings allow the most. */
-static enum error_code unpack_as_host(struct cli *cli, const char *folder, struct artifact *out,
-                                      struct error *error)
-{
-    static const char *const anywhere[] = {"/"};
-    const struct tarball_bounds bounds = {.bytes = UINT64_MAX,
-                                          .files = TARBALL_FILES_MAX,
-                                          .links_to = anywhere,
-                                          .links_to_count = 1,
-                                          .name = cli_value(cli, "name"),
-                                          .version = cli_value(cli, "version"),
-                                          .go_on = is_not_interrupted};
-    if (tarball_unpack(cli->positional[0], folder, &bounds, error) != ERROR_OK ||
-        tarball_manifest(folder, &cli->arena, out, error) != ERROR_OK)
-        return error->code;
-    for (size_t i = 0; i < out->link_count; i++)
-        if (!disk_exists(arena_printf(&cli->arena, "%s/%s", folder, out->links[i].from)))
-            return error_set(error, ERROR_NOT_FOUND, "links: the archive has no %.300s", out->links[i].from);
-    return ERROR_OK;
-}
-
-static enum error_code refuse_tmpdir(int number, struct error *error)
-{
-    return error_set(error, ERROR_IO, "it can't be unpacked for a check: %s; set TMPDIR to another folder",
-                     strerror(number));
-}
-
-static enum error_code check_file(struct cli *cli, struct artifact *out, struct error *error)
-{
-    const char *parent = cli_from_environment("TMPDIR");
-    char folder[PATH_TEXT_BYTES];
-    struct error ignored = {0};
-    if (parent && strlen(parent) > 1024)
-        return refuse_tmpdir(ENAMETOOLONG, error);
-    path_join(folder, parent ? parent : "/tmp", "autonomy-sign-XXXXXX");
-    if (!mkdtemp(folder))
-        return refuse_tmpdir(errno, error);
-    const enum error_code code = unpack_as_host(cli, folder, out, error);
-    (void)!disk_remove(folder, &ignored);
-    return code == ERROR_NO_SPACE ? refuse_tmpdir(ENOSPC, error) : code;
-}
-
 static enum cli_exit run_artifact_sign(struct cli *cli)
 {
     const char *file = cli->positional[0];
@@ -304,9 +280,10 @@ static enum cli_exit run_artifact_sign(struct cli *cli)
     const enum cli_exit exit = check_program_flags(cli, kind == TARBALL_PROGRAM);
     if (exit != CLI_DONE)
         return exit;
-    interrupt_catch(); /* so that the temporary folder goes */
-    const enum error_code code = check_file(cli, &artifact, &error);
-    if (interrupt_release())
+    const struct archive_check check = {
+        .path = file, .name = cli_value(cli, "name"), .version = cli_value(cli, "version")};
+    const enum error_code code = archive_check(cli, &check, &artifact, &error);
+    if (code == ERROR_CLOSED)
         return cli_fail(cli, CLI_INTERRUPTED, "interrupted; %s wasn't signed", file);
     return code == ERROR_OK ? sign_and_print(cli, &artifact, file, cli_value(cli, "key"))
                             : refuse_file(cli, &error);

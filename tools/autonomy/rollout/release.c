@@ -8,9 +8,11 @@
 #include "base/limits.h"
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/archive.h"
+#include "tools/autonomy/rollout/archive_check.h"
 #include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/release.h"
@@ -214,6 +216,32 @@ static enum cli_exit check_scope(struct cli *cli, const json_t *trial)
                     printable(cli, warning));
 }
 
+/* Prints the warnings at once, so that there is time to stop the upload. As JSON, the trial has them, too. */
+static enum cli_exit check_archive(struct cli *cli, json_t *trial)
+{
+    const struct archive_check check = {.path = cli->positional[0], .warnings = json_array()};
+    struct error error = {0};
+    size_t i;
+    json_t *warning;
+    const enum error_code code = archive_check(cli, &check, &(struct artifact){0}, &error);
+    utf8_mend(error.message);
+    if (code == ERROR_IO)
+        json_array_append_new(check.warnings, json_sprintf("the archive wasn't checked: %s", error.message));
+    json_array_foreach(check.warnings, i, warning)
+        fprintf(cli->err, "autonomy: warning: %s\n", printable(cli, json_string_value(warning)));
+    if (cli->json)
+        json_array_extend(json_object_get(trial, "warnings"), check.warnings);
+    json_decref(check.warnings);
+    if (code == ERROR_OK || code == ERROR_IO)
+        return CLI_DONE;
+    if (code == ERROR_CLOSED)
+        return cli_fail(cli, CLI_INTERRUPTED, "interrupted; nothing was released");
+    (void)cli_fail(cli, CLI_FAILED, "nothing was released, because no host could run %s: %s", check.path,
+                   printable(cli, error.message));
+    hint_say(cli, "pack it again: autonomy artifact build FOLDER");
+    return CLI_FAILED;
+}
+
 static bool has_matchers(const struct artifact_metrics *metrics)
 {
     for (enum counter counter = 0; counter < COUNTERS; counter++) {
@@ -261,6 +289,8 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
+    if (exit == CLI_DONE && !cli_on(cli, "remove"))
+        exit = check_archive(cli, trial);
     if (exit == CLI_DONE && uploads_file(cli))
         exit = upload_archive(cli, cli->positional[0], self->artifact);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))

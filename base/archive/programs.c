@@ -1,0 +1,136 @@
+#include "base/archive/programs.h"
+
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/archive/tarball_rules.h"
+#include "base/disk/file.h"
+#include "base/disk/path.h"
+
+/* Fuzzed by: archive */
+
+#define LINKS_MAX  40u  /* that Linux follows in one path */
+#define HEAD_BYTES 256u /* of a script that Linux reads */
+
+enum fault { FAULT_NONE, FAULT_MISSING, FAULT_FOLDER, FAULT_MODE, FAULT_CRLF, FAULT_CRLF_OPTION, FAULT_BOM };
+
+#define CRLF_TEXT "has Windows line endings (CRLF); convert it with dos2unix"
+static const char *const fault_texts[] = {
+    [FAULT_MISSING] = "isn't in the archive; add it, or correct the path",
+    [FAULT_FOLDER] = "is a folder; name the program in it",
+    [FAULT_MODE] = "isn't executable; run chmod +x on it",
+    [FAULT_CRLF] = CRLF_TEXT,
+    [FAULT_CRLF_OPTION] = CRLF_TEXT,
+    [FAULT_BOM] = "has a byte order mark, so its #! line is ignored; save it as UTF-8 without one",
+};
+
+/* Relative links stay within the folder (tarball_rules.h). */
+bool programs_path_leaves(const char *folder, const char *name)
+{
+    char path[PATH_TEXT_BYTES], target[TARBALL_PATH_BYTES], spliced[PATH_TEXT_BYTES];
+    if (strlen(folder) + 1 + strlen(name) >= sizeof path)
+        return true;
+    path_join(path, folder, name);
+    size_t start = strlen(path) - strlen(name);
+    for (uint32_t links = 0; path[start] != '\0' && links <= LINKS_MAX;) {
+        const size_t end = start + strcspn(path + start, "/");
+        const char separator = path[end];
+        path[end] = '\0';
+        const ssize_t length = readlink(path, target, sizeof target);
+        path[end] = separator;
+        if (length <= 0) {
+            start = end + strspn(path + end, "/");
+            continue;
+        }
+        if (target[0] == '/' || strlen(path) + (size_t)length >= sizeof path)
+            return true;
+        (void)text_print(spliced, sizeof spliced, "%.*s%.*s%s", (int)start, path, (int)length, target,
+                         path + end);
+        memcpy(path, spliced, strlen(spliced) + 1);
+        links++;
+    }
+    return false;
+}
+
+/* A carriage return in the interpreter's name always fails. Some interpreters accept one in an option, as `perl -w` does. */
+static enum fault find_script_fault(const char *head)
+{
+    if (strncmp(head, "\xef\xbb\xbf#!", 5) == 0 || strncmp(head, "\xff\xfe#", 3) == 0)
+        return FAULT_BOM;
+    if (strncmp(head, "#!", 2) != 0 || head[strcspn(head, "\r\n")] != '\r')
+        return FAULT_NONE;
+    const char *name = head + 2 + strspn(head + 2, " \t"), *end = name + strcspn(name, " \t\r");
+    const bool is_env = end - name >= 4 && memcmp(end - 4, "/env", 4) == 0;
+    return *end == '\r' || (is_env && end[strspn(end, " \t")] != '-') ? FAULT_CRLF : FAULT_CRLF_OPTION;
+}
+
+static enum fault find_fault(const char *folder, const char *program)
+{
+    char name[TARBALL_PATH_BYTES], path[PATH_TEXT_BYTES], head[HEAD_BYTES + 1] = "";
+    struct error outside = {0};
+    struct stat status;
+    if (strstr(program, "${") || tarball_path(program, name, &outside) != ERROR_OK ||
+        programs_path_leaves(folder, name))
+        return FAULT_NONE;
+    path_join(path, folder, name);
+    if (stat(path, &status) != 0)
+        return FAULT_MISSING;
+    if (S_ISDIR(status.st_mode))
+        return FAULT_FOLDER;
+    const int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file >= 0) {
+        (void)!file_read_at(file, head, HEAD_BYTES, 0);
+        close(file);
+    }
+    const enum fault fault = find_script_fault(head);
+    return fault != FAULT_CRLF && (status.st_mode & 0111) == 0 ? FAULT_MODE : fault;
+}
+
+enum need { NEEDED_TO_SWITCH, NEEDED_TO_RUN, NOT_NEEDED };
+
+/* An earlier program may create a file. A repair lasts only for the switch, because the agent then puts changed files back. */
+static bool is_fatal(enum fault fault, enum need need, bool runs_first)
+{
+    if (need == NOT_NEEDED || fault == FAULT_CRLF_OPTION || fault == FAULT_BOM)
+        return false;
+    return runs_first || (need == NEEDED_TO_RUN && fault != FAULT_MISSING);
+}
+
+enum error_code programs_check(const char *folder, const struct artifact *artifact, programs_warn_fn *warn,
+                               void *context, struct error *error)
+{
+    const struct artifact_worker *worker = &artifact->worker;
+    const struct {
+        const char *field, **words;
+        size_t count;
+        enum need need;
+    } commands[] = {
+        /* in the order in which they run */
+        {"check", artifact->check, artifact->check_count, NEEDED_TO_SWITCH},
+        {"before", artifact->before, artifact->before_count, NEEDED_TO_SWITCH},
+        {"apply", artifact->apply, artifact->apply_count, NEEDED_TO_SWITCH},
+        {"worker.command", worker->command, artifact->is_external ? 0 : worker->command_count, NEEDED_TO_RUN},
+        {artifact->is_external ? "probe.command" : "worker.probe.command", worker->probe.command,
+         worker->probe.command_count, NEEDED_TO_RUN},
+        {"hold", artifact->hold, artifact->hold_count, NOT_NEEDED},
+        {"worker.after_stop", worker->after_stop, worker->after_stop_count, NOT_NEEDED},
+    };
+    for (size_t i = 0, seen = 0; i < sizeof commands / sizeof commands[0]; i++) {
+        if (commands[i].count == 0)
+            continue;
+        const char *program = commands[i].words[0];
+        const bool runs_first = seen++ == 0, may_be_on_path = strchr(program, '/') == NULL;
+        const enum fault fault = find_fault(folder, program);
+        char text[ERROR_MESSAGE_BYTES];
+        if (fault == FAULT_NONE || (may_be_on_path && (fault == FAULT_MISSING || fault == FAULT_FOLDER)))
+            continue;
+        (void)text_print(text, sizeof text, "%s: %.200s %s", commands[i].field, program, fault_texts[fault]);
+        utf8_mend(text);
+        if (!may_be_on_path && is_fatal(fault, commands[i].need, runs_first))
+            return error_set(error, ERROR_INVALID, "%s", text);
+        warn(context, text);
+    }
+    return ERROR_OK;
+}

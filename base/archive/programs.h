@@ -1,0 +1,18 @@
+/* Checks, without running them, that a host could start the programs that an unpacked artifact names.
+ *
+ * Programs that depend on the host aren't judged: absolute paths and links to them, names on PATH, and names with ${NAME}.
+ *
+ * Threads: any. */
+#pragma once
+
+#include "base/archive/artifact.h"
+
+/** Whether a relative path passes a link to an absolute path, or is too long to tell. Only a host knows what is there. */
+bool programs_path_leaves(const char *folder, const char *name);
+
+typedef void programs_warn_fn(void *context, const char *warning);
+
+/** @param warn  gets each fault despite which the version may run, such as a missing file that a hook could create
+ * @return ERROR_INVALID: no host can run this version. No message names the folder */
+enum error_code programs_check(const char *folder, const struct artifact *artifact, programs_warn_fn *warn,
+                               void *context, struct error *error) MUST_USE;

@@ -1,0 +1,96 @@
+#include "tools/autonomy/rollout/archive_check.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/archive/programs.h"
+#include "base/archive/tarball.h"
+#include "base/archive/tarball_artifact.h"
+#include "base/disk/disk.h"
+#include "base/disk/path.h"
+
+static bool is_not_interrupted(void *context)
+{
+    (void)context;
+    return !interrupt_seen();
+}
+
+static void add_warning(void *warnings, const char *warning)
+{
+    json_array_append_new(warnings, json_string(warning));
+}
+
+/* Hosts don't report their limits, so exceeding a default is no reason to refuse. */
+static void warn_of_limit(json_t *warnings, uint64_t found, const char *unit, const char *setting,
+                          uint64_t standard)
+{
+    if (found > standard)
+        json_array_append_new(warnings,
+                              json_sprintf("the archive has %" PRIu64 " %s; hosts refuse more than %" PRIu64
+                                           " unless limits.%s is raised in their edged.yaml",
+                                           found, unit, standard, setting));
+}
+
+/** Does what a host does before it runs anything, as one whose settings allow the most. */
+static enum error_code unpack_as_host(struct cli *cli, const struct archive_check *check, const char *folder,
+                                      struct artifact *out, struct error *error)
+{
+    static const char *const anywhere[] = {"/"};
+    struct tarball_totals totals = {0};
+    const struct tarball_bounds bounds = {.bytes = UINT64_MAX,
+                                          .files = TARBALL_FILES_MAX,
+                                          .links_to = anywhere,
+                                          .links_to_count = 1,
+                                          .name = check->name,
+                                          .version = check->version,
+                                          .go_on = is_not_interrupted,
+                                          .totals = &totals};
+    if (tarball_unpack(check->path, folder, &bounds, error) != ERROR_OK ||
+        tarball_manifest(folder, &cli->arena, out, error) != ERROR_OK)
+        return error->code;
+    for (size_t i = 0; i < out->link_count; i++)
+        if (!programs_path_leaves(folder, out->links[i].from) &&
+            !disk_exists(arena_printf(&cli->arena, "%s/%s", folder, out->links[i].from)))
+            return error_set(error, ERROR_NOT_FOUND, "links: the archive has no %.300s", out->links[i].from);
+    if (check->warnings == NULL)
+        return ERROR_OK;
+    warn_of_limit(check->warnings, totals.files, "files", "files", TARBALL_DEFAULT_FILES);
+    warn_of_limit(check->warnings, totals.archive_bytes, "bytes", "archive_bytes",
+                  TARBALL_DEFAULT_ARCHIVE_BYTES);
+    warn_of_limit(check->warnings, totals.unpacked_bytes, "bytes when unpacked", "unpacked_bytes",
+                  TARBALL_DEFAULT_UNPACKED_BYTES);
+    return programs_check(folder, out, add_warning, check->warnings, error);
+}
+
+static enum error_code refuse_tmpdir(int number, struct error *error)
+{
+    return error_set(error, ERROR_IO, "it can't be unpacked for a check: %s; set TMPDIR to another folder",
+                     strerror(number));
+}
+
+static enum error_code check_in_tmpdir(struct cli *cli, const struct archive_check *check,
+                                       struct artifact *out, struct error *error)
+{
+    const char *parent = cli_from_environment("TMPDIR");
+    char folder[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    if (parent && strlen(parent) > 1024)
+        return refuse_tmpdir(ENAMETOOLONG, error);
+    path_join(folder, parent ? parent : "/tmp", "autonomy-check-XXXXXX");
+    if (!mkdtemp(folder))
+        return refuse_tmpdir(errno, error);
+    const enum error_code code = unpack_as_host(cli, check, folder, out, error);
+    (void)!disk_remove(folder, &ignored);
+    return code == ERROR_NO_SPACE ? refuse_tmpdir(ENOSPC, error) : code;
+}
+
+enum error_code archive_check(struct cli *cli, const struct archive_check *check, struct artifact *out,
+                              struct error *error)
+{
+    interrupt_catch(); /* so that the temporary folder goes */
+    const enum error_code code = check_in_tmpdir(cli, check, out, error);
+    return interrupt_release() ? error_set(error, ERROR_CLOSED, "interrupted") : code;
+}

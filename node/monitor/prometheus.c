@@ -12,11 +12,13 @@
 #include "node/requests/operation.h"
 
 #define QUERIES_MAX  16u
-#define ANSWER_BYTES (1024u * 1024u) /* some 2,000 hosts */
+#define ANSWER_BYTES (1280u * 1024u) /* some 2,000 hosts */
 #define QUERY_MS     10000u
 #define TRY_MS       3000u /* within the deadline of a request */
-#define FRESH_MS     120000u
 #define NAMED_MAX    10u
+#define HOUR_MS      3600000u
+#define BUSY_HOUR    120u /* requests before the plan, after which the new version must get one */
+#define BUSY_WINDOW  20u  /* requests that the same hour predicts for a window, which then must have one */
 
 struct query {
     char plan_id[NAME_BYTES_MAX + 1];
@@ -24,16 +26,22 @@ struct query {
     bool is_under_way;
     struct bytes answer;
     struct error error;
+    uint64_t began_ms; /* by the wall clock */
+    /* From the first answer: */
+    struct prometheus_newest newest;
+    struct prometheus_times times;
 };
 
 struct prometheus {
     struct service *service;
     struct outside *outside; /* NULL: none is configured */
     struct query queries[QUERIES_MAX];
+    json_t *counted; /* {plan id: the end of its last window} */
 };
 
+/* @param times  NULL: asks for the newest samples */
 static enum error_code send_query(const struct prometheus *self, const struct plan_prometheus *counters,
-                                  struct prometheus_times times, struct outside_request request,
+                                  const struct prometheus_times *times, struct outside_request request,
                                   struct error *error)
 {
     const struct config *config = self->service->config;
@@ -46,7 +54,10 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
     (void)text_print(url, sizeof url, "%.*s/api/v1/query",
                      (int)length - (config->prometheus_url[length - 1] == '/'), config->prometheus_url);
     bytes_init(&body, 0);
-    prometheus_query_write(counters, times, &body);
+    if (times == NULL)
+        prometheus_newest_write(counters, &body);
+    else
+        prometheus_query_write(counters, *times, &body);
     request.url = url;
     request.body = bytes_span(&body);
     request.answer_bytes_max = ANSWER_BYTES;
@@ -70,6 +81,8 @@ static enum error_code check_answer(const struct outside_answer *answer, struct 
                : ERROR_OK;
 }
 
+/* --- names --- */
+
 static bool is_host(struct view *view, const char *name)
 {
     if (!name_valid(name))
@@ -88,13 +101,55 @@ static bool find_host(struct view *view, const char *label, char out[NAME_BYTES_
     return is_host(view, out);
 }
 
-/* --- checks --- */
+struct names {
+    struct view *view;
+    json_t *first;     /* {host: the first name that was taken for it, without its port} */
+    json_t *ambiguous; /* {host: why} */
+};
+
+static void note_name(void *context, const struct prometheus_host *found)
+{
+    const struct names *self = context;
+    char host[NAME_BYTES_MAX + 1];
+    if (!find_host(self->view, found->name, host))
+        return;
+    json_t *name = json_stringn(found->name, strcspn(found->name, ":")),
+           *first = json_object_get(self->first, host);
+    if (first == NULL)
+        json_object_set(self->first, host, name);
+    else if (!json_equal(first, name))
+        json_object_set_new(self->ambiguous, host,
+                            json_sprintf("%s is ambiguous; narrow the selectors to either %s or %s", host,
+                                         json_string_value(first), json_string_value(name)));
+    json_decref(name);
+}
+
+/* Several ports are one host's, but several domains are different machines. @return a new {host: why} */
+static json_t *find_ambiguous(struct view *view, struct span answer, const char *host_label,
+                              struct error *error)
+{
+    struct names names = {view, json_object(), json_object()};
+    if (error->code == ERROR_OK)
+        (void)!prometheus_query_read(answer, host_label, note_name, &names, error);
+    json_decref(names.first);
+    return names.ambiguous;
+}
+
+/* --- the sums of a check --- */
+
+/* So that a clock that is ahead can't date the old version's samples after the switch. One that is behind looks like late samples. */
+static uint64_t to_sample_time(const struct query *query, uint64_t wall_ms)
+{
+    return wall_ms + (query->newest.now_ms > query->began_ms ? query->newest.now_ms - query->began_ms : 0);
+}
 
 struct summing {
     struct view *view;
     const struct monitor_task *task;
-    uint64_t window_began_ms; /* in the state's time */
-    json_t *measured;         /* the hosts on the new version, as keys */
+    const struct query *query;
+    json_t *ambiguous;
+    json_t *measured; /* {fresh host on the new version: whether its window began after its switch} */
+    const char *why;  /* a host is unmeasured */
     struct monitor_counts now;
     struct monitor_check *out;
 };
@@ -103,48 +158,128 @@ static void add_host(void *context, const struct prometheus_host *found)
 {
     struct summing *self = context;
     char host[NAME_BYTES_MAX + 1];
-    if (!find_host(self->view, found->name, host) ||
+    if (!found->is_fresh || json_object_get(self->query->newest.by_label, found->name) == NULL ||
+        !find_host(self->view, found->name, host) || json_object_get(self->ambiguous, host) != NULL ||
         !view_monitor_has_host(self->view, self->task->plan_id, host))
         return;
-    const uint64_t since_ms = view_monitor_host_since(self->view, self->task->plan_id, host);
+    const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(self->view)),
+                                            view_monitor_host_since(self->view, self->task->plan_id, host));
     if (since_ms == 0) {
         monitor_counts_add(&self->out->old, found->now);
         self->out->old_hosts++;
         return;
     }
-    json_object_set_new(self->measured, host, json_true());
+    const bool is_after_switch = found->from_ms >= to_sample_time(self->query, since_ms);
+    if (!json_is_false(json_object_get(self->measured, host))) /* by another of its ports */
+        json_object_set_new(self->measured, host, json_boolean(is_after_switch));
     monitor_counts_add(&self->out->before, found->before);
-    if (since_ms <= self->window_began_ms) /* else some of it is the old version's */
+    if (is_after_switch)
         monitor_counts_add(&self->now, found->now);
 }
 
 static bool count_expected(void *context, const char *host)
 {
-    const struct summing *self = context;
-    self->out->unmeasured += json_object_get(self->measured, host) == NULL;
+    struct summing *self = context;
+    const json_t *measured = json_object_get(self->measured, host),
+                 *ambiguous = json_object_get(self->ambiguous, host);
+    if (!json_is_true(measured) && self->out->unmeasured++ == 0)
+        self->why = ambiguous != NULL  ? json_string_value(ambiguous)
+                    : measured != NULL ? "it has too few samples from after the switch"
+                                       : "it has no fresh series for some hosts";
     self->out->counting = ++self->out->hosts;
     return self->out->hosts < MONITOR_GUARDED_HOSTS_MAX;
+}
+
+/* The score would take this for low traffic, and pass. */
+static bool has_fallen_silent(const struct summing *self)
+{
+    const uint64_t before = self->out->before.requests;
+    return self->now.requests == 0 && before >= BUSY_HOUR &&
+           (!self->task->has_served ||
+            self->query->times.window_ms >= (uint64_t)BUSY_WINDOW * HOUR_MS / before);
 }
 
 static void sum_answer(struct query *query, struct summing *summing, struct arena *arena)
 {
     struct monitor_check *out = summing->out;
+    const char *host_label = summing->task->prometheus.host_label;
     *out = (struct monitor_check){.worst = arena_new(arena, sizeof *out->worst)};
     summing->measured = json_object();
+    summing->ambiguous = find_ambiguous(summing->view, bytes_span(&query->answer), host_label, &query->error);
     if (query->error.code == ERROR_OK)
-        (void)!prometheus_query_read(bytes_span(&query->answer), summing->task->prometheus.host_label,
-                                     add_host, summing, &query->error);
+        (void)!prometheus_query_read(bytes_span(&query->answer), host_label, add_host, summing,
+                                     &query->error);
     view_monitor_hosts(summing->view, summing->task, count_expected, summing);
-    json_decref(summing->measured);
+    if (out->unmeasured < out->hosts && has_fallen_silent(summing)) {
+        out->unmeasured = out->hosts;
+        summing->why = "it shows no requests, although these hosts were busy in the hour before the release";
+    }
     out->errors = summing->now.errors;
     out->requests = summing->now.requests;
-    char *why = arena_printf(arena, "Prometheus: %.160s",
-                             query->error.code != ERROR_OK ? query->error.message
-                                                           : "it has no fresh series for some hosts");
-    utf8_mend(why);
-    out->worst[0] = why;
-    out->worst_count = out->unmeasured > 0;
+    if (out->unmeasured > 0) {
+        char *why = arena_printf(arena, "Prometheus: %.160s",
+                                 query->error.code != ERROR_OK ? query->error.message : summing->why);
+        utf8_mend(why);
+        out->worst[out->worst_count++] = why;
+    }
+    json_decref(summing->measured);
+    json_decref(summing->ambiguous);
 }
+
+/* --- the window of a check --- */
+
+/* The time up to which every fresh host on the new version has samples; 0: there is no such host. */
+static uint64_t find_end_ms(const struct query *query, struct view *view)
+{
+    char host[NAME_BYTES_MAX + 1];
+    const char *label;
+    json_t *newest;
+    uint64_t end_ms = 0;
+    json_object_foreach(query->newest.by_label, label, newest)
+    {
+        const uint64_t newest_ms = (uint64_t)json_integer_value(newest);
+        if ((end_ms == 0 || newest_ms < end_ms) && find_host(view, label, host) &&
+            view_monitor_host_since(view, query->plan_id, host) != 0)
+            end_ms = newest_ms;
+    }
+    return end_ms;
+}
+
+/* A plan's first window at this leader, or after a long pause, is one interval long. */
+static enum error_code choose_window(const struct prometheus *self, struct query *query, struct view *view,
+                                     const struct monitor_task *task)
+{
+    if (prometheus_newest_read(bytes_span(&query->answer), task->prometheus.host_label, &query->newest,
+                               &query->error) != ERROR_OK)
+        return query->error.code;
+    const uint64_t end_ms = find_end_ms(query, view), interval_ms = task->settings.interval_ms;
+    const uint64_t counted_ms = (uint64_t)json_integer_value(json_object_get(self->counted, task->plan_id));
+    const uint64_t plan_ms = to_sample_time(query, task->plan_began_ms);
+    if (end_ms <= counted_ms)
+        return error_set(&query->error, ERROR_NOT_FOUND, "it has no %s for some hosts",
+                         end_ms == 0 ? "fresh series" : "new sample");
+    const bool continues = end_ms - counted_ms <= 2 * (interval_ms + PROMETHEUS_FRESH_MS);
+    query->times = (struct prometheus_times){.end_ms = end_ms,
+                                             .window_ms = continues ? end_ms - counted_ms : interval_ms,
+                                             .plan_age_ms = end_ms > plan_ms ? end_ms - plan_ms : 0};
+    return ERROR_OK;
+}
+
+/* It also forgets the plans that have had no window for an hour. */
+static void remember_window(const struct prometheus *self, const struct query *query)
+{
+    const char *plan_id;
+    json_t *end;
+    void *next;
+    json_object_foreach_safe(self->counted, next, plan_id, end)
+    {
+        if ((uint64_t)json_integer_value(end) + HOUR_MS < query->times.end_ms)
+            json_object_del(self->counted, plan_id);
+    }
+    json_object_set_new(self->counted, query->plan_id, json_integer((json_int_t)query->times.end_ms));
+}
+
+/* --- the queries of a check --- */
 
 static void on_answer(void *context, const struct outside_answer *answer)
 {
@@ -154,21 +289,30 @@ static void on_answer(void *context, const struct outside_answer *answer)
         bytes_append(&query->answer, answer->body.data, answer->body.bytes);
 }
 
-static void begin_query(const struct prometheus *self, struct query *query, const struct monitor_task *task)
+static void ask(const struct prometheus *self, struct query *query, const struct monitor_task *task,
+                const struct prometheus_times *times)
 {
-    const uint64_t wall_ms = service_wall_ms(self->service);
-    const struct prometheus_times times = {
-        .window_ms = task->settings.interval_ms,
-        .fresh_ms = task->settings.watch_ms < FRESH_MS ? task->settings.watch_ms : FRESH_MS,
-        .plan_age_ms = wall_ms > task->plan_began_ms ? wall_ms - task->plan_began_ms : 0};
-    bytes_done(&query->answer);
-    *query = (struct query){.until_ms = service_now_ms(self->service) + 2 * (uint64_t)QUERY_MS};
-    bytes_init(&query->answer, 0);
-    (void)text_print(query->plan_id, sizeof query->plan_id, "%s", task->plan_id);
+    bytes_clear(&query->answer);
+    query->until_ms = service_now_ms(self->service) + 2 * (uint64_t)QUERY_MS;
     query->is_under_way =
         send_query(self, &task->prometheus, times,
                    (struct outside_request){.timeout_ms = QUERY_MS, .done = on_answer, .context = query},
                    &query->error) == ERROR_OK;
+}
+
+static void query_done(struct query *query)
+{
+    bytes_done(&query->answer);
+    json_decref(query->newest.by_label);
+}
+
+static void begin_query(const struct prometheus *self, struct query *query, const struct monitor_task *task)
+{
+    query_done(query);
+    *query = (struct query){.began_ms = service_wall_ms(self->service)};
+    bytes_init(&query->answer, 0);
+    (void)text_print(query->plan_id, sizeof query->plan_id, "%s", task->plan_id);
+    ask(self, query, task, NULL);
 }
 
 bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
@@ -185,13 +329,14 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
         begin_query(self, unused, task);
     if (own == NULL || own->is_under_way)
         return false;
-    sum_answer(own,
-               &(struct summing){.view = view,
-                                 .task = task,
-                                 .window_began_ms =
-                                     consensus_time_ms(self->service->consensus) - task->settings.interval_ms,
-                                 .out = out},
-               arena);
+    if (own->error.code == ERROR_OK && own->times.end_ms == 0 &&
+        choose_window(self, own, view, task) == ERROR_OK) {
+        ask(self, own, task, &own->times);
+        return false;
+    }
+    sum_answer(own, &(struct summing){.view = view, .task = task, .query = own, .out = out}, arena);
+    if (own->error.code == ERROR_OK)
+        remember_window(self, own);
     own->until_ms = 0;
     return out->hosts > 0;
 }
@@ -200,6 +345,7 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
 
 struct trial {
     struct view *view;
+    json_t *ambiguous;
     json_t *names[2]; /* labels that are no host's, and hosts */
     json_int_t counts[2];
     struct monitor_counts sum;
@@ -210,6 +356,8 @@ static void name_host(void *context, const struct prometheus_host *found)
     struct trial *self = context;
     char host[NAME_BYTES_MAX + 1];
     const bool is_known = find_host(self->view, found->name, host);
+    if (!found->is_fresh || (is_known && json_object_get(self->ambiguous, host) != NULL))
+        return;
     if (self->counts[is_known]++ < NAMED_MAX)
         json_array_append_new(self->names[is_known], json_string(is_known ? host : found->name));
     if (is_known)
@@ -225,8 +373,13 @@ static void answer_trial(struct operation *operation, struct span answer, struct
 {
     struct state *state = operation->service->state;
     struct trial trial = {.view = state_view(state), .names = {json_array(), json_array()}};
+    trial.ambiguous = find_ambiguous(trial.view, answer, body_text(operation, "host_label"), error);
     if (error->code == ERROR_OK)
         (void)!prometheus_query_read(answer, body_text(operation, "host_label"), name_host, &trial, error);
+    if (json_object_size(trial.ambiguous) > 0)
+        (void)error_set(error, ERROR_INVALID, "%s",
+                        json_string_value(json_object_iter_value(json_object_iter(trial.ambiguous))));
+    json_decref(trial.ambiguous);
     state_view_close(state, trial.view);
     utf8_mend(error->message);
     operation_answer(operation, 200,
@@ -256,8 +409,7 @@ void prometheus_try_run(struct operation *operation)
     struct error error = {0};
     if (plan_prometheus_check(&counters, &error) == ERROR_OK &&
         send_query(operation_room(operation), &counters,
-                   (struct prometheus_times){.window_ms = FRESH_MS, .fresh_ms = FRESH_MS}, request,
-                   &error) == ERROR_OK)
+                   &(struct prometheus_times){.window_ms = PROMETHEUS_FRESH_MS}, request, &error) == ERROR_OK)
         operation_hold(operation);
     else
         answer_trial(operation, (struct span){0}, &error);
@@ -269,6 +421,7 @@ struct prometheus *prometheus_open(struct service *service)
 {
     struct prometheus *self = memory_zero(1, sizeof *self);
     self->service = service;
+    self->counted = json_object();
     self->outside = service->config->prometheus_url != NULL ? outside_open(service->loop) : NULL;
     return self;
 }
@@ -278,6 +431,7 @@ void prometheus_close(struct prometheus *self)
     if (self->outside != NULL)
         outside_close(self->outside);
     for (uint32_t i = 0; i < QUERIES_MAX; i++)
-        bytes_done(&self->queries[i].answer);
+        query_done(&self->queries[i]);
+    json_decref(self->counted);
     free(self);
 }

@@ -1,5 +1,7 @@
 /* Prometheus as the source of a guarded plan's checks. Its address is in this node's settings, so a plan can't make the leader call
- * another. A failed, empty or stale answer makes the check unmeasured.
+ * another. A failed, empty, partial or stale answer makes the check unmeasured.
+ *
+ * Samples may arrive late. So a check's window ends at the newest time for which all watched hosts have samples, and the next one begins there.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -12,7 +14,7 @@ struct service;
 
 struct prometheus *prometheus_open(struct service *service);
 void prometheus_close(struct prometheus *self);
-/** Sends the query for the task's next check, or takes its answer. @return false: call again later */
+/** Sends the queries for the task's next check, or takes their answers. @return false: call again later */
 bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
                        struct arena *arena, struct monitor_check *out);
 /** SERVICE_PROMETHEUS: runs the query for a dry run, and says which hosts it has found. */

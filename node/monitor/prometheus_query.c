@@ -11,6 +11,9 @@
 /* Fuzzed by: prometheus */
 
 #define PART              "autonomy_part" /* the label that tells the parts of the query apart */
+#define TIME              "time_of_"      /* begins the name of a part whose values are milliseconds */
+#define TIME_MS_MAX       1e15
+#define HINT              "PromQL info" /* some versions list hints about a metric's name among the warnings */
 #define QUERY_ARENA_BYTES (1024u * 1024u)
 
 /* --- the query --- */
@@ -20,8 +23,8 @@ static const char *say_increase(const char *series, struct prometheus_times time
 {
     const char *before =
         arena_printf(arena, "last_over_time(%s[1h] offset %" PRIu64 "ms)", series, times.window_ms);
-    return arena_printf(arena, "((%s - %s >= 0) or %s) and timestamp(%s) > time() - %" PRIu64, series, before,
-                        series, series, times.fresh_ms / 1000);
+    return arena_printf(arena, "((%s - %s >= 0) or %s) and timestamp(%s) > time() - %u", series, before,
+                        series, series, PROMETHEUS_FRESH_MS / 1000);
 }
 
 /* No series of errors means no errors only if the metric exists, with each label that the selector asks for. */
@@ -39,6 +42,41 @@ static const char *say_known(const char *errors, struct arena *arena)
     return text;
 }
 
+static bool is_time(const char *part)
+{
+    return strncmp(part, TIME, strlen(TIME)) == 0;
+}
+
+/* @param parts  each a name and an expression */
+static void write_parts(const char *const parts[][2], size_t count, const char *host_label,
+                        struct arena *arena, struct bytes *out)
+{
+    bytes_append_text(out, "query=");
+    for (size_t i = 0; i < count; i++) {
+        const char *text = arena_printf(
+            arena, "%slabel_replace(%s by (%s) (%s), \"" PART "\", \"%s\", \"\", \"\")", i > 0 ? " or " : "",
+            is_time(parts[i][0]) ? "1000 * max" : "sum", host_label, parts[i][1], parts[i][0]);
+        for (; *text != '\0'; text++)
+            bytes_printf(out, isalnum((unsigned char)*text) ? "%c" : "%%%02X", (unsigned char)*text);
+    }
+}
+
+static const char *say_newest(const char *series, struct arena *arena)
+{
+    return arena_printf(arena, "timestamp(%s) > time() - %u", series, PROMETHEUS_FRESH_MS / 1000);
+}
+
+void prometheus_newest_write(const struct plan_prometheus *counters, struct bytes *out)
+{
+    struct arena arena;
+    arena_init(&arena, QUERY_ARENA_BYTES);
+    const char *const parts[][2] = {{TIME "errors", say_newest(counters->errors, &arena)},
+                                    {TIME "requests", say_newest(counters->requests, &arena)},
+                                    {TIME "query", "vector(time())"}};
+    write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
+    arena_done(&arena);
+}
+
 void prometheus_query_write(const struct plan_prometheus *counters, struct prometheus_times times,
                             struct bytes *out)
 {
@@ -48,17 +86,14 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
     const char *const parts[][2] = {
         {"errors", say_increase(counters->errors, times, &arena)},
         {"requests", say_increase(counters->requests, times, &arena)},
+        {TIME "start",
+         arena_printf(&arena, "timestamp(%s offset %" PRIu64 "ms)", counters->requests, times.window_ms)},
         {"errors_before", arena_printf(&arena, "increase(%s%s)", counters->errors, past)},
         {"requests_before", arena_printf(&arena, "increase(%s%s)", counters->requests, past)},
         {"known", say_known(counters->errors, &arena)}};
-    bytes_append_text(out, "query=");
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
-        const char *text =
-            arena_printf(&arena, "%slabel_replace(sum by (%s) (%s), \"" PART "\", \"%s\", \"\", \"\")",
-                         i > 0 ? " or " : "", counters->host_label, parts[i][1], parts[i][0]);
-        for (; *text != '\0'; text++)
-            bytes_printf(out, isalnum((unsigned char)*text) ? "%c" : "%%%02X", (unsigned char)*text);
-    }
+    write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
+    if (times.end_ms != 0)
+        bytes_printf(out, "&time=%" PRIu64 ".%03" PRIu64, times.end_ms / 1000, times.end_ms % 1000);
     arena_done(&arena);
 }
 
@@ -74,10 +109,12 @@ static enum error_code sort_series(const json_t *series, const char *host_label,
     const char *text = json_string_value(json_array_get(json_object_get(series, "value"), 1));
     char *end = NULL;
     const double count = text != NULL ? strtod(text, &end) : -1;
-    if (part == NULL || end == text || !(count >= 0 && count < (double)MONITOR_COUNT_MAX))
+    if (part == NULL || end == text ||
+        !(count >= 0 && count < (is_time(part) ? TIME_MS_MAX : (double)MONITOR_COUNT_MAX)))
         return error_set(error, ERROR_INVALID, "its answer has a value that is no count");
-    if (host == NULL && (strcmp(part, "errors") == 0 || strcmp(part, "requests") == 0))
-        return error_set(error, ERROR_INVALID, "a series of %s lacks the label %s", part, host_label);
+    const char *counter = is_time(part) ? part + strlen(TIME) : part;
+    if (host == NULL && (strcmp(counter, "errors") == 0 || strcmp(counter, "requests") == 0))
+        return error_set(error, ERROR_INVALID, "a series of %s lacks the label %s", counter, host_label);
     if (json_object_get(parts, part) == NULL)
         json_object_set_new(parts, part, json_object());
     json_object_set_new(json_object_get(parts, part), host != NULL ? host : "",
@@ -85,32 +122,68 @@ static enum error_code sort_series(const json_t *series, const char *host_label,
     return ERROR_OK;
 }
 
-static enum error_code sort_answer(const json_t *answer, const char *host_label, json_t *parts,
-                                   struct error *error)
+/* A store that didn't answer may be the one that has the errors. `isPartial` is how VictoriaMetrics says so. */
+static enum error_code check_complete(const json_t *answer, struct error *error)
+{
+    const json_t *warnings = json_object_get(answer, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *warning = json_string_value(json_array_get(warnings, i));
+        if (warning != NULL && strncmp(warning, HINT, strlen(HINT)) != 0)
+            return error_set(error, ERROR_UNAVAILABLE, "its answer is partial: %s", warning);
+    }
+    return json_is_true(json_object_get(answer, "isPartial"))
+               ? error_set(error, ERROR_UNAVAILABLE, "its answer is partial")
+               : ERROR_OK;
+}
+
+/* @param requests  the part that has the fresh counters of requests */
+static enum error_code sort_answer(const json_t *answer, const char *host_label, const char *requests,
+                                   json_t *parts, struct error *error)
 {
     const json_t *result = json_object_get(json_object_get(answer, "data"), "result");
     const char *failure = json_string_value(json_object_get(answer, "error"));
     if (failure != NULL || !json_is_array(result))
         return error_set(error, ERROR_INVALID, "%s",
                          failure != NULL ? failure : "its answer isn't that of a query");
+    if (check_complete(answer, error) != ERROR_OK)
+        return error->code;
     for (size_t i = 0; i < json_array_size(result); i++)
         if (sort_series(json_array_get(result, i), host_label, parts, error) != ERROR_OK)
             return error->code;
-    if (json_object_get(parts, "requests") == NULL)
+    if (json_object_get(parts, requests) == NULL)
         return error_set(error, ERROR_NOT_FOUND, "it has no fresh series for `requests`");
-    if (json_object_get(parts, "known") == NULL)
-        return error_set(error, ERROR_NOT_FOUND,
-                         "it doesn't know the metric of `errors`, or one of its labels");
     return ERROR_OK;
+}
+
+static uint64_t find_value(const json_t *parts, const char *part, const char *host)
+{
+    return (uint64_t)json_integer_value(json_object_get(json_object_get(parts, part), host));
+}
+
+enum error_code prometheus_newest_read(struct span answer, const char *host_label,
+                                       struct prometheus_newest *out, struct error *error)
+{
+    json_t *json = json_loadb(answer.data, answer.bytes, 0, NULL), *parts = json_object(), *newest;
+    const enum error_code code = sort_answer(json, host_label, TIME "requests", parts, error);
+    json_t *hosts = json_object_get(parts, TIME "requests");
+    const char *host;
+    json_object_foreach(hosts, host, newest)
+    {
+        const json_int_t errors_ms = (json_int_t)find_value(parts, TIME "errors", host);
+        if (errors_ms != 0 && errors_ms < json_integer_value(newest)) /* errors may arrive later still */
+            json_integer_set(newest, errors_ms);
+    }
+    if (code == ERROR_OK)
+        *out = (struct prometheus_newest){json_incref(hosts), find_value(parts, TIME "query", "")};
+    json_decref(parts);
+    json_decref(json);
+    return code;
 }
 
 static struct monitor_counts find_counts(const json_t *parts, const char *errors, const char *requests,
                                          const char *host)
 {
-    const uint64_t failed =
-                       (uint64_t)json_integer_value(json_object_get(json_object_get(parts, errors), host)),
-                   all =
-                       (uint64_t)json_integer_value(json_object_get(json_object_get(parts, requests), host));
+    const uint64_t failed = find_value(parts, errors, host), all = find_value(parts, requests, host);
     return (struct monitor_counts){failed, all > failed ? all : failed};
 }
 
@@ -118,12 +191,23 @@ enum error_code prometheus_query_read(struct span answer, const char *host_label
                                       void *context, struct error *error)
 {
     json_t *json = json_loadb(answer.data, answer.bytes, 0, NULL), *parts = json_object(), *unused;
-    const enum error_code code = sort_answer(json, host_label, parts, error);
-    json_t *hosts = code == ERROR_OK ? json_object_get(parts, "requests") : NULL;
+    enum error_code code = sort_answer(json, host_label, "requests", parts, error);
+    if (code == ERROR_OK && json_object_get(parts, "known") == NULL)
+        code =
+            error_set(error, ERROR_NOT_FOUND, "it doesn't know the metric of `errors`, or one of its labels");
+    json_t *fresh = json_object_get(parts, "requests"), *hosts = code == ERROR_OK ? json_copy(fresh) : NULL;
     const char *host;
-    json_object_foreach(hosts, host, unused) visit(
-        context, &(struct prometheus_host){host, find_counts(parts, "errors", "requests", host),
-                                           find_counts(parts, "errors_before", "requests_before", host)});
+    json_object_update_missing(hosts, json_object_get(parts, "requests_before"));
+    json_object_foreach(hosts, host, unused)
+    {
+        visit(context, &(struct prometheus_host){
+                           .name = host,
+                           .now = find_counts(parts, "errors", "requests", host),
+                           .before = find_counts(parts, "errors_before", "requests_before", host),
+                           .is_fresh = json_object_get(fresh, host) != NULL,
+                           .from_ms = find_value(parts, TIME "start", host)});
+    }
+    json_decref(hosts);
     json_decref(parts);
     json_decref(json);
     return code;

@@ -1,26 +1,44 @@
-/* The one query that a check sends to Prometheus, and its answer. Pure.
+/* The two queries that a check sends to Prometheus, and their answers. Pure.
  *
- * It asks for differences between two times, so the leader remembers nothing for each host. */
+ * The first finds the newest samples. The second asks for differences between two times, so the leader remembers no counters. */
 #pragma once
 
 #include "fsm/rollout/record/plan.h"
 
+#define PROMETHEUS_FRESH_MS 120000u /* a series without a sample in this time is stale */
+
+struct json_t;
+
 struct prometheus_times {
-    uint64_t window_ms;   /* since the last check */
-    uint64_t fresh_ms;    /* a series without a sample in this time is stale */
-    uint64_t plan_age_ms; /* the baseline is the hour before that */
+    uint64_t end_ms; /* of the window, by Prometheus' clock; 0: now */
+    uint64_t window_ms;
+    uint64_t plan_age_ms; /* at that end; the baseline is the hour before the plan */
 };
 
 struct prometheus_host {
     const char *name; /* as its label has it */
     struct monitor_counts now, before;
+    bool is_fresh;    /* else only the baseline has it */
+    uint64_t from_ms; /* the time of the sample that `now` counts from; 0: unknown */
 };
+
+struct prometheus_newest {
+    struct json_t
+        *by_label;   /* {value of the host label: time of its newest sample}, of those that are fresh */
+    uint64_t now_ms; /* by Prometheus' clock */
+};
+
+/** Like prometheus_query_write(), for the first query. */
+void prometheus_newest_write(const struct plan_prometheus *counters, struct bytes *out);
+/** @param out  the caller releases `by_label` */
+enum error_code prometheus_newest_read(struct span answer, const char *host_label,
+                                       struct prometheus_newest *out, struct error *error) MUST_USE;
 
 /** Appends the body of a POST to /api/v1/query. @param counters  have passed plan_prometheus_check() */
 void prometheus_query_write(const struct plan_prometheus *counters, struct prometheus_times times,
                             struct bytes *out);
 
 typedef void prometheus_host_fn(void *context, const struct prometheus_host *host);
-/** Visits each host with a fresh counter of requests. @return an error if there is none, or if the answer can't be trusted */
+/** Visits each host with a counter of requests. @return an error if none is fresh, or if the answer can't be trusted */
 enum error_code prometheus_query_read(struct span answer, const char *host_label, prometheus_host_fn *visit,
                                       void *context, struct error *error) MUST_USE;

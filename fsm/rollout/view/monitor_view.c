@@ -53,6 +53,7 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
     out->is_guarded = plan_is_guarded(plan);
     out->prometheus = plan->guard.spec.prometheus;
     out->plan_began_ms = plan->stages[0].opened_ms;
+    out->has_served = plan->guard.score.seen.requests > 0;
     out->has_matchers = plan->guard.spec.has_matchers;
     if (out->is_guarded)
         out->stage = plan_exposed(plan) > MONITOR_GUARDED_HOSTS_MAX ? plan->current : PLAN_STAGE_NONE;

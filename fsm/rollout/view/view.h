@@ -22,6 +22,7 @@ struct monitor_task {
     bool has_matchers; /* see struct plan_guard_spec */
     struct plan_prometheus prometheus;
     uint64_t plan_began_ms; /* by the wall clock */
+    bool has_served;        /* a check of this guarded plan has counted a request */
     bool passed;            /* it goes on until the stage is left */
     bool over;              /* it has ended, and waits for a person */
     uint64_t next_number, next_ms;

@@ -1,11 +1,14 @@
 """A real Prometheus, with a password and a private authority, judges releases."""
 import contextlib
+import functools
 import http.server
 import json
 import pathlib
+import re
 import subprocess
 import tempfile
 import threading
+import time
 
 from examples import example_files
 from harness import Cluster, main, wait_for
@@ -27,23 +30,27 @@ class Shop(http.server.BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
-        counts = self.server.counts
-        failed = 40 if versions([self.server.host]) == ["bad"] else 0
-        counts.update({200: counts[200] + 1000 - failed, 500: counts[500] + failed})
+        counts, pages, now = self.server.counts, self.server.pages, time.time()
+        version, = versions([self.server.host])
+        served, failed = {"bad": (960, 40), "broken": (0, 1000), "deaf": (0, 0)}.get(version, (1000, 0))
+        counts.update({200: counts[200] + served, 500: counts[500] + failed})
+        stamp = f" {int(now * 1000)}" if self.server.lag_s else ""  # as with federation
+        if version != "frozen":
+            pages.append((now, "".join(f'http_requests_total{{code="{code}"}} {count}{stamp}\n' for code, count in counts.items() if count)))
         self.send_response(200)
         self.send_header("Content-Type", "text/plain")
         self.end_headers()
-        self.wfile.write("".join(f'http_requests_total{{code="{code}"}} {count}\n' for code, count in counts.items() if count).encode())
+        self.wfile.write([page for at, page in pages if at <= now - self.server.lag_s][-1].encode())
 
 
 @contextlib.contextmanager
-def prometheus(folder, port, host):
+def prometheus(folder, port, host, lag_s=0, names=("web-0.example.com:9100",), interval="500ms", **settings):
     with http.server.HTTPServer(("127.0.0.1", 0), Shop) as shop:
-        shop.host, shop.counts = host, {200: 0, 500: 0}
+        shop.host, shop.counts, shop.pages, shop.lag_s = host, {200: 0, 500: 0}, [(0, "")], lag_s
         threading.Thread(target=shop.serve_forever, daemon=True).start()
-        target = {"targets": [f"127.0.0.1:{shop.server_port}"], "labels": {"instance": "web-0.example.com:9100"}}
-        (folder / "prometheus.yml").write_text(json.dumps({"scrape_configs": [
-            {"job_name": "shop", "scrape_interval": "500ms", "static_configs": [target]}]}))
+        targets = [{"targets": [f"127.0.0.1:{shop.server_port}"], "labels": {"instance": name}} for name in names]
+        (folder / "prometheus.yml").write_text(json.dumps({**settings, "scrape_configs": [
+            {"job_name": "shop", "scrape_interval": interval, "static_configs": targets}]}))
         (folder / "web.yml").write_text(json.dumps({"tls_server_config": {"cert_file": "ca.pem", "key_file": "ca.key"},
                                                     "basic_auth_users": {"autonomy": SECRET_HASH}}))
         with subprocess.Popen([program(), "--config.file=prometheus.yml", "--web.config.file=web.yml", "--storage.tsdb.path=data",
@@ -62,7 +69,7 @@ def expect_unmeasured(cluster, host, version, plan, why):
     archive = pack_rules(host, version)
     release(cluster, archive, *write_plan(cluster, plan), "--wait", "1s", code=11)
     wait_for("four periods without a pass", is_still_watched)
-    assert why in (said := release(cluster, archive, "--wait", "1s", code=11)), said
+    wait_for("the reason, which a check between two scrapes lacks", lambda: why in release(cluster, archive, "--wait", "1s", code=11))
     assert describe(cluster, f"rules-{version}")["phase"] == "active"
     run(cluster, "rollout", "undo", "rules", "--version", version, "--yes", "--wait")
 
@@ -74,25 +81,85 @@ def check_trial_against_openapi(node):
     Document(node.ask("GET", "/openapi.json").body).check_answer("POST", "/v1/prometheus/trial", answer)
 
 
-def test_errors_roll_back_and_silence_never_passes():
-    def dry_run(plan):
-        return release(cluster, pack_rules(host, "next"), *write_plan(cluster, plan), "--dry-run")
+@contextlib.contextmanager
+def judged_host():
+    """Yields a cluster, its host, and a function that starts their Prometheus."""
     port = free_port()
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run("openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=test -addext subjectAltName=IP:127.0.0.1",
                        shell=True, cwd=folder, check=True, capture_output=True)
         settings = f"prometheus: {{url: 'https://autonomy:secret@127.0.0.1:{port}', ca_file: {folder}/ca.pem}}\n"
         with fleet(1, nodes=1, extra=settings) as (cluster, (host,)):
-            with prometheus(pathlib.Path(folder), port, host):
-                wait_for("the first scrapes", lambda: "counters for 1 host (web-0)" in dry_run(PLAN))
-                check_trial_against_openapi(cluster.nodes[0])
-                assert "doesn't know the metric" in dry_run(PLAN.replace("code=", "status="))
-                assert "no host's name: shop" in dry_run(PLAN.replace("instance", "job"))
-                release(cluster, pack_rules(host, "good"), *write_plan(cluster, PLAN), "--wait", prove="5s")
-                assert "requests failed" in release(cluster, pack_rules(host, "bad"), *write_plan(cluster, PLAN), "--wait", prove="10s", code=8)
-                expect_unmeasured(cluster, host, "empty", PLAN.replace("shop", "typo"), "no fresh series")
-            expect_unmeasured(cluster, host, "down", PLAN, "Prometheus")
-            assert versions([host]) == ["good"] and "secret" not in dry_run(PLAN) + cluster.nodes[0].log()
+            yield cluster, host, functools.partial(prometheus, pathlib.Path(folder), port, host)
+
+
+def dry_run(cluster, host, plan=PLAN):
+    return release(cluster, pack_rules(host, "next"), *write_plan(cluster, plan), "--dry-run")
+
+
+def await_baseline(cluster, host, plan=PLAN):
+    wait_for("the first scrapes", lambda: re.search(r"web-0\): \d+ of \d{4,} requests", dry_run(cluster, host, plan)))
+
+
+def judge(cluster, host, version, plan=PLAN, prove="5s", code=0):
+    return release(cluster, pack_rules(host, version), *write_plan(cluster, plan), "--wait", prove=prove, code=code)
+
+
+def test_errors_roll_back_and_silence_never_passes():
+    with judged_host() as (cluster, host, start):
+        with start():
+            wait_for("the first scrapes", lambda: "counters for 1 host (web-0)" in dry_run(cluster, host))
+            check_trial_against_openapi(cluster.nodes[0])
+            assert "doesn't know the metric" in dry_run(cluster, host, PLAN.replace("code=", "status="))
+            assert "no host's name: shop" in dry_run(cluster, host, PLAN.replace("instance", "job"))
+            judge(cluster, host, "good")
+            assert "requests failed" in judge(cluster, host, "bad", prove="10s", code=8)
+            expect_unmeasured(cluster, host, "empty", PLAN.replace("shop", "typo"), "no fresh series")
+        expect_unmeasured(cluster, host, "down", PLAN, "Prometheus")
+        assert versions([host]) == ["good"] and "secret" not in dry_run(cluster, host) + cluster.nodes[0].log()
+
+
+def test_late_samples_count_for_the_version_that_made_them():
+    with judged_host() as (cluster, host, start), start(lag_s=3):
+        release(cluster, pack_rules(host, "first"))
+        await_baseline(cluster, host)
+        assert "requests failed" in judge(cluster, host, "bad", code=8) and versions([host]) == ["first"]
+        release(cluster, pack_rules(host, "broken"))
+        assert "it fails 0.0% of its requests" in judge(cluster, host, "fixed"), "the old version's errors were still arriving"
+        expect_unmeasured(cluster, host, "frozen", PLAN, "no new sample")
+
+
+def test_no_requests_wait_only_after_a_busy_hour():
+    with judged_host() as (cluster, host, start):
+        release(cluster, pack_rules(host, "first"))
+        with start():
+            await_baseline(cluster, host)
+            expect_unmeasured(cluster, host, "deaf", PLAN, "busy in the hour before")
+            # a series that never rises stands for a service without traffic
+            idle = "guard: {prometheus: {errors: 'up{job=\"none\"}', requests: 'scrape_samples_scraped', host_label: instance}}"
+            assert "traffic is too low" in judge(cluster, host, "idle", idle, prove="2s")
+
+
+def test_scrapes_may_be_rarer_than_checks():
+    with judged_host() as (cluster, host, start), start(interval="3s"):
+        await_baseline(cluster, host)
+        assert "it fails 0.0% of its requests" in judge(cluster, host, "good")
+        assert "requests failed" in judge(cluster, host, "bad", code=8) and versions([host]) == ["good"]
+
+
+def test_partial_answer_never_passes():
+    missing_store = {"url": f"http://127.0.0.1:{free_port()}/read", "read_recent": True}
+    with judged_host() as (cluster, host, start), start(remote_read=[missing_store]):
+        wait_for("the warning", lambda: "its answer is partial" in dry_run(cluster, host))
+        expect_unmeasured(cluster, host, "good", PLAN, "its answer is partial")
+
+
+def test_two_domains_are_ambiguous_and_two_ports_are_not():
+    with judged_host() as (cluster, host, start), start(names=("web-0.eu:9100", "web-0.us:9100", "web-0.us:9200")):
+        wait_for("the warning", lambda: "web-0 is ambiguous" in dry_run(cluster, host))
+        narrowed = PLAN.replace('job="shop"', 'instance=~"web-0.us.*"')
+        assert "it fails 0.0% of its requests" in judge(cluster, host, "good", narrowed)
+        expect_unmeasured(cluster, host, "both", PLAN, "web-0 is ambiguous")
 
 
 def test_token_is_read_from_its_file_for_each_query():

@@ -42,6 +42,8 @@ void release_print_prometheus(struct cli *cli, const json_t *found)
         fprintf(cli->out, "warning: no stage passes until Prometheus has counters for its hosts. Now: %s\n",
                 *member_text(cli, found, "failure") ? printable(cli, member_text(cli, found, "failure"))
                                                     : "it has none");
+    if (hosts > 0 && *member_text(cli, found, "failure"))
+        fprintf(cli->out, "warning: %s\n", printable(cli, member_text(cli, found, "failure")));
     if (hosts > 0 && json_integer_value(json_object_get(found, "errors")) == 0)
         fputs(
             "warning: no request has failed, which is also how a wrong label value in `errors` would look\n",

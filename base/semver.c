@@ -1,8 +1,7 @@
 #include "base/semver.h"
 
+#include <stdio.h>
 #include <string.h>
-
-#define VERSION_BYTES_MAX 256u
 
 static bool is_digit(char character)
 {
@@ -47,7 +46,7 @@ bool semver_parse(struct span text, struct semver *out)
     const char *at = text.data, *end = at + text.bytes;
     struct span build;
     *out = (struct semver){.prerelease = span_text("")};
-    if (text.bytes == 0 || text.bytes > VERSION_BYTES_MAX)
+    if (text.bytes == 0 || text.bytes > SEMVER_BYTES_MAX)
         return false;
     if (*at == 'v' || *at == 'V')
         at++;
@@ -154,10 +153,50 @@ bool semver_need_is_valid(const char *need)
     return is_valid;
 }
 
-bool semver_meets(const char *version, const char *need)
+bool semver_meets_level_4(const char *version, const char *need)
 {
     struct semver parsed;
     bool is_valid;
     return version != NULL && semver_parse(span_text(version), &parsed) &&
            test_need(&parsed, need, &is_valid);
+}
+
+const char *semver_strip_zeros(const char *text, char out[SEMVER_BYTES_MAX + 1])
+{
+    const char *at = text != NULL && strlen(text) <= SEMVER_BYTES_MAX ? text : "";
+    size_t length = strspn(at, "=!<>^~ vV");
+    const char *ends = ".-+"; /* in a prerelease, a dash is part of a name; a build stays as it is */
+    memcpy(out, at, length);
+    for (at += length; *at != '\0';) {
+        const char *end = at + strcspn(at, ends);
+        const bool is_numeric = *ends != '\0' && is_number(span_of(at, (size_t)(end - at)));
+        while (is_numeric && *at == '0' && at + 1 < end)
+            at++;
+        ends = *end == '-' ? ".+" : *end == '+' ? "" : ends;
+        while (at <= end && *at != '\0')
+            out[length++] = *at++;
+    }
+    out[length] = '\0';
+    return out;
+}
+
+bool semver_is_comparable(const char *version)
+{
+    char plain[SEMVER_BYTES_MAX + 1];
+    struct semver parsed;
+    return semver_parse(span_text(semver_strip_zeros(version, plain)), &parsed);
+}
+
+bool semver_need_is_range(const char *need)
+{
+    return need != NULL && (need[0] == '^' || need[0] == '~');
+}
+
+bool semver_meets(const char *version, const char *need)
+{
+    char plain[SEMVER_BYTES_MAX + 1], lower[SEMVER_BYTES_MAX + sizeof ">="];
+    if (!semver_meets_level_4(semver_strip_zeros(version, plain), need))
+        return false;
+    (void)snprintf(lower, sizeof lower, ">=%s", need + 1);
+    return !semver_need_is_range(need) || semver_meets_level_4(plain, lower);
 }

@@ -148,8 +148,9 @@ static enum error_code check_guards(const json_t *flag, struct error *error)
                          "needs: also give `safe`, the value for hosts that don't meet them");
     json_object_foreach(needs, artifact, need)
     {
+        char plain[SEMVER_BYTES_MAX + 1];
         if (!name_valid(artifact) || json_string_length(need) > FLAG_NEED_BYTES_MAX ||
-            !semver_need_is_valid(json_string_value(need)))
+            !semver_need_is_valid(semver_strip_zeros(json_string_value(need), plain)))
             return error_set(error, ERROR_INVALID,
                              "needs.%.64s: give an artifact one comparison, such as \">=2.4.0\"", artifact);
     }
@@ -225,12 +226,26 @@ static enum error_code read_safe(const json_t *flag, enum flag_type type, json_t
     return error_set(error, ERROR_INVALID, "safe: it is neither a variant's name nor %s", type_words[type]);
 }
 
+/* Without leading zeros, every level and every agent can read them. @return a new reference; NULL: it has none */
+static json_t *make_needs(const json_t *flag)
+{
+    json_t *needs = json_deep_copy(json_object_get(flag, FLAG_FILE_NEEDS)), *need;
+    char plain[SEMVER_BYTES_MAX + 1];
+    const char *artifact;
+    json_object_foreach(needs, artifact, need)
+    {
+        json_string_set(need, semver_strip_zeros(json_string_value(need), plain));
+    }
+    return needs;
+}
+
 /* What is kept: the flag as it was written, with what the file says of all flags, and the shared rules it names. */
 static json_t *make_definition(const json_t *flag, const json_t *file, json_t *used)
 {
     json_t *out = json_copy((json_t *)(uintptr_t)flag);
     json_t *metadata = json_object_get(file, "metadata");
     json_object_del(out, "key");
+    json_object_set_new(out, FLAG_FILE_NEEDS, make_needs(flag));
     if (json_object_get(out, "state") == NULL)
         json_object_set_new(out, "state", json_string("ENABLED"));
     if (json_object_size(metadata) > 0) {
@@ -278,7 +293,7 @@ static enum error_code read_flag(const char *key, const json_t *flag, const json
         const char *description = json_string_value(json_object_get(flag, "description"));
         *out = json_pack("{s:s, s:s, s:b, s:o}", "key", key, "type", flag_type_names[type], "off", (int)off,
                          "definition", make_definition(flag, file, used));
-        json_object_set(*out, "needs", json_object_get(flag, FLAG_FILE_NEEDS));
+        json_object_set_new(*out, "needs", make_needs(flag));
         json_object_set(*out, "staged_only", json_object_get(flag, "staged_only"));
         if (fallback != NULL)
             json_object_set(*out, "default", fallback);

@@ -16,6 +16,7 @@
 #include "node/flags/active_switches.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
+#include "node/flags/old_needs.h"
 
 /* Not fuzzed. Input: what the state has, which another target damages */
 
@@ -281,6 +282,20 @@ enum error_code evaluator_file(struct evaluator *self, struct view *view, struct
     pthread_mutex_unlock(&self->file_lock);
     flag_snapshot_release(set);
     return code;
+}
+
+struct flag_text *evaluator_adapt_file(struct evaluator *self, struct view *view,
+                                       const struct host_report *report, struct flag_text *file)
+{
+    if (file == NULL || json_object_size(file->ranges) == 0 || !old_needs_concern(report->agent_version))
+        return file;
+    json_t *chosen = old_needs_choose(file->ranges, view, report);
+    pthread_mutex_lock(&self->file_lock);
+    struct flag_text *own = flag_text_with_needs(file, chosen);
+    pthread_mutex_unlock(&self->file_lock);
+    json_decref(chosen);
+    flag_text_release(file);
+    return own;
 }
 
 /* --- life --- */

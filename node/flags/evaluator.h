@@ -7,6 +7,7 @@
 struct evaluator;
 struct flag_snapshot;
 struct flag_text;
+struct host_report;
 struct local_switches;
 struct view;
 
@@ -25,3 +26,6 @@ enum error_code evaluator_killed(struct evaluator *self, struct view *view, stru
 /** All of them for hosts, made once for each change. @param out  until flag_text_release() */
 enum error_code evaluator_file(struct evaluator *self, struct view *view, struct flag_text **out,
                                struct error *error) MUST_USE;
+/** Exchanges the caller's hold on all flags for one on the file that this host's agent reads correctly. @param file  NULL is fine */
+struct flag_text *evaluator_adapt_file(struct evaluator *self, struct view *view,
+                                       const struct host_report *report, struct flag_text *file);

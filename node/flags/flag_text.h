@@ -4,7 +4,7 @@
  *           says so; one under a kill switch never is.
  *   killed  those under a kill switch and nothing else, small. Hosts get it first, and by itself.
  *
- * Threads: any; it never changes. */
+ * Threads: any; its text never changes. */
 #pragma once
 
 #include <stdatomic.h>
@@ -12,6 +12,8 @@
 #include <stddef.h>
 
 #include "base/hash.h"
+
+#define FLAG_TEXT_REWRITTEN_MAX 16u /* hosts share one if they are within the same ranges */
 
 struct flag_snapshot;
 struct json_t;
@@ -24,11 +26,17 @@ struct flag_text {
     size_t bytes;
     bool is_empty; /* nothing is killed */
     uint64_t test_switch;
+    /* For agents of 0.4.0 (old_needs.h): */
+    struct json_t *ranges; /* that its flags need; in a rewritten file, with their replacements */
+    struct flag_text *rewritten[FLAG_TEXT_REWRITTEN_MAX];
+    size_t rewritten_count; /* ever; a new one replaces the oldest */
 };
 
 /** Each held once. @param flags  as GET /v1/flags shows them; they are changed  @param snapshot  knows the kill switches */
 struct flag_text *flag_text_all(struct json_t *flags, const struct flag_snapshot *snapshot);
 /** @param test_switch  is only named in the file, so that hosts fetch and confirm it; 0: there is none */
 struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch);
+/** All flags with the needs of old_needs_choose(), held once more. Only one thread at a time may call it. */
+struct flag_text *flag_text_with_needs(struct flag_text *self, const struct json_t *chosen);
 void flag_text_hold(struct flag_text *self);
 void flag_text_release(void *text); /* NULL is fine */

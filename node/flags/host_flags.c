@@ -13,12 +13,28 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "node/flags/definition.h"
+#include "node/flags/old_needs.h"
 
 #define ARENA_BYTES (64u * 1024u * 1024u)
 
 /* --- staged changes --- */
 
-static json_t *write_definitions(struct view *view, const char *plan_id, struct arena *arena)
+static void rewrite_needs(struct view *view, const char *host_id, json_t *definitions)
+{
+    json_t *ranges = json_object(), *definition;
+    const char *key;
+    json_object_foreach(definitions, key, definition)
+    {
+        old_needs_collect(definition, ranges);
+    }
+    json_t *chosen = old_needs_choose(ranges, view, &(struct host_report){.host_id = host_id});
+    old_needs_replace(definitions, chosen);
+    json_decref(chosen);
+    json_decref(ranges);
+}
+
+static json_t *write_definitions(struct view *view, const struct host *host, const char *plan_id,
+                                 struct arena *arena)
 {
     const struct staged_flags staged = staging_read_flags(view_reader(view), plan_id, arena);
     json_t *flags = json_array(), *definitions = json_object();
@@ -29,6 +45,8 @@ static json_t *write_definitions(struct view *view, const char *plan_id, struct 
     for (size_t i = 0; i < staged.count; i++)
         json_object_set(definitions, staged.flags[i].key,
                         json_object_get(json_array_get(flags, i), "definition"));
+    if (old_needs_concern(host->agent_version))
+        rewrite_needs(view, host->host_id, definitions);
     bytes_init(&text, 0);
     json_t *json = json_text(definitions, JSON_COMPACT, &text)
                        ? json_stringn((const char *)text.data, text.length)
@@ -72,7 +90,7 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id, co
             continue;
         json_t *change = describe_change(&plan, row);
         if (!has_it)
-            json_object_set_new(change, "flags", write_definitions(view, plan.plan_id, &arena));
+            json_object_set_new(change, "flags", write_definitions(view, &host, plan.plan_id, &arena));
         json_array_append_new(list, change);
     }
     arena_done(&arena);

@@ -1,4 +1,5 @@
 /* What a plan makes of a host's record, above all which hosts take part in a flag plan. The command line links the rest of this folder. */
+#include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -12,13 +13,21 @@ bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size
            evidence_is_reader(&change, worker->told.name);
 }
 
+static bool meets_need(const struct plan *plan, const struct host *host, const struct flag_need *need)
+{
+    if (plan->level >= LEVEL_5)
+        return host_meets_need(host, need->artifact, need->need);
+    const struct host_artifact *row = host_artifact(host, need->artifact);
+    return row != NULL && semver_meets_level_4(host_version_on(row), need->need);
+}
+
 bool plan_flags_can_show(const struct plan *plan, const struct host *host)
 {
     bool can_show = false;
     for (size_t i = 0; i < host->artifact_count; i++)
         can_show |= plan_flags_is_reader(plan, host, i);
     for (size_t i = 0; i < plan->flags.need_count; i++)
-        can_show &= host_meets_need(host, plan->flags.needs[i].artifact, plan->flags.needs[i].need);
+        can_show &= meets_need(plan, host, &plan->flags.needs[i]);
     return can_show && host_composes_flags(host);
 }
 

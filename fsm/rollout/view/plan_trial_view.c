@@ -10,6 +10,8 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/schema/shape.h"
+#include "base/semver.h"
+#include "fsm/flags/flag.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
@@ -350,6 +352,34 @@ static void warn_about_old_agents(struct trial *trial)
                                      counts[i].version));
 }
 
+struct needy_flags {
+    const struct trial *trial;
+    const char *first;
+    uint32_t count;
+};
+
+static void count_needy_flag(void *context, const struct flag *flag)
+{
+    struct needy_flags *self = context;
+    for (size_t i = 0; i < flag->need_count; i++)
+        if (strcmp(flag->needs[i].key, self->trial->plan->artifact.name) == 0 && self->count++ == 0)
+            self->first = arena_printf(self->trial->arena, "%s", flag->key);
+}
+
+static void warn_about_needs(struct trial *trial)
+{
+    const char *version = trial->plan->artifact.version;
+    struct needy_flags found = {.trial = trial};
+    if (semver_is_comparable(version) || strcmp(version, HOST_NO_VERSION) == 0)
+        return;
+    flag_each_with_needs(view_reader(trial->view), count_needy_flag, &found);
+    if (found.count > 0)
+        add_warning(trial, arena_printf(trial->arena,
+                                        "version %s can't be compared with the needs of flag %s%s, so its "
+                                        "hosts get the safe value. Use a version like 1.2.3",
+                                        version, found.first, found.count > 1 ? " and others" : ""));
+}
+
 static json_t *trial_json(struct trial *trial, const struct plan_create *request)
 {
     const struct plan *plan = trial->plan;
@@ -360,6 +390,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     warn_about_rollback(trial);
     warn_about_prometheus(trial);
     warn_about_old_agents(trial);
+    warn_about_needs(trial);
     const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
     for (size_t i = 0; i < FINDING_COUNT; i++)
         if (found.texts[i] != NULL)

@@ -166,6 +166,50 @@ def test_old_code_never_sees_a_flag_that_needs_new_code():
         cluster.nodes[0].start()
 
 
+def check_ranges(cluster, host):
+    def expect_on(*keys):
+        for key in needs:
+            expect([host], "old" if key in keys else "off", key=key)
+        assert ask_node(cluster, "web-0") == values([host])[0]
+    needs = {"mode": "^2.4.3", "tilde": "~2.04.3", "any": ">=1"}
+    run(cluster, "flags", "import", write_flags(cluster, **{key: {**MODE, "needs": {"shop": need}} for key, need in needs.items()}))
+    watcher = f'while :; do {READ} >>"$EDGED_DATA/seen"; sleep 0.1; done'
+    expect_on()
+    install(cluster, version="2.5.0")
+    expect_on("any", "mode")
+    for outside in "3.0.0", "2.4.0":
+        install(cluster, version=outside, script=watcher)
+        expect_on("any")
+    install(cluster, version="2.4.5")
+    expect_on("any", "mode", "tilde")
+    assert "also turns mode off on 1 host, tilde off" in run(cluster, "rollout", "undo", "shop", "--dry-run")
+    begin(cluster, "mode=new")
+    expect([host], "new")
+    cluster.nodes[0].kill()
+    edgectl(host, "revert", "shop")
+    assert values([host]) == values([host], "tilde") == ["off"]
+    cluster.nodes[0].start()
+    assert set(text_of(host.artifact("shop") / "data/seen").split()) == {"off"}
+
+
+def test_range_in_needs_has_both_bounds():
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        check_ranges(cluster, host)
+
+
+def test_dates_meet_needs_and_other_versions_get_a_warning():
+    def is_warned(name, version):
+        archive = Archive(cluster.folder, {"name": name, "version": version})
+        return "can't be compared with the needs of flag mode" in run(cluster, "release", archive.path, "--dry-run")
+    with fleet(1, nodes=1) as (cluster, hosts):
+        define(cluster, needs={"shop": ">=2026.12.01"})
+        install(cluster, version="2027.01.04")
+        expect(hosts, "old")
+        run(cluster, "flags", "release", "mode=new", "--prove", "1s")
+        expect(hosts, "new")
+        assert is_warned("shop", "3f9c2ab") and not is_warned("shop", "2027.01.05") and not is_warned("blog", "3f9c2ab")
+
+
 def test_stream_that_names_a_host_hears_of_its_change():
     def fetch_after_notice():
         notice = json.loads(next(line for line in stream if b"refetchEvaluation" in line).partition(b":")[2])

@@ -157,6 +157,9 @@ static void versions_are_in_their_order(void **state)
                      false);
     assert_evaluates("{\"sem_ver\": [{\"var\": \"v\"}, \"^\", \"3.0.0\"]}", "{\"v\": \"3.1.0\"}", "true",
                      false);
+    /* as in flagd, and unlike in needs, a range has no lower bound */
+    assert_evaluates("{\"sem_ver\": [\"2.4.0\", \"^\", \"2.4.3\"]}", "{}", "true", false);
+    assert_evaluates("{\"sem_ver\": [\"2.4.0\", \"~\", \"2.4.3\"]}", "{}", "true", false);
     assert_evaluates("{\"sem_ver\": [{\"var\": \"v\"}, \"!=\", \"1\"]}", "{\"v\": 1.2}", "true", false);
     assert_evaluates("{\"sem_ver\": [{\"var\": \"v\"}, {\"var\": \"o\"}, \"1\"]}",
                      "{\"v\": \"1\", \"o\": \"==\"}", "null", true);

@@ -12,7 +12,7 @@
 
 #define SERIES(part, value)                                                                                  \
     "{\"metric\": {\"autonomy_part\": \"time_of_" part "\", \"host\": \"a1\"}, \"value\": [1, \"" value "\"" \
-                                                                                                        "]}"
+    "]}"
 #define REQUESTS             SERIES("requests", "1800000009000")
 #define ANSWER(more, series) "{" more "\"data\": {\"result\": [" series "]}}"
 

@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 import sys
 
-from harness import BIN, Cluster
+from harness import BIN, ROOT, Cluster
 from network import isolate
 
 SIMULATOR_SEEDS = range(1, 41)
@@ -50,8 +50,14 @@ def read_traces():
     return "".join(f"seed {seed}: {trace}\n" for seed, trace in zip(SIMULATOR_SEEDS, traces))
 
 
+def replay_released_logs() -> str:
+    run = subprocess.run([BIN / "unit_fsm_test_released_logs"], cwd=ROOT, capture_output=True, text=True, check=False)
+    assert run.returncode == 0, run.stdout + run.stderr
+    return run.stdout
+
+
 READERS = {"help.txt": read_help, "mcp.json": read_mcp_tools, "openapi.json": read_openapi, "metrics.txt": read_metrics,
-           "digests.txt": lambda: output_of("log_digests"), "traces.txt": read_traces}
+           "digests.txt": lambda: output_of("log_digests"), "released.txt": replay_released_logs, "traces.txt": read_traces}
 
 if __name__ == "__main__":
     isolate()

@@ -1,0 +1,356 @@
+/* Plays what the simulator doesn't: overrides, approvals, error rates, and hosts that fail in more ways.
+ *
+ *   stories         lists the fixed stories
+ *   stories NAME    plays one, and checks that it gets to its subject
+ *   stories SEED    plays a random one */
+#include "story.h"
+
+#include "chaos/sim/operator.h"
+
+#define RELEASE_STEPS 60u
+#define RANDOM_ACTS   40u
+#define ONE_OF(...)                                                                                          \
+    ((const char *[]){__VA_ARGS__}[draw(sizeof((const char *[]){__VA_ARGS__}) / sizeof(const char *))])
+#define assert_accepted(call) expect_accepted(call, __LINE__)
+
+static void expect_accepted(struct result result, int line)
+{
+    CHECK(result_succeeded(result.code), "line %d: %s", line, fixture_json_text(result.body));
+}
+
+static const char *newest_plan(void)
+{
+    return story.plans[story.plan_count - 1];
+}
+
+static void expect_newest(const char *path, const char *expected)
+{
+    json_t *plan = plan_get(story.fixture, newest_plan());
+    CHECK(version_same(json_string_value(json_at(plan, path)), expected), "%s isn't %s in %s", path, expected,
+          json_dumps(plan, 0));
+    json_decref(plan);
+}
+
+/* `artifact` and `guard` are further members of these objects, each behind a comma. */
+static struct result release(const char *version, const char *artifact, const char *guard)
+{
+    return command(
+        "rollout.create",
+        TEXT_OF("{'plan_id': 'p%u', 'artifact': {'name': 'web', 'version': '%s'%s}, 'publish': true, "
+                "'stages': [{}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'}",
+                story.plan_count, version, artifact, guard));
+}
+
+static struct result release_flag(uint32_t value, const char *guard)
+{
+    return command(
+        "flags.release",
+        TEXT_OF("{'changes': [{'key': 'a', 'value': %u}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'}",
+                value, guard));
+}
+
+static void finish(struct result started, const char *phase)
+{
+    assert_accepted(started);
+    for (uint32_t i = 0; i < RELEASE_STEPS && strcmp(phase_of(story.fixture, newest_plan()), phase) != 0; i++)
+        pass_steps(1);
+    pass_steps(4);
+    expect_newest("phase", phase);
+}
+
+static struct result recover_plan(const char *plan_id, const char *strategy)
+{
+    return previewed_command("rollout.recover",
+                             TEXT_OF("{'plan_id': '%s', 'reason': 'r', 'strategy': %s}", plan_id, strategy));
+}
+
+static struct result set_need(const char *need)
+{
+    return command(
+        "flags.import",
+        TEXT_OF("{'flags': [{'key': 'a', 'type': 'integer', 'default': 1, 'safe': 0, 'definition': "
+                "{'variants': {'one': 1}}, 'needs': {'web': '%s'}}], 'reason': 'r'}",
+                need));
+}
+
+static struct result undo_flag(void)
+{
+    return previewed_command("flags.undo", "{'key': 'a', 'reason': 'r'}");
+}
+
+/* --- fixed stories --- */
+
+static void play_failed_destination(void)
+{
+    static const char *const ways[] = {"'rollback'", "'rollback', 'pace': 'staged'"};
+    for (uint32_t i = 0; i < 2; i++) {
+        finish(release(TEXT_OF("1.%u.0", i), "", ""), "completed");
+        finish(release(TEXT_OF("1.%u.1", i), "", ""), "completed");
+        set_all_faults(FAULT_OFFERS_FAIL);
+        assert_accepted(recover_plan(newest_plan(), ways[i]));
+        pass_steps(30);
+        expect_newest("phase", "rolled_back");
+        expect_newest("nodes.0.version", TEXT_OF("1.%u.1", i));
+        set_all_faults(FAULT_NONE);
+        recover_plan(newest_plan(), "'retry'");
+        pass_steps(10);
+    }
+    finish(release("2.0.0", "", ""), "completed");
+    finish(recover_plan(newest_plan(), ways[0]), "rolled_back");
+    set_all_faults(FAULT_GIVES_UP); /* the destination comes up, and fails later */
+    pass_steps(10);
+}
+
+static void play_skipped_approval(void)
+{
+    assert_accepted(release("0.2.0", "", ", 'approve_after': ['canary']"));
+    for (uint32_t i = 0; i < 2; i++) {
+        pass_steps(20);
+        expect_newest("current_stage_id", "canary");
+        recover_plan(newest_plan(), "'skip_failed'");
+        command("rollout.halt", TEXT_OF("{'plan_id': '%s', 'reason': 'r'}", newest_plan()));
+        assert_accepted(recover_plan(newest_plan(), "'skip_failed'"));
+        pass_steps(20);
+        command("rollout.create",
+                "{'plan_id': 'plain', 'artifact': {'name': 'web', 'version': '0.3.0'}, 'publish': true, "
+                "'stages': "
+                "[{'stage_id': 'canary', 'target': {'nodes': ['h0']}, 'gates': [{'kind': 'manual'}]}, "
+                "{'gates': [{'kind': 'manual'}]}]}");
+    }
+}
+
+static void play_undo(void)
+{
+    finish(release("0.2.0", ", 'no_rollback': true", ""), "completed");
+    finish(release("0.3.0", "", ""), "completed");
+    finish(recover_plan("p1", "'rollback'"), "rolled_back");
+    recover_plan("p1", "'rollback'");
+    recover_plan("p0", "'rollback'");
+    pass_steps(5);
+    assert_accepted(recover_plan("p0", "'rollback', 'despite_no_rollback': true"));
+    pass_steps(10);
+}
+
+static void play_flags_undo(void)
+{
+    assert_accepted(command(
+        "flags.set", "{'changes': [{'key': 'a', 'value': 2}, {'key': 'b', 'value': 2}], 'reason': 'r'}"));
+    assert_accepted(undo_flag());
+    undo_flag();
+    finish(release_flag(3, ""), "completed");
+    finish(undo_flag(), "rolled_back");
+    assert_result(release_flag(3, ""), RESULT_INVALID);
+    assert_accepted(release_flag(3, ", 'despite': ['withdrawn']"));
+    pass_steps(6);
+    finish(undo_flag(), "rolled_back");
+    undo_flag();
+    assert_accepted(command("flag.set", "{'key': 'a', 'value': 5}"));
+    assert_accepted(command("flag.set", "{'key': 'a', 'value': 5}"));
+    undo_flag();
+}
+
+static void play_needs(void)
+{
+    static const char *const versions[] = {"0.2.0", "1.2.0", "2026.01.05"};
+    static const char *const needs[] = {"^0.1.0", "^0.2.1",       "^1.0.0",     "^1.3.0",
+                                        "~1.2.1", ">=2026.01.02", ">=2026.1.2", "=01.2.0"};
+    uint32_t value = 1, started = 0;
+    for (size_t v = 0; v < sizeof versions / sizeof versions[0]; v++) {
+        finish(release(versions[v], "", ""), "completed");
+        for (size_t n = 0; n < sizeof needs / sizeof needs[0]; n++) {
+            set_need(needs[n]);
+            started += release_flag(++value, "").code == RESULT_CREATED;
+            pass_steps(4);
+        }
+    }
+    CHECK(started > 0 && started < value - 1, "needs let %u changes start", started);
+}
+
+static void play_despite(void)
+{
+    finish(release("0.2.0", "", ""), "completed");
+    finish(release("0.3.0", "", ""), "completed");
+    assert_result(release("0.2.0", "", ""), RESULT_INVALID);
+    finish(release("0.2.0", "", ", 'despite': ['newer']"), "completed");
+    set_all_faults(FAULT_OFFERS_FAIL);
+    for (uint32_t i = 0; i < 3; i++)
+        finish(release(TEXT_OF("1.%u.0", i), "", ""), "rolled_back");
+    set_all_faults(FAULT_NONE);
+    assert_result(release("1.0.0", "", ", 'despite': ['withdrawn']"), RESULT_INVALID);
+    finish(release("1.0.0", "", ", 'despite': ['withdrawn', 'failures']"), "completed");
+    release("1.5.0", "", ", 'despite': ['sale', 'stop', 'newer']"); /* none of them applies */
+    pass_steps(5);
+    assert_accepted(command("switch.activate", "{'name': 'sale', 'reason': 'r'}"));
+    release("2.0.0", "", "");
+    finish(release("2.1.0", "", ", 'despite': ['sale']"), "completed");
+    finish(release_flag(2, ", 'despite': ['sale']"), "completed");
+}
+
+/* --- random stories --- */
+
+static struct random dice;
+
+static uint32_t draw(uint32_t below)
+{
+    return random_below(&dice, below);
+}
+
+static const char *draw_guard(void)
+{
+    return draw(2)
+               ? ""
+               : ONE_OF(", 'despite': ['withdrawn', 'newer', 'failures', 'sale']", ", 'despite': ['bytes']",
+                        ", 'despite': ['other']", ", 'approve_after': ['canary', 'rest']",
+                        ", 'approve_after': ['other']", ", 'early_percent': 50", ", 'max_parallel': 1",
+                        ", 'scope_assumed': true", ", 'has_matchers': true",
+                        ", 'prometheus': {'errors': 'e', 'requests': 'r', 'host_label': 'host'}");
+}
+
+static void draw_release(void)
+{
+    const char *version = draw(12) ? TEXT_OF("1.%u", draw(8)) : HOST_NO_VERSION;
+    const char *file = TEXT_OF(", 'url': 'https://example.com/web', 'sha256': '%064u'", draw(8));
+    command("rollout.create",
+            TEXT_OF("{'plan_id': 'p%u', 'artifact': {'name': '%s', 'version': '%s'%s}, 'publish': %s, "
+                    "'stages': [{%s}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'%s}",
+                    story.plan_count, ONE_OF("web", "web", "web", "conf"), version,
+                    ONE_OF("", "", file, file, ", 'no_rollback': true"), draw(6) ? "true" : "false",
+                    ONE_OF("", "", "", "'target': {'labels': {'site': 'lab'}}"), draw_guard(),
+                    ONE_OF("", "", "", ", 'monitor': {'error_rate_bps': 100, 'switch': 'stop'}",
+                           ", 'start_at': '2026-01-01T00:10:00Z'")));
+}
+
+static void draw_plan(void)
+{
+    char json[OPERATOR_JSON_BYTES];
+    operator_plan(
+        &dice,
+        &(struct operator_plan){.plan_id = TEXT_OF("p%u", story.plan_count),
+                                .number = 1 + draw(8),
+                                .good = draw(8),
+                                .monitor = ONE_OF("null", "{'interval_ms': 4000, 'watch_ms': 20000}")},
+        json);
+    command("rollout.create", json);
+}
+
+static void draw_verb(void)
+{
+    char json[OPERATOR_JSON_BYTES];
+    const char *plan_id = story.plan_count == 0 ? "none"
+                          : draw(3)             ? newest_plan()
+                                                : story.plans[draw(story.plan_count)];
+    const uint32_t what = draw(8);
+    if (what == 0)
+        previewed_command("rollout.gate.approve",
+                          TEXT_OF("{'plan_id': '%s', 'stage_id': '%s'}", plan_id, ONE_OF("canary", "rest")));
+    else if (what == 1)
+        previewed_command(
+            "rollback.execute",
+            TEXT_OF("{'target': 'rollout_plan', 'resource': '%s', 'strategy': '%s', 'reason': 'r'}", plan_id,
+                    ONE_OF("rollback", "retry")));
+    else if (what < 5)
+        previewed_command(ONE_OF("rollout.publish", "rollout.delete", "rollout.halt_by_alert",
+                                 "monitor.acknowledge", "monitor.stop"),
+                          TEXT_OF("{'plan_id': '%s', 'reason': 'r'}", plan_id));
+    else
+        previewed_command(operator_verb(&dice, plan_id, json), json);
+}
+
+static void draw_flag_change(void)
+{
+    const uint32_t what = draw(6);
+    if (what == 0)
+        undo_flag();
+    else if (what == 1)
+        set_need(ONE_OF(">=0.1.0", "^1.0"));
+    else if (what == 2)
+        release_flag(draw(3), draw_guard());
+    else
+        command("flags.release",
+                TEXT_OF("{'changes': [{'key': 'a', 'value': %u}, {'key': '%s', 'value': 2}], 'readers': "
+                        "[%s], 'labels': {%s}, "
+                        "'guard': {'prove_seconds': 10}, 'reason': 'r'}",
+                        draw(3), ONE_OF("b", "b", "b", "b", "a", "c", "DISABLE_NEW"),
+                        ONE_OF("", "'web'", "'web'", "'db'", "'?'"), ONE_OF("", "'site': 'lab'")));
+}
+
+static void draw_barrier(void)
+{
+    const uint32_t what = draw(6);
+    if (what == 0)
+        command("switch.activate", TEXT_OF("{'name': '%s', 'reason': 'r'}", ONE_OF("sale", "stop")));
+    else if (what < 3)
+        command("switch.reset",
+                TEXT_OF("{'name': '%s', 'reason': 'r', 'approver': 'bob', 'root_cause': 'c', 'force': true}",
+                        ONE_OF("sale", "stop")));
+    else if (what == 3)
+        command("host.remove", TEXT_OF("{'host_id': 'h%u', 'reason': 'r'}", draw(story.host_count)));
+    else
+        command(ONE_OF("host.pin", "host.unpin"),
+                TEXT_OF("{'host_id': 'h%u', 'artifact': 'web', 'reason': 'r'}", draw(2)));
+}
+
+static void draw_fault(void)
+{
+    const enum fault fault = (enum fault)draw(FAULT_COUNT);
+    const uint32_t host = draw(story.host_count);
+    set_all_faults(draw(3) ? FAULT_NONE : fault);
+    story.faults[host] = fault;
+    if (fault == FAULT_SILENT && draw(2))
+        command("host.silent", TEXT_OF("{'hosts': ['h%u']}", host));
+}
+
+static void draw_sums(void)
+{
+    story.sums =
+        ONE_OF(STORY_HEALTHY, STORY_HEALTHY ", 'errors': 2", STORY_HEALTHY ", 'errors': 30",
+               STORY_HEALTHY ", 'errors': 9, 'old_errors': 9", "'counting': 1, 'requests': 100, 'errors': 50",
+               "'counting': 1, 'old_requests': 100, 'old_hosts': 1", "'counting': 1, 'requests': 1",
+               "'counting': 1, 'unmeasured': 1, 'worst': ['h0: no number']", "'unheard': 1",
+               "'failing': 1, 'probe_failures': 1, 'worst': ['h0: refused']");
+}
+
+static void heal(void)
+{
+    set_all_faults(FAULT_NONE);
+    story.sums = STORY_HEALTHY;
+}
+
+static void play_random(uint64_t seed)
+{
+    static void (*const acts[])(void) = {
+        draw_release,     draw_release,     draw_release, draw_plan,  draw_verb,  draw_verb, draw_verb,
+        draw_flag_change, draw_flag_change, draw_barrier, draw_fault, draw_fault, draw_sums, heal};
+    dice = random_of(seed, 0);
+    story_begin(1 + draw(STORY_HOSTS_MAX));
+    for (uint32_t i = 0; i < RANDOM_ACTS; i++) {
+        acts[draw(sizeof acts / sizeof acts[0])]();
+        pass_time(story.fixture, draw(20) ? 0 : HOUR_MS);
+        pass_steps(draw(draw(5) ? 8 : 40));
+    }
+}
+
+int main(int argc, char **argv)
+{
+    static const struct {
+        const char *name;
+        void (*play)(void);
+    } fixed[] = {{"failed-destination", play_failed_destination},
+                 {"skipped-approval", play_skipped_approval},
+                 {"undo", play_undo},
+                 {"flags-undo", play_flags_undo},
+                 {"needs", play_needs},
+                 {"despite", play_despite}};
+    uint64_t seed;
+    for (size_t i = 0; i < sizeof fixed / sizeof fixed[0]; i++) {
+        if (argc == 1) {
+            puts(fixed[i].name);
+        } else if (strcmp(argv[1], fixed[i].name) == 0) {
+            story_begin(6);
+            fixed[i].play();
+        }
+    }
+    if (argc > 1 && parse_u64(argv[1], UINT32_MAX, &seed))
+        play_random(seed);
+    return 0;
+}

@@ -134,7 +134,7 @@ static enum error_code post_revert(struct serve_request *request)
         return error_set(&request->error, ERROR_CONFLICT,
                          "%s has no %s%.128s on this host; see `edgectl status`", wanted.name,
                          wanted.version[0] ? "version " : "version before this one", wanted.version);
-    struct offer offer = {.release = wanted.found, .revert = true};
+    struct offer offer = {.release = wanted.found, .direction = DIRECTION_ROLLBACK};
     snprintf(offer.name, sizeof offer.name, "%s", wanted.name);
     return command_agent(request, &offer);
 }

@@ -57,10 +57,10 @@ static enum error_code unpack_again(const struct unit *self, const char *fresh, 
                                           .links_to = self->owner.settings->links_to,
                                           .links_to_count = self->owner.settings->links_to_count,
                                           .name = self->name,
-                                          .version = self->journal.now.version,
+                                          .version = self->core.journal.now.version,
                                           .composes_names = composes_names};
     char archive[PATH_TEXT_BYTES];
-    path_join(archive, self->archives, self->journal.now.sha256);
+    path_join(archive, self->archives, self->core.journal.now.sha256);
     if (disk_remove(fresh, error) == ERROR_OK && disk_folder_make(fresh, error) == ERROR_OK &&
         tarball_unpack(archive, fresh, &bounds, error) == ERROR_OK)
         return ERROR_OK;
@@ -94,7 +94,7 @@ static uint32_t mend(struct unit *self, const char *version, const char *seal, c
 
 static void tell(struct unit *self, char *changed, uint32_t count, uint32_t mended, const struct error *error)
 {
-    struct journal *journal = &self->journal;
+    struct journal *journal = &self->core.journal;
     const int shown = (int)strcspn(changed, "\n");
     log_warn("drift", "files were changed on the host",
              "artifact=%s count=%u put_back=%u first=%.*s why=\"%s\"", self->name, count, mended, shown,
@@ -110,13 +110,12 @@ static void tell(struct unit *self, char *changed, uint32_t count, uint32_t mend
                  "%u files of %s were changed on the host, %u are put back: %.*s%s", count,
                  journal->now.version, mended, shown > 300 ? 300 : shown, changed, count > 1 ? ", ..." : "");
     utf8_mend(journal->detail); /* names have any bytes, and one may be cut off */
-    (void)unit_record(self);
-    unit_publish(self, self->report.doing); /* written by this thread only */
+    unit_amend(self);
 }
 
 static void look(struct unit *self)
 {
-    const struct journal *journal = &self->journal;
+    const struct journal *journal = &self->core.journal;
     char version[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
     struct error error = {0};
     struct bytes changed;
@@ -147,6 +146,8 @@ void drift_look(struct unit *self)
     pthread_mutex_lock(&self->lock);
     const uint32_t asked = self->repairs_asked;
     pthread_mutex_unlock(&self->lock);
+    if (clock_utc_ms() < self->core.journal.unlocked_ms)
+        self->drift_at_ms = 0; /* looked at as soon as that ends */
     if (clock_monotonic_ms() < self->drift_at_ms && asked == self->repairs_done)
         return;
     look(self);

@@ -21,6 +21,8 @@ static const size_t marks[] = {offsetof(struct journal, is_canary),  offsetof(st
                                offsetof(struct journal, is_one_way), offsetof(struct journal, owes_before),
                                offsetof(struct journal, owes_apply), offsetof(struct journal, is_removed)};
 
+#define FAILURE_SHIFT 60 /* the highest bits have `failure` */
+
 struct release_record {
     const char *version, *sha256, *signature;
 };
@@ -90,7 +92,7 @@ void journal_pack(const struct journal *self, struct bytes *out)
         .step = self->step,
         .now = record_of(&self->now),
         .next = record_of(&self->next),
-        .tries = self->tries | (self->by_hand ? BY_HAND : 0),
+        .tries = self->tries | (self->by_hand ? BY_HAND : 0) | (uint64_t)self->failure << FAILURE_SHIFT,
         .next_offer = or_null(self->next_offer),
         .offer_id = or_null(self->offer_id),
         .detail = or_null(self->detail),
@@ -129,6 +131,9 @@ static void take(const struct journal_record *record, struct journal *out)
                             .tries = (uint32_t)record->tries,
                             .by_hand = (record->tries & BY_HAND) != 0,
                             .failed = record->failed,
+                            .failure = record->tries >> FAILURE_SHIFT < FAILURE_COUNT
+                                           ? (enum artifact_failure)(record->tries >> FAILURE_SHIFT)
+                                           : FAILURE_UNKNOWN,
                             .next_is_back = record->next_is_back,
                             .on_trial = record->on_trial,
                             .unlocked_ms = record->unlocked_ms,

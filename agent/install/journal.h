@@ -17,6 +17,7 @@
 #include "base/archive/artifact.h"
 #include "base/crypto/signature.h"
 #include "base/error.h"
+#include "base/host_facts.h"
 #include "base/limits.h"
 
 #define OFFER_ID_BYTES    65u
@@ -41,6 +42,7 @@ struct journal {
     char next_offer[OFFER_ID_BYTES]; /* what asked for `next`; "": somebody on this host */
     char offer_id[OFFER_ID_BYTES];   /* the newest offer that was dealt with; "": none */
     bool failed;                     /* it didn't end in its version running */
+    enum artifact_failure failure;   /* where */
     char detail[DETAIL_BYTES];       /* why */
     uint64_t activated_ms;           /* when `now` became that, since 1970 */
     bool next_is_back;               /* `next` ran before: somebody reverts */

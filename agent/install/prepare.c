@@ -13,7 +13,6 @@
 #include "agent/install/unit_internal.h"
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
-#include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
@@ -112,7 +111,7 @@ static bool remove_from(const char *folder, const char *name)
 /** Gives up the oldest version but the one in use. */
 static bool drop_oldest(struct unit *self)
 {
-    struct release *kept = self->journal.kept;
+    struct release *kept = self->core.journal.kept;
     uint32_t last = JOURNAL_KEPT_MAX - 1;
     while (last > 0 && !kept[last].version[0])
         last--;
@@ -132,7 +131,7 @@ static bool drop_oldest(struct unit *self)
 
 bool prepare_room(struct unit *self, enum room kind)
 {
-    const struct release *kept = self->journal.kept;
+    const struct release *kept = self->core.journal.kept;
     if (kind == ROOM_VERSION)
         return drop_oldest(self);
     for (uint32_t i = JOURNAL_KEPT_MAX; i-- > 1;)
@@ -151,7 +150,7 @@ static uint64_t archive_bytes(const struct unit *self, const struct release *rel
 
 uint64_t prepare_spare_bytes(const struct unit *self)
 {
-    const struct release *kept = self->journal.kept;
+    const struct release *kept = self->core.journal.kept;
     char version[PATH_TEXT_BYTES];
     uint64_t sum = 0;
     for (uint32_t i = 1; i < JOURNAL_KEPT_MAX && kept[i].version[0]; i++) {
@@ -165,7 +164,7 @@ uint64_t prepare_spare_bytes(const struct unit *self)
  * that, last. @param bytes  that are still to come @return false: nothing went; all of it wouldn't be enough */
 static bool make_room(struct unit *self, uint64_t bytes)
 {
-    const struct release *now = &self->journal.now;
+    const struct release *now = &self->core.journal.now;
     const uint64_t spare_bytes = prepare_spare_bytes(self) + archive_bytes(self, now),
                    wanted_bytes = self->owner.settings->limits.free_bytes + bytes + MARGIN_BYTES;
     uint64_t free_bytes;
@@ -191,10 +190,15 @@ static void archive_path(const struct unit *self, const struct offer *offer, con
 static void report_retry(void *context, const char *why)
 {
     struct unit *self = context;
-    pthread_mutex_lock(&self->lock);
-    (void)text_print(self->report.detail, sizeof self->report.detail, AGENT_RETRYING "%s", why);
-    pthread_mutex_unlock(&self->lock);
-    self->owner.changed(self->owner.context);
+    (void)text_print(self->core.report.detail, sizeof self->core.report.detail, AGENT_RETRYING "%s", why);
+    self->core.has_news = true;
+    unit_publish(self);
+}
+
+static void report_progress(struct unit *self, enum unit_doing doing)
+{
+    self->core.report.doing = doing;
+    unit_publish(self);
 }
 
 static enum error_code fetch(struct unit *self, const struct offer *offer, struct release *release,
@@ -207,7 +211,7 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
     if (!offer->url[0])
         return error_set(error, ERROR_NOT_FOUND, "the plan has no download URL for %s %s", self->name,
                          release->version);
-    unit_say(self, UNIT_FETCHING);
+    report_progress(self, UNIT_FETCHING);
     const struct fetch wanted = {
         .url = offer->url,
         .path = archive,
@@ -217,7 +221,7 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
         .free_bytes = limits->free_bytes,
         .seconds = limits->fetch_seconds,
         .retries = offer->offer_id[0] ? report_retry : NULL,
-        .go_on = unit_still_wants,
+        .go_on = unit_may_continue,
         .context = self};
     const enum error_code code = fetch_file(&wanted, sha256, whole_bytes, error);
     if (code == ERROR_OK)
@@ -245,7 +249,7 @@ static enum error_code unpack_with_room(struct unit *self, const char *archive, 
                                           .links_to_count = self->owner.settings->links_to_count,
                                           .name = self->name,
                                           .version = release->version,
-                                          .go_on = unit_still_wants,
+                                          .go_on = unit_may_continue,
                                           .context = self};
     struct error unmeasured = {0};
     uint64_t bytes;
@@ -304,7 +308,7 @@ static enum error_code bring(struct unit *self, const struct offer *offer, struc
         return check_manifest(self, version, release, true, error);
     }
     if (code == ERROR_OK) {
-        unit_say(self, UNIT_UNPACKING);
+        report_progress(self, UNIT_UNPACKING);
         code = unpack_with_room(self, archive, release, error);
     }
     if (code == ERROR_OK)
@@ -328,10 +332,10 @@ static enum error_code check(struct unit *self, const struct release *release, s
     arena_done(&arena);
     if (code != ERROR_OK || artifact.check_count == 0)
         return code;
-    unit_say(self, UNIT_CHECKING);
+    report_progress(self, UNIT_CHECKING);
     const struct keeper_command command = {
         .kind = "check", .sha256 = release->sha256, .seconds = self->owner.settings->limits.check_seconds};
-    return keepers_run(&self->keepers, &command, unit_still_wants, self, error);
+    return keepers_run(&self->keepers, &command, unit_may_continue, self, error);
 }
 
 /** Whoever reads a refusal knows the URL that they gave, and no path of the agent's: that goes to the log. */
@@ -350,21 +354,37 @@ static enum error_code name_source(const struct unit *self, const struct offer *
     return strstr(error->message, url) ? error->code : error_prefix(error, "%s", url);
 }
 
-enum error_code prepare(struct unit *self, const struct offer *offer, struct release *out,
-                        struct error *error)
+/** The archive itself is at fault if it has arrived and there is room for it. */
+static enum artifact_failure classify_failure(const struct unit *self, enum error_code code)
 {
-    const char *sha256 = offer->release.sha256[0] ? offer->release.sha256 : NULL;
-    const struct release *kept = journal_find(&self->journal, offer->release.version, sha256);
-    struct release release = kept ? *kept : offer->release;
-    if (offer->release.signature[0])
-        memcpy(release.signature, offer->release.signature, sizeof release.signature);
-    if (check_signature(self, &release, error) != ERROR_OK ||
-        (!kept && bring(self, offer, &release, error) != ERROR_OK))
-        return name_source(self, offer, error);
-    *out = release;
-    if (offer->revert && kept)
-        return ERROR_OK; /* it has run before, and time counts */
-    return check(self, &release, error) == ERROR_OK ? ERROR_OK : name_source(self, offer, error);
+    if (self->core.report.doing == UNIT_UNPACKING)
+        return code == ERROR_NO_SPACE || code == ERROR_IO ? FAILURE_DOWNLOAD : FAILURE_VERIFICATION;
+    return code == ERROR_CORRUPT || code == ERROR_INVALID ? FAILURE_VERIFICATION : FAILURE_DOWNLOAD;
+}
+
+void prepare_fetch(struct unit *self, struct unit_event *result)
+{
+    const struct offer *offer = &self->core.offer;
+    struct release *release = &result->release;
+    struct error error = {0}; /* may be left over from a try before room was made */
+    *release = *self->action.release;
+    if (check_signature(self, release, &error) != ERROR_OK)
+        result->failure = FAILURE_VERIFICATION;
+    else if (!journal_find(&self->core.journal, release->version, release->sha256) &&
+             bring(self, offer, release, &error) != ERROR_OK)
+        result->failure = classify_failure(self, error.code);
+    if (result->failure == FAILURE_NONE)
+        return;
+    result->error = error;
+    (void)name_source(self, offer, &result->error);
+}
+
+void prepare_check(struct unit *self, struct unit_event *result)
+{
+    result->error.code = check(self, self->action.release, &result->error);
+    if (result->error.code != ERROR_OK &&
+        name_source(self, &self->core.offer, &result->error) == ERROR_CONFLICT)
+        keeper_last_lines(self->keepers.check, result->output, sizeof result->output);
 }
 
 /* --- what may go --- */
@@ -388,7 +408,7 @@ static void sweep_version(void *context, const char *name)
     const struct sweep *sweep = context;
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    if (is_kept(&sweep->unit->journal, name))
+    if (is_kept(&sweep->unit->core.journal, name))
         return;
     path_join(path, sweep->folder, name);
     if (disk_remove(path, &error) != ERROR_OK)
@@ -401,22 +421,34 @@ static void sweep_file(void *context, const char *name)
     const struct unit *self = context;
     char path[PATH_TEXT_BYTES];
     const char *end = strrchr(name, '.'), *waits_for = current_waits_for(name);
-    if (waits_for ? is_kept(&self->journal, waits_for) : !end || strcmp(end, DOWNLOAD) != 0)
+    if (waits_for ? is_kept(&self->core.journal, waits_for) : !end || strcmp(end, DOWNLOAD) != 0)
         return;
     path_join(path, self->folder, name);
     (void)unlink(path);
 }
 
-void prepare_sweep(struct unit *self)
+static void note_download(void *context, const char *name)
+{
+    const char *end = strrchr(name, '.');
+    bool *found = context;
+    *found = *found || (end && strcmp(end, DOWNLOAD) == 0);
+}
+
+bool prepare_may_have_download(const struct unit *self)
+{
+    struct error error = {0};
+    bool found = false;
+    return disk_list(self->folder, note_download, &found, &error) != ERROR_OK || found;
+}
+
+void prepare_sweep(struct unit *self, struct unit_event *result)
 {
     const char *const folders[] = {self->versions, self->archives, self->seals};
-    struct error error = {0};
-    CHECK(self->journal.step == STEP_RESTING, "a version may be needed for the way back");
-    if (!self->recorded)
-        return; /* on disk the journal still names what it named before */
+    if (self->action.spares_download && prepare_may_have_download(self))
+        return;
     for (size_t i = 0; i < sizeof folders / sizeof folders[0]; i++) {
         struct sweep sweep = {self, folders[i]};
-        (void)!disk_list(folders[i], sweep_version, &sweep, &error);
+        (void)!disk_list(folders[i], sweep_version, &sweep, &result->error);
     }
-    (void)!disk_list(self->folder, sweep_file, self, &error);
+    (void)!disk_list(self->folder, sweep_file, self, &result->error);
 }

@@ -8,7 +8,7 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
-#define UNNAMED_BYTES 12 /* of the digest, while artifact.yaml can't be read: see learn() in activate.c */
+#define UNNAMED_BYTES 12 /* of the digest, while artifact.yaml can't be read: see learn() in look.c */
 
 #define OTHERS_MAX (JOURNAL_KEPT_MAX - 1u)
 
@@ -43,7 +43,7 @@ static void note_version(void *context, const char *name)
     char path[PATH_TEXT_BYTES];
     size_t place = 0;
     path_join(path, self->unit->versions, name);
-    if (strlen(name) != SHA256_TEXT_BYTES - 1 || strcmp(name, self->unit->journal.now.sha256) == 0 ||
+    if (strlen(name) != SHA256_TEXT_BYTES - 1 || strcmp(name, self->unit->core.journal.now.sha256) == 0 ||
         stat(path, &status) != 0)
         return;
     while (place < OTHERS_MAX && self->newest[place].sha256[0] &&
@@ -59,7 +59,7 @@ static void note_version(void *context, const char *name)
 
 void rebuild_journal(struct unit *self, const struct error *fault)
 {
-    struct journal *journal = &self->journal;
+    struct journal *journal = &self->core.journal;
     struct search search = {.unit = self};
     struct keeper_status status;
     struct error error = {0};
@@ -77,7 +77,7 @@ void rebuild_journal(struct unit *self, const struct error *fault)
     for (size_t i = 0; count < JOURNAL_KEPT_MAX && search.newest[i].sha256[0]; i++)
         name_release(self, search.newest[i].sha256, &journal->kept[count++]);
     if (count == 0) { /* it is new, as far as the disk can tell */
-        self->recorded = error.code == ERROR_OK && fault->code == ERROR_NOT_FOUND;
+        self->core.is_recorded = error.code == ERROR_OK && fault->code == ERROR_NOT_FOUND;
         return;
     }
     log_error("unit", "the journal is rebuilt from the files on disk", "artifact=%s version=%s why=\"%s\"",

@@ -24,15 +24,16 @@ static bool has_worker(const struct unit *self)
 static bool is_calm(const struct unit *self, uint64_t now_ms)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
-    const struct restart_record *restart = &self->restart.record;
-    if (self->journal.step != STEP_RESTING || self->journal.is_canary || self->journal.owes_apply ||
-        !activate_knows(self) || (restart->order.id[0] && restart->step == RESTART_BEGUN))
+    const struct restart_record *restart = &self->core.restart.record;
+    if (self->core.journal.step != STEP_RESTING || self->core.journal.is_canary ||
+        self->core.journal.owes_apply || !activate_knows(self) ||
+        (restart->order.id[0] && restart->step == RESTART_BEGUN))
         return false;
     if (!has_worker(self))
         return now_ms >= self->opened_ms + LATE_MS && keeper_pid(self->keepers.worker) == 0;
     const bool keeper_probes = worker->probe.kind == PROBE_COMMAND || worker->probe.kind == PROBE_NOTIFY;
-    return self->report.well && !self->journal.on_trial && !keeper_probes && !worker->limits.memory &&
-           !worker->limits.cpu;
+    return self->core.report.well && !self->core.journal.on_trial && !keeper_probes &&
+           !worker->limits.memory && !worker->limits.cpu;
 }
 
 static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
@@ -44,7 +45,7 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
 static uint64_t plan_next_look(struct unit *self, uint64_t now_ms)
 {
     uint64_t due_ms = now_ms + REST_MAX_MS;
-    if (self->journal.now.version[0])
+    if (self->core.journal.now.version[0])
         due_ms = earlier(due_ms, self->drift_at_ms);
     if (!has_worker(self))
         return due_ms;
@@ -59,7 +60,7 @@ static uint64_t plan_next_look(struct unit *self, uint64_t now_ms)
 /** @return false: one of them has gone, or the kernel can't tell when it ends */
 static bool watch_processes(const struct unit *self, struct pollfd watched[WATCHED])
 {
-    watched[WORKER].fd = pidfd_open(self->report.worker.worker, 0);
+    watched[WORKER].fd = pidfd_open(self->core.report.worker.worker, 0);
     watched[KEEPER].fd = pidfd_open(keeper_pid(self->keepers.worker), 0);
     return watched[WORKER].fd >= 0 && watched[KEEPER].fd >= 0;
 }

@@ -1,15 +1,8 @@
-/* One artifact on this host, with a thread of its own: brings it to what is wanted, and looks after it.
- *
- *     offer or command -> fetch -> unpack -> check -> hold.h -> | stop, switch `current`, start, wait for the probe -> runs
- *                          what fails here: refused             | what fails here: back to the version before
- *
- * The bar is the journal's first record (journal.h). Before it an offer may be withdrawn at any moment; behind it
- * the switch comes to an end, one or the other.
+/* One artifact on this host, with a thread of its own that carries out what the core (agent/core/core.h) decides.
  *
  * Invariants:
  *   (1) `current` leads to a whole version: it was unpacked, synced and renamed before.
- *   (2) An offer is dealt with once; what became of it is in the journal before it is reported.
- *   (3) No artifact waits for another one's download, check or worker.
+ *   (2) No artifact waits for another one's download, check or worker.
  *
  * FOLDER/ (state_dir/artifacts/NAME/):
  *   versions/SHA256/  what was unpacked      current  a link to one of them
@@ -24,71 +17,9 @@
 
 #include <stdbool.h>
 
-#include "agent/install/hold.h"
+#include "agent/core/report.h"
 #include "agent/install/node_fetch.h"
-#include "agent/install/restart.h"
 #include "agent/settings.h"
-#include "agent/worker/keeper.h"
-#include "agent/worker/sample.h"
-
-#define OFFER_URL_BYTES (AGENT_URL_BYTES_MAX + 1)
-
-struct offer {
-    char offer_id[OFFER_ID_BYTES]; /* "": somebody on this host wants it */
-    char name[NAME_BYTES_MAX + 1];
-    struct release release;        /* its digest may be "" when the version is on disk */
-    char url[OFFER_URL_BYTES];     /* "": likewise */
-    char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
-    bool revert;
-    bool at_once;     /* no revert, but what runs was taken back */
-    bool is_older;    /* its plan is, than that of what runs */
-    bool no_rollback; /* this version, or one that the host skips, can't be undone */
-    bool remove;      /* no version at all */
-    bool restart;     /* the worker of the version in use, and nothing else is wanted; only from this host */
-    uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
-    char reason[201];
-};
-
-enum unit_doing {
-    UNIT_RESTING,
-    UNIT_FETCHING,
-    UNIT_UNPACKING,
-    UNIT_CHECKING,
-    UNIT_SWITCHING,
-    UNIT_RETURNING
-};
-extern const char *const unit_doing_names[];
-
-/** What is said of an artifact. */
-struct unit_report {
-    char name[NAME_BYTES_MAX + 1];
-    enum unit_doing doing;
-    struct release now;            /* what `current` leads to when it rests */
-    bool well;                     /* and it runs, and its probe answers */
-    char why[KEEPER_REASON_BYTES]; /* why it isn't well */
-    bool unreadable;               /* its artifact.yaml is, so its worker is left as it is */
-    char offer_id[OFFER_ID_BYTES];
-    bool failed;
-    char detail[DETAIL_BYTES];
-    uint64_t changed_ms;       /* as in the journal */
-    bool by_hand;              /* likewise */
-    bool offered;              /* another version is on its way, and no hold or window keeps it waiting */
-    bool commanded;            /* somebody on this host wants something, and has no answer yet */
-    char answer[DETAIL_BYTES]; /* why the last of these failed; "": it didn't */
-    uint64_t activated_ms;
-    uint64_t unlocked_ms; /* until when its files may be changed by hand */
-    bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
-    struct keeper_status worker;
-    struct worker_sample sample;
-    bool is_external;                                    /* its worker is only a stand-in */
-    bool is_one_way, is_removed;                         /* as in the journal */
-    bool files;                                          /* the version in use has no worker */
-    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
-    struct hold_report hold;
-    char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
-    struct restart_record restart;                        /* the newest that the control plane has ordered */
-    struct release kept[JOURNAL_KEPT_MAX];
-};
 
 struct unit;
 

@@ -164,13 +164,19 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
 
 #define COPY(place, text) ((void)snprintf(place, sizeof(place), "%s", (text) ? (text) : ""))
 
+static enum offer_direction find_direction(const struct offer_record *record)
+{
+    if (record->action == 1)
+        return DIRECTION_ROLLBACK;
+    if (record->at_once)
+        return record->is_older ? DIRECTION_ESCAPE_BACKWARD : DIRECTION_ESCAPE_FORWARD;
+    return record->is_older ? DIRECTION_BACKWARD : DIRECTION_FORWARD;
+}
+
 static void offer_of(const struct offer_record *record, struct offer *out)
 {
-    *out = (struct offer){.revert = record->action == 1,
-                          .at_once = record->at_once,
-                          .remove = record->remove,
-                          .is_older = record->is_older,
-                          .no_rollback = record->no_rollback};
+    *out = (struct offer){
+        .direction = find_direction(record), .remove = record->remove, .no_rollback = record->no_rollback};
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
     COPY(out->url, record->url);

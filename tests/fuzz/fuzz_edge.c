@@ -85,7 +85,8 @@ static void check_answer(struct span text, struct arena *arena)
     for (uint32_t i = 0; i < answer->offer_count; i++) {
         const struct offer *offer = &answer->offers[i];
         CHECK(name_valid(offer->name) && offer->offer_id[0], "an offer for \"%s\"", offer->name);
-        CHECK(offer->revert || !answer->hold, "something new in spite of: %s", answer->hold);
+        CHECK(offer->direction == DIRECTION_ROLLBACK || !answer->hold, "something new in spite of: %s",
+              answer->hold);
         CHECK(strspn(offer->release.sha256, "0123456789abcdef") == strlen(offer->release.sha256),
               "no digest");
     }

@@ -28,6 +28,7 @@ ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row
 # What a folder may include besides base/ and itself: folders, or single headers. The longest path that fits a file counts.
 MAY_INCLUDE = {
     "agent/": ["agent/"],
+    "agent/core/": ["agent/settings.h", "agent/install/journal.h", "agent/worker/keeper", "agent/worker/sample.h"],  # for their structs
     "agent/relay/": ["agent/serve/"],
     "agent/serve/": [],
     "base/": [],

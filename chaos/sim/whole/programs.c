@@ -85,7 +85,7 @@ void programs_take_offer(struct sim_host *host, const struct offer *offer, uint6
         return;
     }
     host->program = program;
-    host->goes_back = offer->revert;
+    host->goes_back = offer->direction == DIRECTION_ROLLBACK;
     host->next = (struct sim_program){.activated = !host->goes_back};
     (void)text_print(host->next.version, sizeof host->next.version, "%s",
                      offer->remove ? "" : offer->release.version);

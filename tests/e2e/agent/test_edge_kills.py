@@ -51,7 +51,8 @@ def play(plane: ControlPlane, host: Host, chance: random.Random) -> None:
     while kills < KILLS:
         number += 1
         wanted = chance.choice([name for name in versions if name != runs])
-        offer = versions[wanted].offer(str(number), action=chance.choice(("activate", "revert")))
+        action = "activate" if wanted == "dies" else chance.choice(("activate", "revert"))  # a revert that comes up stays
+        offer = versions[wanted].offer(str(number), action=action)
         plane.want(offer)
         for _ in range(chance.randrange(1, 4)):
             time.sleep(chance.uniform(0, 0.7))

@@ -2,9 +2,7 @@
  *
  *     the host's `window` is open -> the `hold` of the version in use ends with 0 -> it is still wanted -> it begins
  *
- * Nothing blocks here but the command itself: the unit asks again at each turn, and looks after its worker in between.
- *
- * Threads: the artifact's own. */
+ * The core asks again at each turn, and looks after the worker in between. */
 #pragma once
 
 #include <stdbool.h>
@@ -40,19 +38,6 @@ struct hold {
     uint64_t busy_ms; /* how long the command has held it, without the hours in which the window was closed */
     uint32_t asks, misses; /* of the command; in a row without an answer */
 };
-
-struct unit;
-
-/** @param id     of an offer or a restart; another one than before begins anew
- * @param go_on  gets the unit; false ends the command
- * @return whether it may begin now; else the report says why not */
-bool hold_is_over(struct unit *self, const char *id, bool (*go_on)(void *unit));
-/** It waits for a reason of the caller's own. */
-void hold_for(struct unit *self, const char *id, enum hold_cause cause, const char *reason);
-/** Nothing waits any more. */
-void hold_end(struct unit *self);
-
-/* --- pure --- */
 
 /** @param time  now; moves on to when a window is open  @return false: one is open now, or there is none */
 bool hold_waits_for_window(const struct hours *windows, size_t count, struct hours_time *time);

@@ -3,16 +3,13 @@
  *     order -> hold.h -> | end the worker, start it -> well for `healthy_seconds` -> restarted; else failed
  *
  * The bar is the record in FOLDER/restart. It names the worker that was to end, so an agent that starts after a crash
- * sees whether that is still to be done. The journal isn't touched: a restart says nothing about offers and versions.
- *
- * Threads: the artifact's own. */
+ * sees whether that is still to be done. The journal isn't touched: a restart says nothing about offers and versions. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "agent/install/journal.h"
-#include "base/bytes.h"
 
 #define RESTART_DETAIL_BYTES 401u
 
@@ -35,15 +32,6 @@ struct restart_record {
 
 struct restart {
     struct restart_record record;
-    char asked_id[OFFER_ID_BYTES]; /* of the order that may be next */
-    uint64_t watched_ms, well_ms;  /* since when the new worker is, by the steady clock; 0: not yet */
+    struct restart_order asked;   /* the order that may be next */
+    uint64_t watched_ms, well_ms; /* since when the new worker is, by the steady clock; 0: not yet */
 };
-
-struct unit;
-
-/** Before the unit's thread starts. */
-void restart_recall(struct unit *self);
-/** Begins what is ordered, when it may. @return false: nothing new is */
-bool restart_follow(struct unit *self);
-/** Brings what was begun nearer to its end. The worker has just been looked at. */
-void restart_watch(struct unit *self);

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "agent/install/hold.h"
+#include "agent/core/hold.h"
 
 #define AT(hour, minute) ((hour)*60u + (minute))
 #define START_MS         1000u

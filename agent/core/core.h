@@ -1,0 +1,199 @@
+/* Decides what to do next for one artifact. It has no clock, no lock, and no I/O other than log lines, so the agent
+ * (agent/install/unit.c) and the simulator drive the same code:
+ *
+ *     action = unit_step(core, event);  publish the report;  carry out the action;  its result is the next event
+ *
+ * Each state has one action. core.c has the table, and agent/README.md prints it.
+ *
+ * Invariants; check_invariants() asserts the first two after every step:
+ *   (1) Each state goes with one step of the journal, and is entered only from the states that the table names.
+ *   (2) Before a switch touches anything, its beginning is on disk. Until then an offer can be withdrawn; from then on the switch
+ *       ends on one version or the other.
+ *   (3) An offer is dealt with once, and its outcome is written to the journal before it is reported. */
+#pragma once
+
+#include "agent/core/report.h"
+#include "agent/settings.h"
+#include "agent/worker/keepers.h"
+
+#define UNIT_LOOK_MS    500u  /* how often the worker is looked at; but see agent/install/rest.c */
+#define UNIT_POLL_MS    100u  /* ... while it starts */
+#define UNIT_SETTLED_MS 2000u /* a worker without a probe is up when it has run so long */
+
+enum unit_state {
+    STATE_RESTING,
+    STATE_WATCHING,
+    STATE_NOTING,
+    STATE_RECORDING,
+    STATE_SWEEPING,
+    STATE_LOADING_DEBT,
+    STATE_REPAYING,
+    STATE_LOADING_PREVIOUS,
+    /* An offer, up to its switch: */
+    STATE_CLEARING,
+    STATE_FETCHING,
+    STATE_CHECKING,
+    STATE_CONFIRMING,
+    STATE_ASKING_HOLD,
+    STATE_YIELDING,
+    STATE_INSPECTING,
+    /* The switch: */
+    STATE_BEGINNING,
+    STATE_STALLED,
+    STATE_RUNNING_BEFORE,
+    STATE_NOTING_BEFORE,
+    STATE_CLAIMING,
+    STATE_STOPPING,
+    STATE_LINKING,
+    STATE_APPLYING,
+    STATE_STARTING,
+    STATE_READING_LINK,
+    /* The return after a failure: */
+    STATE_BEGINNING_BACK,
+    STATE_LOADING_BACK,
+    STATE_STOPPING_BACK,
+    STATE_STALLED_BACK,
+    STATE_LINKING_BACK,
+    STATE_APPLYING_BACK,
+    STATE_STARTING_BACK,
+    STATE_REFUSING,
+    STATE_STALLED_REFUSING,
+    /* A restart of the worker: */
+    STATE_RESTART_ASKING,
+    STATE_RESTART_BEGINNING,
+    STATE_RESTART_LOADING,
+    STATE_RESTART_STOPPING,
+    STATE_RESTART_STARTING,
+    STATE_RESTART_ENDING,
+    STATE_EXITED,
+    UNIT_STATE_COUNT
+};
+
+/** What a driver does. Any action may fail with the event's `error`; its other results follow the arrow. */
+enum unit_action_kind {
+    ACTION_REST, /* for UNIT_LOOK_MS or until a wish changes; not if unit_has_work(). While `is_idle`, until the worker may have changed */
+    ACTION_PAUSE, /* only `delay_ms` */
+    ACTION_LOOK, /* at the version in use; starts its keeper if that is gone, unless the journal owes an `apply` -> look, loaded */
+    ACTION_WRITE_JOURNAL, /* -> may_be_switching */
+    ACTION_WRITE_RESTART,
+    ACTION_SWEEP, /* removes versions that the journal doesn't name, and downloads */
+    ACTION_FETCH, /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
+    ACTION_CHECK, /* its links and its `check`; ERROR_CONFLICT: that didn't pass -> output */
+    ACTION_HOLD,  /* runs `command`; ERROR_BUSY: it says so, and why */
+    ACTION_HOOK,  /* runs `command`; ERROR_CONFLICT: it didn't pass -> output */
+    ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper */
+    ACTION_CLAIM,     /* the same, and reserves what `release` needs: limits, links, and room for `current` */
+    ACTION_STOP,      /* the worker and its keeper, of whichever version */
+    ACTION_LINK,      /* points `current` and the links to `release` */
+    ACTION_READ_LINK, /* -> release.sha256 */
+    ACTION_START, /* starts a keeper for `release` unless it has one, and asks the probe once -> look.worker, probe, output */
+    ACTION_EXIT, /* leaves the worker as it is */
+    UNIT_ACTION_COUNT
+};
+
+/** Its pointers lead into the core, and hold until the next step. */
+struct unit_action {
+    enum unit_action_kind kind;
+    const struct release *release, *other; /* an empty one stands for no version */
+    struct keeper_command command;
+    uint64_t delay_ms;    /* to wait first */
+    bool keeps_watch;     /* meanwhile, pass a look to unit_note_look() every UNIT_LOOK_MS */
+    bool is_idle;         /* ACTION_REST */
+    bool wants_output;    /* ACTION_LOOK: of a worker that has exited or is unhealthy */
+    bool skips_probe;     /* ACTION_START */
+    bool spares_download; /* ACTION_SWEEP: do nothing if a download could be resumed */
+    /* Along with publishing the report: */
+    const struct offer *dealt; /* for wishes_drop(); NULL: none */
+};
+
+/** A version's manifest, as far as decisions depend on it. */
+struct version_traits {
+    bool is_readable;
+    bool has_worker, has_probe, has_hold, has_before, has_apply, is_external, no_rollback;
+    bool is_kept;      /* a keeper looks after its worker now */
+    uint64_t start_ms; /* how long that may take to come up */
+};
+
+struct unit_look {
+    bool is_healthy;               /* its worker is, or it needs none */
+    char why[KEEPER_REASON_BYTES]; /* not; "": no new reason */
+    struct keeper_status worker;
+    struct worker_sample sample;
+    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1];
+};
+
+/** The result of the last action, and the surroundings at its end. */
+struct unit_event {
+    uint64_t now_ms, wall_ms; /* by the steady clock, and never 0; since 1970 */
+    const struct unit_wishes *wishes;
+    uint64_t lost_ms;      /* since when no node answers; 0: one does */
+    bool has_staged_flags; /* that came after the core's `up_ms` */
+    bool is_window_closed;
+    uint32_t window_opens_minute;
+
+    struct error error;            /* ERROR_CLOSED: it was cancelled */
+    enum artifact_failure failure; /* what kind of error that is */
+    char output[DETAIL_BYTES];     /* the last lines of the command or the worker */
+    struct release release;
+    struct version_traits loaded, other;
+    struct unit_look look;
+    struct probe_result probe;
+    bool has_keeper;       /* of any version */
+    bool may_be_switching; /* after a failed write: the journal on disk says so, or can't be read */
+};
+
+/** A driver fills the first group, leaves the rest zero, and calls unit_core_start(). */
+struct unit_core {
+    const struct edge_settings *settings;
+    struct journal journal;
+    bool is_recorded; /* the journal is on disk as it is here */
+    struct restart restart;
+
+    struct unit_report report;
+    bool has_news; /* the control plane should hear the report; the driver clears this */
+
+    enum unit_state state;
+    uint32_t interrupts; /* that have cancelled this state's action */
+    bool is_idle, needs_sweep;
+    struct offer offer; /* that it works on; name "": none */
+    bool is_offer_dealt;
+    struct release prepared; /* of that offer, or of the one that waits */
+    bool is_prepared;        /* it is checked, and on disk */
+    struct hold hold;
+    struct version_traits loaded, other;
+    bool was_applied;          /* the failed switch got as far as the worker */
+    pid_t answered;            /* the starting worker that has passed its probe */
+    uint64_t start_began_ms;   /* 0: the keeper is yet to be started */
+    uint64_t up_ms;            /* when the version in use came up; 0: before the agent's start */
+    uint64_t apply_at_ms;      /* when an owed `apply` may run again */
+    char reason[DETAIL_BYTES]; /* why the version on trial has failed */
+};
+
+/** It starts at rest, so the first event needs no result. */
+void unit_core_start(struct unit_core *self, const char *name);
+struct unit_action unit_step(struct unit_core *self, const struct unit_event *event);
+
+/* --- while an action lasts --- */
+
+/** Should the action end now, with ERROR_CLOSED? This is the one test for it. */
+bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes);
+bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes);
+/** @param event  with the results of ACTION_LOOK */
+void unit_note_look(struct unit_core *self, const struct unit_event *event);
+/** Makes the report say what the journal says. For a driver that has changed the journal itself, as when it has made room. */
+void unit_note_journal(struct unit_core *self, enum unit_doing doing);
+
+/* --- the table, for documents and tests --- */
+
+struct unit_state_row {
+    const char *name;
+    enum unit_state (*take_result)(struct unit_core *self, const struct unit_event *event);
+    enum unit_action_kind action;
+    enum journal_step step; /* STEP_COUNT: any */
+    uint32_t interrupts;    /* bits that cancel its action; unit_interrupt_names[] has one name for each */
+    uint64_t successors;    /* a bit for each state */
+};
+#define UNIT_INTERRUPT_COUNT 4u
+extern const struct unit_state_row unit_states[UNIT_STATE_COUNT];
+extern const char *const unit_action_names[UNIT_ACTION_COUNT];
+extern const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT];

@@ -1,0 +1,139 @@
+#include "agent/core/report.h"
+
+#include "agent/core/steps.h"
+
+const char *const unit_doing_names[] = {"resting",  "fetching",  "unpacking",
+                                        "checking", "switching", "returning"};
+
+/* --- outcomes --- */
+
+void report_describe(char out[DETAIL_BYTES], const char *reason, const char *output)
+{
+    (void)text_print(out, DETAIL_BYTES, "%.600s", reason);
+    const size_t used = strlen(out), room = DETAIL_BYTES - used - 21, length = strlen(output);
+    const char *tail = output;
+    if (length > room) {
+        const char *line_end = strchr(output + length - room - 1, '\n');
+        tail = line_end && line_end[1] ? line_end + 1 : output + length - room;
+    }
+    if (tail[0])
+        (void)text_print(out + used, DETAIL_BYTES - used, "; last lines:\n%s", tail);
+}
+
+void report_outcome(struct unit_core *self, const char *offer_id, const char *reason)
+{
+    struct journal *journal = &self->journal;
+    char id[OFFER_ID_BYTES], detail[DETAIL_BYTES]; /* either may be the journal's own */
+    SET_TEXT(id, "%s", offer_id);
+    SET_TEXT(detail, "%s", reason ? reason : "");
+    if (reason)
+        log_warn("unit", "it failed", "artifact=%s offer=%s why=\"%.300s\"", self->report.name, id, detail);
+    if (!id[0]) {
+        SET_TEXT(self->report.answer, "%s", detail);
+        return;
+    }
+    SET_TEXT(journal->offer_id, "%s", id);
+    SET_TEXT(journal->detail, "%s", detail);
+    journal->failed = reason != NULL;
+}
+
+void report_failure(struct unit_core *self, const char *offer_id, enum artifact_failure failure)
+{
+    if (offer_id[0])
+        self->journal.failure = failure;
+}
+
+/* --- what the core says --- */
+
+/** Agents before 0.5.0 stored no kind. */
+static enum artifact_failure find_failure(const struct journal *journal)
+{
+    if (!journal->failed)
+        return FAILURE_NONE;
+    return journal->failure == FAILURE_NONE && !journal->by_hand ? FAILURE_UNKNOWN : journal->failure;
+}
+
+void unit_note_journal(struct unit_core *self, enum unit_doing doing)
+{
+    const struct journal *journal = &self->journal;
+    struct unit_report *report = &self->report;
+    const bool is_other = strcmp(report->now.sha256, journal->now.sha256) != 0,
+               is_switching = journal->step != STEP_RESTING;
+    self->has_news |= is_other || (report->doing >= UNIT_SWITCHING) != (doing >= UNIT_SWITCHING) ||
+                      report->failed != journal->failed || strcmp(report->offer_id, journal->offer_id) != 0 ||
+                      strcmp(report->detail, journal->detail) != 0 ||
+                      report->changed_ms != journal->changed_ms || report->by_hand != journal->by_hand;
+    report->well &= !is_other && !is_switching;
+    report->doing = doing;
+    report->now = journal->now;
+    report->is_switching = is_switching;
+    SET_TEXT(report->next_version, "%s", is_switching ? journal->next.version : journal->now.version);
+    memcpy(report->offer_id, journal->offer_id, sizeof report->offer_id);
+    memcpy(report->detail, journal->detail, sizeof report->detail);
+    memcpy(report->kept, journal->kept, sizeof report->kept);
+    report->failed = journal->failed;
+    report->failure = find_failure(journal);
+    report->activated_ms = journal->activated_ms;
+    report->unlocked_ms = journal->unlocked_ms;
+    report->changed_ms = journal->changed_ms;
+    report->by_hand = journal->by_hand;
+    report->is_one_way = journal->is_one_way && !is_switching;
+    report->is_removed = journal->is_removed && !journal->now.version[0] && !is_switching;
+}
+
+void unit_note_look(struct unit_core *self, const struct unit_event *event)
+{
+    const struct unit_look *look = &event->look;
+    struct unit_report *report = &self->report;
+    const bool owes_apply = event->loaded.is_readable && self->journal.owes_apply;
+    const bool well = look->is_healthy && self->journal.now.version[0] && !owes_apply;
+    self->has_news |=
+        report->well != well || report->worker.exits < look->worker.exits || !report->was_looked_at;
+    self->loaded = event->loaded;
+    report->was_looked_at = true;
+    report->well = well;
+    report->is_external = self->loaded.is_external;
+    report->unreadable = !self->loaded.is_readable;
+    report->worker = look->worker;
+    report->sample = look->sample;
+    report->files = well && !self->loaded.has_worker;
+    memcpy(report->readers, look->readers, sizeof report->readers);
+    if (owes_apply)
+        SET_TEXT(report->why, "its `apply` hook fails; see check/log in its folder");
+    else if (well || look->why[0])
+        SET_TEXT(report->why, "%s", well ? "" : look->why);
+}
+
+/* --- what readers make of it --- */
+
+bool report_is_waiting(const struct unit_report *self, const struct offer *offer)
+{
+    return offer->offer_id[0] && strcmp(offer->offer_id, self->hold.id) == 0;
+}
+
+void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishes)
+{
+    const struct offer *offer = &wishes->offer;
+    const bool is_open = offer->name[0] && strcmp(offer->offer_id, self->offer_id) != 0,
+               waits = report_is_waiting(self, offer);
+    self->commanded = wishes->command.name[0] != '\0';
+    self->offered = (self->doing != UNIT_RESTING && !restart_is_open(&self->restart)) || (is_open && !waits);
+    SET_TEXT(self->waiting_version, "%s", waits ? offer->release.version : "");
+}
+
+enum artifact_health report_health(const struct unit_report *self)
+{
+    if (!self->now.version[0] || !self->was_looked_at || self->is_switching ||
+        (self->doing >= UNIT_SWITCHING && !self->well))
+        return ARTIFACT_HEALTH_UNKNOWN;
+    return self->worker.restarts > 0 ? ARTIFACT_CRASHING : self->well ? ARTIFACT_HEALTHY : ARTIFACT_UNHEALTHY;
+}
+
+enum artifact_activity report_activity(const struct unit_report *self)
+{
+    if (self->is_switching)
+        return self->doing == UNIT_RETURNING ? ACTIVITY_RETURNING : ACTIVITY_SWITCHING;
+    if (self->doing == UNIT_SWITCHING)
+        return ACTIVITY_RESTARTING;
+    return self->offered ? ACTIVITY_PREPARING : self->hold.id[0] ? ACTIVITY_WAITING : ACTIVITY_IDLE;
+}

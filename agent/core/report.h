@@ -1,0 +1,60 @@
+/* What the agent says about one artifact, to the control plane and to people on the host. */
+#pragma once
+
+#include "agent/core/hold.h"
+#include "agent/core/wishes.h"
+#include "agent/worker/keeper.h"
+#include "agent/worker/sample.h"
+#include "base/host_facts.h"
+
+enum unit_doing {
+    UNIT_RESTING,
+    UNIT_FETCHING,
+    UNIT_UNPACKING,
+    UNIT_CHECKING,
+    UNIT_SWITCHING,
+    UNIT_RETURNING
+};
+extern const char *const unit_doing_names[];
+
+/** What is said of an artifact. */
+struct unit_report {
+    char name[NAME_BYTES_MAX + 1];
+    enum unit_doing doing;
+    struct release now;                                /* what `current` leads to when it rests */
+    char next_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* the other one of a switch; else that of `now` */
+    bool is_switching;                                 /* by the journal, so not in a restart */
+    bool was_looked_at;                                /* since the agent's start */
+    bool well;                                         /* and it runs, and its probe answers */
+    char why[KEEPER_REASON_BYTES];                     /* why it isn't well */
+    bool unreadable; /* its artifact.yaml is, so its worker is left as it is */
+    char offer_id[OFFER_ID_BYTES];
+    bool failed;
+    enum artifact_failure failure;
+    char detail[DETAIL_BYTES];
+    uint64_t changed_ms;       /* as in the journal */
+    bool by_hand;              /* likewise */
+    bool offered;              /* another version is on its way, and no hold or window keeps it waiting */
+    bool commanded;            /* somebody on this host wants something, and has no answer yet */
+    char answer[DETAIL_BYTES]; /* why the last of these failed; "": it didn't */
+    uint64_t activated_ms;
+    uint64_t unlocked_ms; /* until when its files may be changed by hand */
+    bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
+    struct keeper_status worker;
+    struct worker_sample sample;
+    bool is_external;                                    /* its worker is only a stand-in */
+    bool is_one_way, is_removed;                         /* as in the journal */
+    bool files;                                          /* the version in use has no worker */
+    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
+    struct hold_report hold;
+    char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
+    struct restart_record restart;                        /* the newest that the control plane has ordered */
+    struct release kept[JOURNAL_KEPT_MAX];
+};
+
+/** Fills `commanded`, `offered` and `waiting_version` in a copy of the core's report. */
+void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishes);
+/** Is the offer prepared, and waiting for the window or a hold? */
+bool report_is_waiting(const struct unit_report *self, const struct offer *offer);
+enum artifact_health report_health(const struct unit_report *self);
+enum artifact_activity report_activity(const struct unit_report *self);

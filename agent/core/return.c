@@ -1,0 +1,110 @@
+/* The return to the journal's `now` after a switch or a trial has failed; the journal's `detail` says why.
+ *
+ * Only a worker that can't be stopped holds it up: a worker without its links is better than none. */
+#include "agent/core/steps.h"
+
+#define APPLY_AGAIN_MS 5000u
+
+static void log_trouble(const struct unit_core *self, const char *what, const char *why)
+{
+    log_error("unit", what, "artifact=%s version=%s why=\"%s\"", self->report.name, self->journal.now.version,
+              why);
+}
+
+enum unit_state return_to_previous(struct unit_core *self, const char *reason)
+{
+    struct journal *journal = &self->journal;
+    journal->step = STEP_RETURNING;
+    journal->next = journal->now;
+    journal->now = journal->kept[1];
+    SET_TEXT(journal->next_offer, "%s", journal->offer_id);
+    SET_TEXT(journal->detail, "%s", reason);
+    memmove(&journal->kept[0], &journal->kept[1], sizeof journal->kept - sizeof journal->kept[0]);
+    journal->kept[JOURNAL_KEPT_MAX - 1] = (struct release){0};
+    return STATE_BEGINNING_BACK;
+}
+
+/** It doesn't need the journal on disk, so a full disk doesn't keep a host on a failed version. */
+enum unit_state return_resume(struct unit_core *self, const struct unit_event *event)
+{
+    if (event->wishes->is_stopping)
+        return STATE_EXITED;
+    unit_note_journal(self, UNIT_RETURNING);
+    return STATE_LOADING_BACK;
+}
+
+enum unit_state after_loading_back(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        log_trouble(self, "the version before isn't whole", event->error.message);
+    return self->loaded.is_kept ? STATE_LINKING_BACK : STATE_STOPPING_BACK;
+}
+
+enum unit_state after_stopping_back(struct unit_core *self, const struct unit_event *event)
+{
+    if (!has_failed(event))
+        return STATE_LINKING_BACK;
+    log_trouble(self, "the way back is barred", event->error.message);
+    return STATE_STALLED_BACK;
+}
+
+static enum unit_state end_return(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    report_outcome(self, journal->next_offer, journal->detail);
+    if (!journal->failed)
+        journal->detail[0] = '\0'; /* it was no offer */
+    journal->step = STEP_RESTING;
+    journal->activated_ms = event->wall_ms;
+    journal->on_trial = false; /* if it keeps exiting, that isn't the activation's fault */
+    return STATE_REFUSING;
+}
+
+static enum unit_state start_previous(struct unit_core *self, const struct unit_event *event)
+{
+    return self->loaded.has_worker ? STATE_STARTING_BACK : end_return(self, event);
+}
+
+enum unit_state after_linking_back(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        log_trouble(self, "the version before isn't whole", event->error.message);
+    self->journal.owes_apply = switch_has_apply(self);
+    return self->journal.owes_apply ? STATE_APPLYING_BACK : start_previous(self, event);
+}
+
+bool return_settle_debt(struct unit_core *self, const struct unit_event *event)
+{
+    self->journal.owes_apply = has_failed(event);
+    self->apply_at_ms = has_failed(event) ? event->now_ms + APPLY_AGAIN_MS : 0;
+    if (has_failed(event))
+        log_trouble(self, "the version in use can't be applied", event->error.message);
+    return !has_failed(event);
+}
+
+enum unit_state after_applying_back(struct unit_core *self, const struct unit_event *event)
+{
+    return return_settle_debt(self, event) ? start_previous(self, event) : end_return(self, event);
+}
+
+enum unit_state after_starting_back(struct unit_core *self, const struct unit_event *event)
+{
+    char why[KEEPER_REASON_BYTES];
+    const enum start_verdict verdict = switch_judge_start(self, event, why);
+    if (verdict == START_PENDING || verdict == START_ABANDONED)
+        return verdict == START_PENDING ? STATE_STARTING_BACK : STATE_EXITED;
+    if (verdict == START_FAILED)
+        log_trouble(self, "the previous version doesn't start either", why);
+    return end_return(self, event);
+}
+
+/** While the disk says "switching", the next agent would go forward. So the failure isn't reported before it is written. */
+enum unit_state after_refusing(struct unit_core *self, const struct unit_event *event)
+{
+    return has_failed(event) && event->may_be_switching ? STATE_STALLED_REFUSING : watch_sweep(self, event);
+}
+
+enum unit_state after_stalled_refusing(struct unit_core *self, const struct unit_event *event)
+{
+    return unit_must_cancel(self, event->wishes) ? STATE_EXITED : STATE_REFUSING;
+}

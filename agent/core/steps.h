@@ -1,0 +1,89 @@
+/* What the files of the core share. A step returns the next state; those named after_X take the result of state X. */
+#pragma once
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "agent/core/core.h"
+#include "base/bytes.h"
+#include "base/logger.h"
+
+#define SET_TEXT(place, ...) ((void)text_print(place, sizeof(place), __VA_ARGS__))
+
+enum unit_interrupt {
+    INTERRUPT_STOP = 1,      /* the agent stops */
+    INTERRUPT_UNWANTED = 2,  /* the offer or the restart no longer comes first */
+    INTERRUPT_WITHDRAWN = 4, /* the control plane no longer makes the offer whose switch has begun */
+    INTERRUPT_OVERRULED = 8  /* a rollback, or a person on this host, wants another version */
+};
+
+typedef enum unit_state step_fn(struct unit_core *self, const struct unit_event *event);
+
+static inline bool has_failed(const struct unit_event *event)
+{
+    return event->error.code != ERROR_OK;
+}
+
+/* --- core.c --- */
+
+/** Is the offer, or else the restart, still what should happen next? */
+bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wishes);
+
+/* --- report.c --- */
+
+/** A reason, and as many of the last lines of `output` as fit. */
+void report_describe(char out[DETAIL_BYTES], const char *reason, const char *output);
+/** Notes the outcome of an offer in the journal, or that of a command in the report. @param reason  NULL: it has succeeded */
+void report_outcome(struct unit_core *self, const char *offer_id, const char *reason);
+/** The kind of failure that the outcome will have. */
+void report_failure(struct unit_core *self, const char *offer_id, enum artifact_failure failure);
+
+/* --- watch.c --- */
+
+step_fn watch_begin, watch_sweep, after_resting, after_watching, after_loading_debt, after_repaying,
+    after_loading_previous;
+
+/* --- offers.c --- */
+
+step_fn offer_begin, offer_fetch, offer_confirm, after_fetching, after_checking, after_asking_hold,
+    after_inspecting;
+/** A person on this host has chosen this version, so neither the last offer counts, nor one that waits. */
+void offer_overrule(struct unit_core *self, const struct unit_wishes *wishes, const char *version);
+
+/* --- hold.c --- */
+
+enum hold_verdict { HOLD_IS_OVER, HOLD_WAITS, HOLD_MUST_ASK };
+/** Whether the offer, or else the restart, may begin. The report says why it waits. */
+enum hold_verdict hold_judge(struct unit_core *self, const struct unit_event *event);
+enum hold_verdict hold_take_answer(struct unit_core *self, const struct unit_event *event);
+enum hold_verdict hold_wait(struct unit_core *self, enum hold_cause cause, const char *reason,
+                            uint64_t now_ms);
+void hold_end(struct unit_core *self);
+
+/* --- switch.c --- */
+
+step_fn switch_begin, switch_resume, after_beginning, after_running_before, after_noting_before,
+    after_claiming, after_stopping, after_linking, after_applying, after_starting, after_reading_link;
+/** The hook of the current state. */
+struct keeper_command switch_find_hook(const struct unit_core *self);
+bool switch_has_apply(const struct unit_core *self);
+
+enum start_verdict { START_PENDING, START_UP, START_FAILED, START_ABANDONED /* the agent stops */ };
+enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_event *event,
+                                      char why[KEEPER_REASON_BYTES]);
+
+/* --- return.c --- */
+
+step_fn return_resume, after_loading_back, after_stopping_back, after_linking_back, after_applying_back,
+    after_starting_back, after_refusing, after_stalled_refusing;
+/** Leaves the version in use for the one before it, or for none. */
+enum unit_state return_to_previous(struct unit_core *self, const char *reason);
+/** Takes the result of an owed `apply`. @return whether the debt is paid */
+bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
+
+/* --- restart.c --- */
+
+step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, after_restart_beginning,
+    after_restart_loading, after_restart_stopping, after_restart_starting, after_restart_ending;
+bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
+bool restart_is_open(const struct restart_record *record);

@@ -1,0 +1,251 @@
+/* The switch to the journal's `next`:
+ *
+ *     `before` of the new version -> stop the worker -> switch `current` -> `apply` -> start the worker -> probe
+ *
+ * A rollback runs no `before`. `apply` is that of the version which the host switches to, or if that has none, of the one that it leaves.
+ * After a crash, a hook that hadn't finished runs again; `before` never does once the switch has begun. */
+#include "agent/core/steps.h"
+
+/* --- hooks --- */
+
+bool switch_has_apply(const struct unit_core *self)
+{
+    return self->loaded.has_apply || self->other.has_apply;
+}
+
+struct keeper_command switch_find_hook(const struct unit_core *self)
+{
+    const struct journal *journal = &self->journal;
+    const bool is_undone = journal->step != STEP_SWITCHING, is_before = self->state == STATE_RUNNING_BEFORE;
+    const bool has_stayed = is_undone && (journal->owes_before || self->loaded.is_kept);
+    const struct release *from = is_undone ? &journal->next : &journal->now,
+                         *to = is_undone ? &journal->now : &journal->next;
+    return (struct keeper_command){.kind = is_before ? "before" : "apply",
+                                   .sha256 = is_before || self->loaded.has_apply ? to->sha256 : from->sha256,
+                                   .seconds = self->settings->limits.check_seconds,
+                                   .from = from->version,
+                                   .to = to->version,
+                                   .direction = has_stayed                        ? "stay"
+                                                : journal->goes_back != is_undone ? "back"
+                                                                                  : "forward"};
+}
+
+/* --- a worker that starts --- */
+
+/** A worker may answer once, and exit: it is up when the same one runs at the next look, too. */
+static bool is_up(struct unit_core *self, const struct unit_event *event)
+{
+    const struct keeper_status *status = &event->look.worker;
+    if (status->worker == 0 || self->answered == status->worker)
+        return status->worker > 0;
+    const bool answers =
+        self->loaded.has_probe ? event->probe.passed : event->now_ms > status->began_ms + UNIT_SETTLED_MS;
+    self->answered =
+        answers && self->answered == 0 ? status->worker : 0; /* a new worker's probe wasn't asked */
+    return false;
+}
+
+enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_event *event,
+                                      char why[KEEPER_REASON_BYTES])
+{
+    const struct keeper_status *status = &event->look.worker;
+    if (self->start_began_ms == 0)
+        self->start_began_ms = event->now_ms;
+    if (status->exits == 0 && is_up(self, event))
+        return START_UP;
+    const bool is_cancelled = unit_must_cancel(self, event->wishes);
+    if (self->interrupts & INTERRUPT_STOP)
+        return START_ABANDONED;
+    if (status->exits > 0)
+        (void)text_print(why, KEEPER_REASON_BYTES, "it stopped with %.80s", status->last);
+    else if (event->now_ms > self->start_began_ms + self->loaded.start_ms)
+        (void)text_print(why, KEEPER_REASON_BYTES, "it wasn't up within %" PRIu64 " s: %s",
+                         (self->loaded.start_ms + 999) / 1000, event->probe.why);
+    else if (is_cancelled)
+        (void)text_print(why, KEEPER_REASON_BYTES, "another version was requested during its startup");
+    else
+        return START_PENDING;
+    return START_FAILED;
+}
+
+/* --- its ends --- */
+
+/** `next` is `now` from here on. */
+static enum unit_state take_over(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    const char *version = journal->next.version;
+    report_outcome(self, journal->next_offer, NULL);
+    journal->by_hand = false;
+    if (!journal->next_offer[0])
+        offer_overrule(self, event->wishes, version);
+    journal->step = STEP_RESTING;
+    journal->now = journal->next;
+    journal->activated_ms = event->wall_ms;
+    journal->on_trial =
+        !journal->next_is_back && !journal->goes_back; /* a failed trial would undo the rollback */
+    self->up_ms = event->now_ms;
+    journal_keep(journal, &journal->now, self->settings->limits.versions);
+    for (size_t i = 1; i < JOURNAL_KEPT_MAX; i++)
+        journal->kept[i].was_rolled_back |= journal->is_one_way;
+    journal->is_removed &= !version[0];
+    log_info("unit", version[0] ? "activated" : "removed", "artifact=%s version=%s", self->report.name,
+             version);
+    return STATE_RECORDING;
+}
+
+static enum unit_state turn_back(struct unit_core *self)
+{
+    self->journal.step = STEP_RETURNING;
+    return STATE_BEGINNING_BACK;
+}
+
+/** The journal's `detail` says why. */
+static enum unit_state abandon_next(struct unit_core *self, enum artifact_failure failure)
+{
+    report_failure(self, self->journal.next_offer, failure);
+    self->was_applied = self->state == STATE_STARTING;
+    return self->journal.is_one_way ? STATE_READING_LINK : turn_back(self);
+}
+
+/** Once a one-way switch has happened, the failed version stays. */
+enum unit_state after_reading_link(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    const struct release left = journal->now;
+    char reason[DETAIL_BYTES];
+    if (!event->release.sha256[0] || strcmp(event->release.sha256, journal->next.sha256) != 0)
+        return turn_back(self);
+    SET_TEXT(reason, "%s", journal->detail);
+    (void)take_over(self, event);
+    report_outcome(self, journal->next_offer, reason);
+    journal->on_trial = false;
+    journal->next = left; /* its `apply` is then owed as after a rollback that was undone */
+    journal->goes_back = true;
+    journal->owes_apply = !self->was_applied;
+    return STATE_RECORDING;
+}
+
+/** An agent that stops leaves the switch to the next one. */
+static enum unit_state fail_switch(struct unit_core *self, const struct unit_event *event, const char *why)
+{
+    struct journal *journal = &self->journal;
+    char reason[ERROR_MESSAGE_BYTES];
+    if (event->wishes->is_stopping)
+        return STATE_EXITED;
+    if (journal->next.version[0])
+        SET_TEXT(reason, "version %.100s failed to start: %s", journal->next.version, why);
+    else
+        SET_TEXT(reason, "it can't be removed: %s", why);
+    report_describe(journal->detail, reason, event->output);
+    return abandon_next(self, unit_states[self->state].action == ACTION_HOOK ? FAILURE_HOOK : FAILURE_START);
+}
+
+/* --- its beginning --- */
+
+enum unit_state switch_begin(struct unit_core *self, const struct unit_event *event)
+{
+    const struct offer *offer = &self->offer;
+    const bool is_offered = offer->offer_id[0] != '\0', is_rollback = offer->direction == DIRECTION_ROLLBACK;
+    struct journal *journal = &self->journal;
+    journal->kept[0].was_rolled_back |= is_offered && offer_is_urgent(offer);
+    journal->step = STEP_SWITCHING;
+    journal->tries = 0;
+    journal->next = self->prepared;
+    SET_TEXT(journal->next_offer, "%s", offer->offer_id);
+    journal->next_is_back = is_rollback && journal_find(journal, journal->next.version, journal->next.sha256);
+    journal->goes_back = offer_goes_back(offer);
+    journal->is_one_way = !journal->goes_back && (offer->no_rollback || self->other.no_rollback);
+    journal->owes_before = !journal->goes_back && self->other.has_before;
+    journal->owes_apply = false;
+    journal->is_canary =
+        event->wishes->is_canary && is_offered && !is_rollback && !offer->remove && !journal->is_one_way;
+    return switch_resume(self, event);
+}
+
+enum unit_state switch_resume(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    if (event->wishes->is_stopping)
+        return STATE_EXITED;
+    unit_note_journal(self, UNIT_SWITCHING);
+    if (++journal->tries <= JOURNAL_TRIES_MAX)
+        return STATE_BEGINNING;
+    SET_TEXT(journal->detail, "the agent was ended %u times while %s came up", JOURNAL_TRIES_MAX,
+             journal->next.version);
+    return abandon_next(self, FAILURE_START);
+}
+
+/** A write that failed may have reached the disk all the same, so the refusal is written over it. */
+enum unit_state after_beginning(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    if (!has_failed(event))
+        return journal->owes_before ? STATE_RUNNING_BEFORE : STATE_CLAIMING;
+    if (--journal->tries > 0)
+        return STATE_STALLED;
+    journal->step = STEP_RESTING;
+    report_failure(self, journal->next_offer, FAILURE_VERIFICATION);
+    report_outcome(self, journal->next_offer,
+                   "nothing was touched: the journal can't be written; `edgectl doctor` says more");
+    return STATE_REFUSING;
+}
+
+/* --- its steps --- */
+
+/** A withdrawn offer is forgotten, so that it doesn't count as failed: its plan may only be paused. */
+enum unit_state after_running_before(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    if (!has_failed(event)) {
+        journal->owes_before = false;
+        return STATE_NOTING_BEFORE;
+    }
+    if (self->interrupts & INTERRUPT_WITHDRAWN) {
+        journal->next_offer[0] = '\0';
+        journal->is_canary = false;
+    }
+    return fail_switch(self, event, event->error.message);
+}
+
+enum unit_state after_noting_before(struct unit_core *self, const struct unit_event *event)
+{
+    self->journal.owes_before = has_failed(event);
+    return has_failed(event) ? fail_switch(self, event, "the journal can't be written") : STATE_CLAIMING;
+}
+
+/** If the new version has a keeper already, the last agent got past `apply`. */
+enum unit_state after_claiming(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        return fail_switch(self, event, event->error.message);
+    return self->loaded.is_kept ? STATE_LINKING : STATE_STOPPING;
+}
+
+enum unit_state after_stopping(struct unit_core *self, const struct unit_event *event)
+{
+    return has_failed(event) ? fail_switch(self, event, event->error.message) : STATE_LINKING;
+}
+
+enum unit_state after_linking(struct unit_core *self, const struct unit_event *event)
+{
+    return !has_failed(event) && !self->loaded.is_kept && switch_has_apply(self)
+               ? STATE_APPLYING
+               : after_applying(self, event);
+}
+
+enum unit_state after_applying(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        return fail_switch(self, event, event->error.message);
+    return self->loaded.has_worker ? STATE_STARTING : take_over(self, event);
+}
+
+enum unit_state after_starting(struct unit_core *self, const struct unit_event *event)
+{
+    char why[KEEPER_REASON_BYTES] = "";
+    const enum start_verdict verdict = switch_judge_start(self, event, why);
+    if (verdict == START_PENDING)
+        return STATE_STARTING;
+    return verdict == START_UP ? take_over(self, event) : fail_switch(self, event, why);
+}

@@ -1,0 +1,137 @@
+/* Between two pieces of work: chooses the next one, and judges the version in use. */
+#include "agent/core/steps.h"
+
+#define TRIAL_EXITS_MAX 3u /* of a new version that hasn't once run for limits.crash_seconds */
+
+enum unit_state after_resting(struct unit_core *self, const struct unit_event *event)
+{
+    const struct unit_wishes *wishes = event->wishes;
+    const struct offer *offer = wishes_first(wishes);
+    self->is_idle = false;
+    self->offer.name[0] = '\0';
+    if (wishes->is_stopping)
+        return STATE_EXITED;
+    if (self->journal.step != STEP_RESTING) /* as the last agent has left it */
+        return self->journal.step == STEP_SWITCHING ? switch_resume(self, event) : return_resume(self, event);
+    if (!self->report.was_looked_at)
+        return watch_begin(self, event);
+    if (offer) {
+        self->offer = *offer;
+        return offer_begin(self, event);
+    }
+    self->is_idle = !restart_is_ordered(self, wishes);
+    if (self->is_idle)
+        hold_end(self);
+    if (self->needs_sweep && (wishes->heard_ms != 0 || self->settings->url_count == 0)) {
+        self->needs_sweep = false;
+        return watch_sweep(self, event);
+    }
+    return self->is_idle ? watch_begin(self, event) : restart_follow(self, event);
+}
+
+/** A journal that wasn't written still names on disk what it named before. */
+enum unit_state watch_sweep(struct unit_core *self, const struct unit_event *event)
+{
+    self->is_prepared = false;
+    return self->is_recorded ? STATE_SWEEPING : watch_begin(self, event);
+}
+
+/* --- an `apply` that is owed --- */
+
+enum unit_state watch_begin(struct unit_core *self, const struct unit_event *event)
+{
+    if (!self->journal.owes_apply || event->now_ms < self->apply_at_ms)
+        return STATE_WATCHING;
+    unit_note_journal(self, UNIT_RESTING);
+    return STATE_LOADING_DEBT;
+}
+
+enum unit_state after_loading_debt(struct unit_core *self, const struct unit_event *event)
+{
+    return !has_failed(event) && switch_has_apply(self) ? STATE_REPAYING : after_repaying(self, event);
+}
+
+enum unit_state after_repaying(struct unit_core *self, const struct unit_event *event)
+{
+    return return_settle_debt(self, event) ? STATE_NOTING : STATE_WATCHING;
+}
+
+/* --- the trial of a new version --- */
+
+/** The time that it took to come up doesn't count. */
+static bool has_passed_trial(const struct unit_core *self, uint64_t now_ms)
+{
+    const struct keeper_status *worker = &self->report.worker;
+    const uint64_t up_ms = worker->began_ms > self->up_ms ? worker->began_ms : self->up_ms;
+    return worker->worker != 0 && now_ms >= up_ms + self->settings->limits.crash_seconds * 1000;
+}
+
+/** There is nothing to go back to, so its keeper keeps restarting it. */
+static enum unit_state keep_failed_version(struct unit_core *self)
+{
+    report_outcome(self, self->journal.offer_id, self->reason);
+    self->journal.on_trial = false;
+    return STATE_RECORDING;
+}
+
+static enum unit_state fail_trial(struct unit_core *self, const struct unit_event *event)
+{
+    const struct journal *journal = &self->journal;
+    const struct keeper_status *worker = &self->report.worker;
+    char reason[ERROR_MESSAGE_BYTES];
+    SET_TEXT(reason, "%.100s ended %" PRIu32 " times and hasn't once run for %" PRIu64 " s: %.100s",
+             journal->now.version, worker->exits, self->settings->limits.crash_seconds, worker->last);
+    report_describe(self->reason, reason, event->output);
+    if (!journal->by_hand)
+        report_failure(self, journal->offer_id, FAILURE_CRASH);
+    return !journal->is_one_way && journal->kept[1].version[0] ? STATE_LOADING_PREVIOUS
+                                                               : keep_failed_version(self);
+}
+
+enum unit_state after_loading_previous(struct unit_core *self, const struct unit_event *event)
+{
+    return has_failed(event) ? keep_failed_version(self) : return_to_previous(self, self->reason);
+}
+
+/* --- a canary --- */
+
+/** The new version may have cut the host's network. But the cluster may also be down, so no failure is reported, and the offer
+ * is forgotten: if the plan still wants the version, it comes again. */
+static enum unit_state revert_canary(struct unit_core *self)
+{
+    self->journal.is_canary = false;
+    self->journal.offer_id[0] = '\0';
+    return return_to_previous(self,
+                              "this host was its canary, and reached no node for limits.canary_seconds");
+}
+
+static bool is_canary_released(const struct unit_core *self, const struct unit_wishes *wishes)
+{
+    return (wishes->heard_ms != 0 && !wishes->is_canary) || self->journal.failed || self->journal.by_hand;
+}
+
+/* --- all of it --- */
+
+/** The end of a switch is reported only here, together with the health that it has led to. */
+enum unit_state after_watching(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    const struct keeper_status *worker = &event->look.worker;
+    unit_note_journal(self, UNIT_RESTING);
+    unit_note_look(self, event);
+    if (journal->on_trial && (event->has_staged_flags || has_passed_trial(self, event->now_ms))) {
+        journal->on_trial = false; /* after a staged flag, the flag may be to blame, so the plans decide */
+        return STATE_NOTING;
+    }
+    if (journal->on_trial && worker->exits >= TRIAL_EXITS_MAX &&
+        worker->began_ms != 0) /* an older keeper doesn't say how long it ran */
+        return fail_trial(self, event);
+    if (journal->is_canary && is_canary_released(self, event->wishes)) {
+        journal->is_canary = false;
+        return STATE_NOTING;
+    }
+    if (journal->is_canary && event->lost_ms != 0 &&
+        event->now_ms >= event->lost_ms + self->settings->limits.canary_seconds * 1000)
+        return revert_canary(self);
+    return restart_watch(self, event);
+}

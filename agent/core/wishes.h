@@ -1,0 +1,54 @@
+/* What the control plane and the people on this host want of one artifact. Pure: the driver keeps it under its lock. */
+#pragma once
+
+#include "agent/core/restart.h"
+#include "agent/install/journal.h"
+#include "base/disk/path.h"
+
+#define OFFER_URL_BYTES (AGENT_URL_BYTES_MAX + 1)
+
+enum offer_direction {
+    DIRECTION_FORWARD,
+    DIRECTION_BACKWARD,       /* to the version of an older plan, as after a change of labels */
+    DIRECTION_ESCAPE_FORWARD, /* these two leave a version that was rolled back, and wait for no window */
+    DIRECTION_ESCAPE_BACKWARD,
+    DIRECTION_ROLLBACK
+};
+
+struct offer {
+    char offer_id[OFFER_ID_BYTES]; /* "": a person on this host wants it */
+    char name[NAME_BYTES_MAX + 1]; /* "": there is no offer */
+    struct release release;        /* its digest may be "" when the version is on disk */
+    char url[OFFER_URL_BYTES];     /* "": likewise */
+    char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
+    enum offer_direction direction;
+    bool no_rollback; /* this version, or one that the host skips, can't be undone */
+    bool remove;      /* no version at all */
+    bool restart;     /* the worker of the version in use, and nothing else is wanted; only from this host */
+    uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
+    char reason[201];
+};
+
+/** Times are by the steady clock. */
+struct unit_wishes {
+    struct offer command; /* from this host; it comes first */
+    struct offer offer;   /* from the control plane */
+    struct restart_order restart;
+    bool is_held;      /* the node can't confirm that the offer still stands */
+    bool is_canary;    /* by the node's last answer */
+    bool is_stopping;  /* the agent is */
+    uint64_t heard_ms; /* when a node last said all that it wants; 0: not since the agent's start */
+};
+
+/** Does it leave a version that was rolled back? */
+bool offer_is_urgent(const struct offer *offer);
+bool offer_goes_back(const struct offer *offer);
+
+/** Takes a node's answer. @param offer  NULL: it has none  @param dealt_id  `offer_id` of the unit's report */
+void wishes_take_answer(struct unit_wishes *self, const struct offer *offer, bool is_held,
+                        const char *dealt_id, uint64_t now_ms);
+/** The command, or else the offer. NULL: neither is there */
+const struct offer *wishes_first(const struct unit_wishes *self);
+bool wishes_have_first(const struct unit_wishes *self, const struct offer *offer);
+/** Forgets what has been dealt with. What came meanwhile stays. */
+void wishes_drop(struct unit_wishes *self, const struct offer *dealt);

@@ -1,0 +1,202 @@
+/* Keeps a keeper on the worker, and finds out how that does. */
+#include <stdio.h>
+#include <string.h>
+
+#include "agent/install/fetch.h"
+#include "agent/install/unit_internal.h"
+#include "agent/worker/group_limits.h"
+#include "base/clock.h"
+#include "base/logger.h"
+
+#define PROBE_START_MS 250u /* between two questions while a worker comes up */
+
+/** Sees to it that a keeper looks after this version's worker, and none after another one's. */
+static void hold_worker(struct unit *self, const struct release *release, struct keeper_status *out)
+{
+    struct error error = {0};
+    if (keepers_look(&self->keepers, release->sha256, out))
+        return;
+    if (keepers_busy_elsewhere(&self->keepers, release->sha256) &&
+        keepers_stop(&self->keepers, &error) != ERROR_OK)
+        log_error("unit", "an old worker can't be ended", "artifact=%s why=\"%s\"", self->name,
+                  error.message);
+    else if (keeper_pid(self->keepers.worker) == 0 &&
+             keepers_start(&self->keepers, release->sha256, &error) != ERROR_OK)
+        log_error("unit", "a worker can't be started", "artifact=%s why=\"%s\"", self->name, error.message);
+}
+
+/** Before a keeper starts, and again and again: group_limits.h says why. @return false: they can't be applied */
+static bool hold_limits(const struct unit *self, struct error *error)
+{
+    const struct artifact_limits *limits = &self->artifact.worker.limits;
+    struct group group;
+    if (!limits->memory && !limits->cpu)
+        return true;
+    group_find(self->keepers.worker, &group);
+    return group_limits_allow(limits, error) == ERROR_OK &&
+           group_limits_set(&group, limits, error) == ERROR_OK;
+}
+
+/** A worker joins its group just after its start. */
+static bool is_within_limits(const struct unit *self, const struct keeper_status *status)
+{
+    const struct artifact_limits *limits = &self->artifact.worker.limits;
+    struct group group;
+    if ((!limits->memory && !limits->cpu) || clock_monotonic_ms() < status->began_ms + UNIT_SETTLED_MS)
+        return true;
+    group_find(self->keepers.worker, &group);
+    return group_has(&group, status->worker);
+}
+
+static bool probe_address(const char *address, char why[KEEPER_REASON_BYTES])
+{
+    const int reason = sockets_probe(address);
+    (void)text_print(why, KEEPER_REASON_BYTES, "%.64s: %s", address, strerror(reason));
+    return reason == 0;
+}
+
+/** Asks the probe when it is time to; or takes the keeper's word, where that runs it. */
+static void ask_probe(struct unit *self, const struct keeper_status *status, uint64_t every_ms)
+{
+    const struct artifact_probe *wanted = &self->artifact.worker.probe;
+    struct probe_result *result = &self->probe;
+    if (!wanted->http && !wanted->tcp) {
+        *result = status->probe;
+        return;
+    }
+    if (clock_monotonic_ms() < self->probe_at_ms)
+        return;
+    if (wanted->http ? fetch_probe(wanted->http, result->why) : probe_address(wanted->tcp, result->why))
+        *result = (struct probe_result){.passed = true};
+    else
+        result->failures++;
+    self->probe_at_ms = clock_monotonic_ms() + every_ms;
+}
+
+void look_at_start(struct unit *self, struct unit_event *result)
+{
+    struct keeper_status *status = &result->look.worker;
+    struct error unlimited = {0}; /* told once it is up */
+    (void)hold_limits(self, &unlimited);
+    hold_worker(self, self->action.release, status);
+    if (status->worker != 0 && status->exits == 0 && !self->action.skips_probe &&
+        self->artifact.worker.probe.kind != PROBE_NONE)
+        ask_probe(self, status, PROBE_START_MS);
+    result->probe = self->probe;
+    keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);
+}
+
+/* --- the version in use --- */
+
+/** How long another artifact may take to start. */
+static uint64_t start_ms_of_other(const struct unit *self, const char *name)
+{
+    char path[PATH_TEXT_BYTES];
+    (void)text_print(path, sizeof path, "%s/artifacts/%s/current", self->owner.settings->state_dir, name);
+    return activate_read_traits(self, path).start_ms;
+}
+
+/** When the host starts, those come first that the worker needs, if they come up in time. */
+static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYTES])
+{
+    const struct artifact_worker *worker = &self->artifact.worker;
+    if (worker->start_after_count == 0 || keeper_pid(self->keepers.worker) != 0)
+        return false;
+    for (size_t i = 0; i < worker->start_after_count; i++)
+        if (self->owner.is_on_its_way(self->owner.context, worker->start_after[i]) &&
+            clock_monotonic_ms() <= self->opened_ms + start_ms_of_other(self, worker->start_after[i])) {
+            snprintf(why, KEEPER_REASON_BYTES, "it waits for %.100s", worker->start_after[i]);
+            return true;
+        }
+    return false;
+}
+
+/** @return how the worker of `now` does; `why` says what isn't well, as far as that is known */
+static bool ask_worker(struct unit *self, struct keeper_status *status, char why[KEEPER_REASON_BYTES])
+{
+    const struct artifact_probe *probe = &self->artifact.worker.probe;
+    struct error unlimited = {0};
+    if (waits_for_others(self, why))
+        return false;
+    const bool limited = hold_limits(self, &unlimited);
+    hold_worker(self, &self->core.journal.now, status);
+    if (status->worker == 0) {
+        self->probe.passed = false;
+        snprintf(why, KEEPER_REASON_BYTES, "it doesn't run: %.100s",
+                 status->last[0] ? status->last : "it is being started");
+        return false;
+    }
+    if (probe->kind != PROBE_NONE) {
+        ask_probe(self, status, probe->every_ms);
+        memcpy(why, self->probe.why, KEEPER_REASON_BYTES);
+        if (!self->probe.passed || self->probe.failures >= PROBE_FAILURES_UNWELL)
+            return false;
+    }
+    if (limited && is_within_limits(self, status))
+        return true;
+    (void)text_print(why, KEEPER_REASON_BYTES, "it runs without worker.limits: %s",
+                     limited ? "it isn't in its control group; `edgectl restart` puts it there"
+                             : unlimited.message);
+    return false;
+}
+
+/** Not more often than the probe is asked: it may take a while. */
+static void take_sample(struct unit *self, const struct keeper_status *status)
+{
+    const struct artifact_metrics *metrics = &self->artifact.worker.metrics;
+    if (status->worker > 0 && clock_monotonic_ms() < self->sample_at_ms)
+        return;
+    sample_take(self->keepers.worker, status, metrics, &self->sample);
+    if (!self->sample.unmeasured[0]) /* else the warm-up's last counts are unknown */
+        counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
+    self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;
+}
+
+/** What the version in use wants. A journal that was rebuilt may not know what it is called. */
+static bool learn(struct unit *self, char why[KEEPER_REASON_BYTES])
+{
+    struct release *now = &self->core.journal.now;
+    struct error error = {0};
+    if (activate_knows(self))
+        return true;
+    if (activate_load(self, now, &error) != ERROR_OK) {
+        snprintf(why, KEEPER_REASON_BYTES, "%.*s", (int)KEEPER_REASON_BYTES - 1, error.message);
+        return false;
+    }
+    if (now->version[0] && strncmp(now->version, now->sha256, strlen(now->version)) == 0) {
+        snprintf(now->version, sizeof now->version, "%s", self->artifact.version);
+        self->core.journal.kept[0] = *now;
+        unit_amend(self);
+    }
+    return true;
+}
+
+/** @return whether it is healthy */
+static bool look_after_worker(struct unit *self, struct unit_look *look)
+{
+    struct error error = {0};
+    if (self->artifact.worker.command_count > 0)
+        return ask_worker(self, &look->worker, look->why);
+    if (keeper_pid(self->keepers.worker) > 0)
+        (void)!keepers_stop(&self->keepers, &error); /* one that came late */
+    else
+        sockets_close(&self->keepers.sockets); /* no worker is to come */
+    return true;
+}
+
+void look_at_version(struct unit *self, struct unit_event *result)
+{
+    struct unit_look *look = &result->look;
+    if (learn(self, look->why)) {
+        result->loaded = activate_traits(self, &self->artifact);
+        look->is_healthy = !self->core.journal.owes_apply && look_after_worker(self, look);
+    } else { /* whatever runs continues */
+        (void)keepers_look(&self->keepers, self->core.journal.now.sha256, &look->worker);
+    }
+    take_sample(self, &look->worker);
+    look->sample = self->sample;
+    for (size_t i = 0; i < AGENT_READERS_MAX && i < self->artifact.reader_count; i++)
+        (void)text_print(look->readers[i], sizeof look->readers[i], "%s", self->artifact.readers[i]);
+    if (self->action.wants_output && (!look->is_healthy || look->worker.exits > 0))
+        keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);
+}

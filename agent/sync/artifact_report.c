@@ -77,6 +77,18 @@ static void add_readers(json_t *artifact, const struct unit_report *report)
     put(artifact, "readers", readers);
 }
 
+/** A worker whose flags couldn't be written may run with the wrong ones, so it doesn't count as healthy. */
+static json_t *facts_json(const struct unit_report *report, bool flags_are_outdated)
+{
+    const enum artifact_health health = report_health(report);
+    return json_pack(
+        "{s:s*, s:s*, s:s, s:s, s:s}", "installed", report->now.version[0] ? report->now.version : NULL,
+        "next", report->is_switching && report->next_version[0] ? report->next_version : NULL, "health",
+        artifact_health_names[health == ARTIFACT_HEALTHY && flags_are_outdated ? ARTIFACT_UNHEALTHY : health],
+        "activity", artifact_activity_names[report_activity(report)], "failure",
+        artifact_failure_names[report->failure]);
+}
+
 json_t *artifact_report(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated,
                         uint64_t now_ms)
 {
@@ -105,5 +117,7 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         add_waits_and_restart(artifact, report);
     if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
         add_readers(artifact, report);
+    if (node_level >= LEVEL_5)
+        put(artifact, "facts", facts_json(report, flags_are_outdated));
     return artifact;
 }

@@ -115,6 +115,8 @@ void apply_record(struct apply *apply, const struct audit_record *record)
         whole.request_id = apply->request_id;
     if (apply->break_glass)
         add_field(apply, &whole, (struct field_pair){"break_glass", "true"});
+    if (apply->despite != NULL)
+        add_field(apply, &whole, (struct field_pair){"despite", apply->despite});
     const uint64_t seq = rooms.trail.append(apply->store, apply->arena, &whole);
     if (apply->audit_seq == 0)
         apply->audit_seq = seq;

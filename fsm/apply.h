@@ -39,6 +39,7 @@ struct apply {
     struct plan_errands *errands; /* of plans (plan_errand.c); NULL: each is done at once */
     struct lineup *lineup;   /* the plans of an artifact that are in memory (plan_lineup.c); NULL: none are */
     bool ends_staged_change; /* see fsm/flags/staging.h */
+    const char *despite;     /* the overrides that its records name; NULL: none */
 };
 
 /** Says what the command tries: under this name apply_refuse() leaves a record with outcome `denied` (an

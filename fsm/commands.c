@@ -23,6 +23,7 @@
 #include "fsm/preview/preview.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/rollback/safeguards.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/trail/audit_store.h"
 
@@ -52,7 +53,9 @@ const struct rooms rooms = {
     .flags = {.key_is = flag_key_is, .is_switch_key = flag_is_switch_key},
     .fleet = {.key_is = host_key_is, .count = host_count},
     .preview = {.token = preview_token},
-    .rollout = {.count = plan_count, .end_staged_changes = flag_plans_follow_entry},
+    .rollout = {.count = plan_count,
+                .end_staged_changes = flag_plans_follow_entry,
+                .safeguards_permit = safeguards_permit},
     .trail = {.append = audit_append},
 };
 

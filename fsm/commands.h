@@ -27,6 +27,10 @@ enum error_code command_decode(struct span data, struct arena *arena, struct com
  * @param out  its body is in the arena */
 void command_try(struct store *trial, struct arena *arena, const struct command *command, struct result *out);
 
+/** Would a command under this request id get an earlier answer? */
+bool request_is_remembered(struct reader reader, struct arena *arena, const char *principal,
+                           const char *request_id);
+
 struct attachment;
 
 /** What the files of fsm/ itself ask of the rooms: they include no room's header, and commands.c says which functions
@@ -62,6 +66,7 @@ struct rooms {
     struct {
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
         void (*end_staged_changes)(struct apply *apply); /* after a handler that has marked some */
+        bool (*safeguards_permit)(struct apply *apply, const struct command *command);
     } rollout;
     struct {
         /** Chains a record to the trail. @return its seq */

@@ -263,7 +263,8 @@ static void handler_run(struct apply *apply, const struct command *command)
 {
     CHECK(!apply_refused(apply) && apply->body.length == 0, "%s has its answer before it runs",
           command->type->name);
-    if (permitted(apply, command) && preview_holds(apply, command))
+    if (permitted(apply, command) && preview_holds(apply, command) &&
+        rooms.rollout.safeguards_permit(apply, command))
         command_handler_at(command->type, apply->level)(apply, command->body);
     if (apply->ends_staged_change && !apply_refused(apply))
         rooms.rollout.end_staged_changes(apply);
@@ -389,6 +390,13 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
     out->body = span_of(NULL, apply.body.length); /* where it stands is known when all of them stand */
     self->body = apply.body;
     return ERROR_OK;
+}
+
+bool request_is_remembered(struct reader reader, struct arena *arena, const char *principal,
+                           const char *request_id)
+{
+    struct request found;
+    return request_recall(reader, arena, principal, request_id, &found);
 }
 
 void command_try(struct store *trial, struct arena *arena, const struct command *command, struct result *out)

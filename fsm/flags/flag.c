@@ -119,6 +119,15 @@ static const struct field delete_fields[] = {
 };
 const struct schema flag_delete_schema = SCHEMA("flag deletion", struct flag_remove, delete_fields);
 
+static const struct field undo_fields[] = {
+    KEY(flag_remove),
+    ROW(flag_remove, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    EXPECTED(flag_remove),
+    ROW(flag_remove, despite_safe_value, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "undoes even a change that has set a safe value"),
+};
+const struct schema flags_undo_schema = SCHEMA("flag undo", struct flag_remove, undo_fields);
+
 /* --- reading --- */
 
 struct built_in_flag {

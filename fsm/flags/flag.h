@@ -102,6 +102,7 @@ struct flags_set {
 struct flag_remove { /* of its value, or of the flag */
     const char *key, *reason;
     uint64_t expected_version; /* 0: any */
+    bool despite_safe_value;   /* of an undo. Since level 5 */
 };
 
 /** Why a flag that is right in itself can't be defined like that. */
@@ -126,7 +127,7 @@ bool flag_is_switch_key(struct span key);
 
 extern const struct schema flag_schema, flag_change_schema, flag_imported_schema, flag_define_schema,
     flags_import_schema, flag_set_schema, flags_set_schema, flag_unset_schema, flag_delete_schema,
-    removed_versions_schema;
+    flags_undo_schema, removed_versions_schema;
 
 /** @return false: there is no such flag, built in or defined */
 bool flag_read(struct reader reader, const char *key, struct arena *arena, struct flag *out);
@@ -143,6 +144,8 @@ bool flag_evaluate_under(struct reader reader, const char *key, const char *swit
 /** {key, type, value, stored, default, safe, version, reason, switch, index, description, built_in,
  * changed_by, changed_at, change_reason, definition?}: a new reference, or NULL: it has no JSON form. @param index  of the state it was read from */
 struct json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index);
+/** A value for a sentence: its JSON, shortened if it is long. */
+const char *flag_value_say(struct arena *arena, struct span value);
 /** Does everybody get this value already? */
 bool flag_has_only_value(const struct flag *flag, struct span value);
 /** Visits the flags that have needs. */

@@ -161,3 +161,17 @@ const char *flag_value_describe(struct apply *apply, struct span value)
     bytes_done(&line);
     return described;
 }
+
+#define VALUE_SHOWN_MAX 80u /* bytes */
+
+const char *flag_value_say(struct arena *arena, struct span value)
+{
+    struct bytes line;
+    bytes_init(&line, 0);
+    const char *text = value.bytes > 0 && value_to_line(value, &line)
+                           ? arena_text(arena, (const char *)line.data, line.length)
+                           : "no value";
+    bytes_done(&line);
+    const size_t length = utf8_fit(text, VALUE_SHOWN_MAX);
+    return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
+}

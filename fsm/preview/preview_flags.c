@@ -5,8 +5,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/preview/preview_internal.h"
-
-#define VALUE_SHOWN_MAX 80u /* bytes */
+#include "fsm/rollout/commands/flag_release.h"
 
 /* --- kill switches --- */
 
@@ -97,16 +96,12 @@ void preview_flag_facts(struct facts *self)
                      found.switch_name != NULL ? found.switch_name : "");
 }
 
-static const char *value_in_words(struct arena *arena, struct span value)
+static void tell_undo(struct telling *self, const char *key)
 {
-    struct bytes line;
-    bytes_init(&line, 0);
-    const char *text = value.bytes > 0 && value_to_line(value, &line)
-                           ? arena_text(arena, (const char *)line.data, line.length)
-                           : "no value";
-    bytes_done(&line);
-    const size_t length = utf8_fit(text, VALUE_SHOWN_MAX);
-    return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
+    const char *values = flag_undo_foresee(self->before, key, self->arena).values;
+    self->out->title = arena_printf(self->arena, "Undo the last change of %s?", key);
+    self->out->deed = "Undo it";
+    self->out->text = values != NULL ? values : "Nothing changes: there is no change left to undo.";
 }
 
 void preview_tell_flag(struct telling *self)
@@ -118,14 +113,18 @@ void preview_tell_flag(struct telling *self)
         tell_switch(self, key);
         return;
     }
+    if (self->command->type == &flags_undo_command) {
+        tell_undo(self, key);
+        return;
+    }
     if (!flag_evaluate(self->before, key, self->arena, &before) ||
         !flag_evaluate(self->after, key, self->arena, &after))
         return;
-    const char *value = value_in_words(self->arena, after.value);
+    const char *value = flag_value_say(self->arena, after.value);
     out->way_back = WAY_BACK_OPEN;
     out->deed = arena_printf(self->arena, "%s flag %s", after.flag.value.bytes > 0 ? "Set" : "Unset", key);
     out->title = after.flag.value.bytes > 0 ? arena_printf(self->arena, "%s to %s?", out->deed,
-                                                           value_in_words(self->arena, after.flag.value))
+                                                           flag_value_say(self->arena, after.flag.value))
                                             : arena_printf(self->arena, "%s?", out->deed);
     if (after.switch_name != NULL)
         preview_say(self, "Kill switch %s is on, so programs get %s until it is reset.", after.switch_name,
@@ -134,7 +133,7 @@ void preview_tell_flag(struct telling *self)
         preview_say(self, "Its value stays %s.", value);
     else
         preview_say(self, "Its value changes from %s to %s at once.",
-                    value_in_words(self->arena, before.value), value);
+                    flag_value_say(self->arena, before.value), value);
     if (after.flag.definition.bytes > 0 && after.switch_name == NULL)
         preview_say(self, "While no value is set, its targeting rules may give some programs another one.");
 }

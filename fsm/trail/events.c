@@ -6,7 +6,7 @@
 #include "base/levels.h"
 
 /* Short forms for the table. */
-#define WHY     "[: {reason}]"
+#define WHY     "[: {reason}][ (despite {despite})]"
 #define PLAN    "Plan {plan}"
 #define STAGE   "Stage {stage} of plan {plan}"
 #define DENIED  EVENT_IF_DENIED

@@ -72,7 +72,8 @@ async function readChanges(key) {
 export async function flag(_, key) {
   const [one, trail] = await Promise.all([read(path`/v1/flags/${key}`), optional(readChanges(key))]);
   const staged = one.staged_by && await optional(read(path`/v1/releases/${one.staged_by}`)), whole = value => value != null && h("pre", null, JSON.stringify(value, null, 1));
-  const undo = { path: path`/v1/flags/${key}/undo`, done: "The change is undone", words: { title: `Undo the last change of ${key}?`, deed: "Undo it" } };
+  const plain = { path: path`/v1/flags/${key}/undo`, done: "The change is undone" };
+  const undo = { ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { despite_safe_value: true }, exposes: true, guard: key } } };
   return [
     verdict({ text: `${key} is ${brief(one.value)}`, mark: one.switch ? "held" : staged && "going", crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${key}`], detail: ["That is ", because(one), "."],
       buttons: [(staged || one.version > 1) && button("Undo the last change…", () => sheet(undo), staged && "safer"), button("Change…", () => change(one), "exposes")] }),

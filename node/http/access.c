@@ -60,7 +60,7 @@ static void propose_note(struct request *request, const struct command_type *typ
         on_recorded(note, NULL);
 }
 
-static void record_denial(struct request *request, const char *permission)
+void access_record_denial(struct request *request, const char *permission)
 {
     static struct seldom records;
     uint32_t unrecorded = 0;
@@ -252,7 +252,7 @@ static bool is_permitted(struct request *request, struct view *view, const char 
     problem_members(request, 403, "forbidden", error.message,
                     json_pack("{s:b}", "operators_may",
                               (int)(verdict == ACCESS_NO_ROLE && break_glass_gives(permission))));
-    record_denial(request, permission[0] != '\0' ? permission : "break-glass");
+    access_record_denial(request, permission[0] != '\0' ? permission : "break-glass");
     return false;
 }
 
@@ -390,7 +390,7 @@ bool access_covers(struct request *request, const struct command_type *type, con
     }
     if (error.code == ERROR_DENIED) {
         problem_members(request, 403, "forbidden", error.message, json_pack("{s:b}", "operators_may", 1));
-        record_denial(request, type->permission);
+        access_record_denial(request, type->permission);
     } else if (error.code != ERROR_OK) {
         undecided(request, error.message);
     }

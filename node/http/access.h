@@ -46,3 +46,6 @@ bool access_goes_on(struct request *request);
 /** Would it still be allowed? */
 bool access_holds(const struct http_server *server, struct service *service,
                   const struct access_claim *claim);
+
+/** Records that the request was refused for lack of this permission, without waiting for the log. */
+void access_record_denial(struct request *request, const char *permission);

@@ -14,6 +14,7 @@
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/lane.h"
+#include "node/http/precheck.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
@@ -45,9 +46,10 @@ void *flow_command(struct request *request, const struct command_type *type, str
 void flow_change(struct request *request, const struct command_type *type)
 {
     struct error error = {0};
-    if (flow_command(request, type, &error) == NULL)
+    void *body = flow_command(request, type, &error);
+    if (body == NULL)
         problem_error(request, &error);
-    else if (!request->trial)
+    else if (!precheck_take_change(request, type, body) && !request->trial)
         request_change(request, bytes_span(&request->command), flow_change_answer);
 }
 

@@ -51,7 +51,7 @@ void play_one_way(void)
     for (uint32_t i = 0, plan = world_draw(1, 2); i < 2; i++, plan = 3 - plan) {
         world_run(world_draw(0, 10 * SECOND_MS));
         (void)world_do("POST", text_of("/v1/rollouts/h%u/recover", plan),
-                       "{'strategy': 'rollback', 'reason': 'r'}");
+                       "{'strategy': 'rollback', 'despite_way_back': true, 'reason': 'r'}");
     }
     world_run(2 * MINUTE_MS);
     REQUIRE(fleet_count_running("1.1") + fleet_count_running("1.2") == fleet.count, "release",

@@ -51,3 +51,10 @@ bool flag_plan_find_undo(struct reader reader, const struct plan *plan, struct a
                          struct flag_undo *out);
 /** The flags that an undo of this one would change. @return how many */
 size_t flag_undo_find_keys(struct reader reader, const char *key, struct arena *arena, const char ***keys);
+
+struct flag_undo_forecast {
+    const char *values; /* "pay goes from true to false."; NULL: there is nothing to undo */
+    const char *danger; /* how it would leave a safe value that the last change has set; NULL: it wouldn't */
+};
+/** What flags.undo of this key would do now. The texts are in the arena. */
+struct flag_undo_forecast flag_undo_foresee(struct reader reader, const char *key, struct arena *arena);

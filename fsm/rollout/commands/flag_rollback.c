@@ -1,6 +1,7 @@
 /* The ways in which a flag change is taken back: by flags.undo, by a kill switch, or by a later change. */
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/flags/flag_internal.h"
@@ -103,6 +104,67 @@ size_t flag_undo_find_keys(struct reader reader, const char *key, struct arena *
     return step.key_count;
 }
 
+static const char *say_value(const struct flag *flag, struct arena *arena)
+{
+    const struct span value = flag->value.bytes > 0 ? flag->value : flag->fallback;
+    if (flag->off)
+        return "disabled";
+    return arena_printf(arena, "%s%s", flag_value_say(arena, value),
+                        flag_has_only_value(flag, value) ? "" : " with targeting");
+}
+
+static void add_values(struct flag_undo_forecast *self, const struct flag *from, const struct flag *to,
+                       struct arena *arena)
+{
+    const char *was = say_value(from, arena), *will_be = say_value(to, arena);
+    self->values =
+        arena_printf(arena, "%s%s%s goes from %s to %s%s.", self->values != NULL ? self->values : "",
+                     self->values != NULL ? " " : "", from->key, was, will_be,
+                     span_equal(from->definition, to->definition) ? "" : ", under its earlier definition");
+}
+
+static bool is_safe(const struct flag *flag)
+{
+    return !flag->off && flag->safe.bytes > 0 && flag_has_only_value(flag, flag->safe);
+}
+
+/* A change that has redefined the safe value may be the bad one itself. */
+static const char *find_danger(const struct flag *now, const struct flag *before, struct arena *arena)
+{
+    char when[TIME_TEXT_BYTES];
+    if (!is_safe(now) || is_safe(before) || !span_equal(now->safe, before->safe))
+        return NULL;
+    time_format(now->updated_ms, when);
+    return arena_printf(
+        arena, "%s set %s to its safe value, %s, at %.8s UTC on %.10s; an undo would change it back to %s",
+        now->actor, now->key, say_value(now, arena), when + 11, when, say_value(before, arena));
+}
+
+struct flag_undo_forecast flag_undo_foresee(struct reader reader, const char *key, struct arena *arena)
+{
+    struct flag_undo_forecast forecast = {0};
+    struct flag_undo step, own;
+    struct flag stored;
+    if (!find_step(reader, key, arena, &step))
+        return forecast;
+    if (step.index == 0) { /* its plan is still running */
+        const struct staged_flags staged = staging_read_flags(reader, step.plan_id, arena);
+        for (size_t i = 0; i < staged.count; i++)
+            if (flag_read(reader, staged.flags[i].key, arena, &stored))
+                add_values(&forecast, &staged.flags[i], &stored, arena);
+        return forecast;
+    }
+    for (size_t i = 0; i < step.key_count; i++) {
+        if (!flag_undo_read(reader, step.keys[i], arena, &own) || own.index != step.index ||
+            !flag_read(reader, step.keys[i], arena, &stored))
+            return (struct flag_undo_forecast){0};
+        add_values(&forecast, &stored, &own.before, arena);
+        if (forecast.danger == NULL)
+            forecast.danger = find_danger(&stored, &own.before, arena);
+    }
+    return forecast;
+}
+
 static const char *say_undone(struct apply *apply, const struct flag_undo *step)
 {
     const char *text =
@@ -128,6 +190,9 @@ static void undo_flag(struct apply *apply, const void *body)
         return;
     }
     const bool undoes = find_step(apply_reader(apply), request->key, apply->arena, &step);
+    const char *values = apply->level >= LEVEL_5
+                             ? flag_undo_foresee(apply_reader(apply), request->key, apply->arena).values
+                             : NULL;
     if (undoes && (step.plan_id != NULL
                        ? !plan_load(apply, step.plan_id, &plan) || !roll_back(apply, &plan, request->reason)
                        : !flag_undo_restore(apply, &step, request->reason)))
@@ -138,7 +203,8 @@ static void undo_flag(struct apply *apply, const void *body)
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 2);
     value_bool(answer, "changed", undoes);
-    value_text(answer, "message", message);
+    value_text(answer, "message",
+               values != NULL ? arena_printf(apply->arena, "%s %s", message, values) : message);
 }
 
 static const struct field undone_fields[] = {SHAPE_YES_NO("changed"), SHAPE_TEXT("message"),
@@ -149,12 +215,12 @@ const struct command_type flags_undo_command = {
     .number = 47,
     .name = "flags.undo",
     .level = LEVEL_4,
-    .schema = &flag_delete_schema,
+    .schema = &flags_undo_schema,
     .handler = undo_flag,
     .answer = &undone_shape,
     .permission = PERMISSION_WRITE_FLAGS,
     .touches = TOUCHES_UNDONE_FLAGS,
-    .previews = PREVIEWS_FLAG_PLAINLY,
+    .previews = PREVIEWS_FLAG,
     .safety = COMMAND_IDEMPOTENT,
     .urgent = true,
 };

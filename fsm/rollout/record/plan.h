@@ -203,6 +203,7 @@ struct plan_recover { /* rollout.recover */
     uint32_t pace, policy;
     uint64_t wave_seconds;    /* 0: PLAN_WAVE_SECONDS_DEFAULT. Since level 2 */
     bool despite_no_rollback; /* since level 4 */
+    bool despite_way_back;    /* since level 5 */
 };
 struct plan_approve { /* rollout.gate.approve */
     const char *plan_id, *stage_id, *reason;

@@ -162,6 +162,8 @@ static const struct field recover_fields[] = {
            .help = "how long a rollback waits for silent nodes before it goes on; 300 when absent"),
     ROW(plan_recover, despite_no_rollback, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4,
         .help = "hosts go back even across a version with no_rollback"),
+    ROW(plan_recover, despite_way_back, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "withdraws the version even if hosts need it for their own rollback"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
 

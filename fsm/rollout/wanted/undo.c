@@ -8,10 +8,13 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 
 /* In place of a state: the nodes that run the plan's version, and aren't on their way back. */
 #define EXPOSED NODE_STATE_COUNT
+
+#define SAMPLE_LOOKS 512u /* for one plan, within a log entry */
 
 /* --- going through hosts --- */
 
@@ -325,6 +328,91 @@ static bool is_stuck(const struct undo *self)
         any = true;
     }
     return any;
+}
+
+/* --- whether other hosts need the version as their way back --- */
+
+static bool find_dependent(struct undo *self, struct undo_plan *plan, const char *node_id, struct arena *one)
+{
+    struct seats seats;
+    if (!seats_read(self->reader, one, self->artifact, self->plans, self->count, node_id, &seats))
+        return true;
+    if (version_same(undo_destination(&seats), self->version)) { /* the host is on its way there */
+        undo_add_move(self, plan->version, self->version);
+        return false;
+    }
+    for (uint32_t i = 0; i < self->count; i++)
+        if (version_same(self->all[i].version, plan->version)) {
+            undo_take_back(&self->plans[i], &seats.plans[i]);
+            seats.plans[i].despite_no_rollback = true;
+        }
+    if (!version_same(undo_destination(&seats), self->version))
+        return true;
+    for (uint32_t i = 0; i < self->count; i++)
+        if (self->all[i].is_meant)
+            undo_take_back(&self->plans[i], &seats.plans[i]);
+    if (self->dependent == NULL && !version_same(undo_destination(&seats), self->version))
+        self->dependent = plan->version;
+    return self->dependent == NULL;
+}
+
+static void sample_hosts(struct undo *self, struct undo_plan *plan, uint32_t state)
+{
+    self->looks = UNDO_LOOKS_MAX - SAMPLE_LOOKS;
+    self->is_cut = false;
+    visit_state(self, plan, state, find_dependent);
+}
+
+/* `undo` rolls back all plans of a version, one by one. If that is a real rollback for one of them, it is for all. */
+static bool is_real_rollback(const struct undo *self, const struct undo_plan *sibling,
+                             const struct plan *meant)
+{
+    const struct plan *plan = sibling->plan;
+    if (sibling->ended)
+        return undo_taken_back_ms(sibling) > meant->stages[0].opened_ms;
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        const struct plan_counts *counts = &plan->stages[i].counts;
+        if (counts->state[NODE_OFFERED] +
+                (plan_phase_terminal(plan->phase) ? counts->queued : counts->state[NODE_PENDING]) >
+            0)
+            return true;
+    }
+    if (sibling->hosts == 0)
+        return false;
+    const struct destinations where =
+        destinations_find(self->reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_STUCK, self->arena);
+    return where.leaving + where.unchecked > 0;
+}
+
+const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    if (plan->level < LEVEL_3 || !plan->started || plan_stages_flags(plan) || plan_is_withdrawn(plan) ||
+        !host_any(reader) || version_same(plan_newest(reader, plan->artifact.name, arena), plan->plan_id))
+        return NULL;
+    struct arena plans;
+    arena_init(&plans, PLAN_LINEUP_BYTES);
+    struct undo self = {.reader = reader,
+                        .arena = &plans,
+                        .artifact = plan->artifact.name,
+                        .version = plan->artifact.version};
+    bool is_real = false;
+    undo_read_plans(&self);
+    for (uint32_t i = 0; i < self.count && !is_real; i++) {
+        self.all[i].is_meant = version_same(self.plans[i].plan_id, plan->plan_id);
+        is_real =
+            version_same(self.all[i].version, self.version) && is_real_rollback(&self, &self.all[i], plan);
+    }
+    for (uint32_t i = 0; i < self.count && !is_real && !self.all[i].is_meant; i++) {
+        if (version_same(self.all[i].version, self.version))
+            continue;
+        sample_hosts(&self, &self.all[i], EXPOSED);
+        sample_hosts(&self, &self.all[i], NODE_REVERT_OFFERED);
+        is_real = self.moves != NULL;
+    }
+    const char *dependent =
+        is_real || self.dependent == NULL ? NULL : arena_printf(arena, "%s", self.dependent);
+    arena_done(&plans);
+    return dependent;
 }
 
 /* --- all of it --- */

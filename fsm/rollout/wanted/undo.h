@@ -43,6 +43,7 @@ struct undo {
     bool is_next;                       /* after that one, this version would be taken back as well */
     const char *stays;                  /* a version that hosts run, and can't leave; NULL: none */
     struct undo_move *moves;
+    const char *dependent; /* see undo_find_dependent() */
 };
 
 /* --- undo.c --- */
@@ -64,6 +65,9 @@ void undo_add_move(struct undo *self, const char *from, const char *to);
 uint64_t undo_hosts_on(const struct undo *self, const char *version);
 /** When the plan was taken back last; 0: it wasn't. */
 uint64_t undo_taken_back_ms(const struct undo_plan *plan);
+/** A running version whose hosts would lose their way back if the plan were withdrawn. It checks a sample of each plan's hosts.
+ * @return NULL: none was found, or withdrawing the plan is a real rollback, which moves hosts or stops offers */
+const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena);
 
 /* --- undo_text.c: sentences, in the arena --- */
 

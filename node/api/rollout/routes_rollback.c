@@ -8,6 +8,7 @@
 #include "fsm/answers.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/rollback/rollback.h"
+#include "fsm/rollout/rollback/safeguards.h"
 #include "fsm/rollout/rollback/targets.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
@@ -80,6 +81,12 @@ static enum error_code rollback_preview_check(struct request *request, struct er
     return code;
 }
 
+static void mark_refused(json_t *preview, enum result_code code, const char *why)
+{
+    json_object_update_new(preview, json_pack("{s:b, s:s, s:s, s:n}", "allowed", 0, "code", result_name(code),
+                                              "refusal", why, "preview_token"));
+}
+
 static void add_denial(const struct request *request, struct view *view, json_t *preview)
 {
     const struct rollback_body *body = request->parsed;
@@ -88,8 +95,25 @@ static void add_denial(const struct request *request, struct view *view, json_t 
     if (request->credential[0] == '\0' || json_object_get(preview, "refusal") == NULL ||
         view_covers(view, request->principal, request->credential, &rollback_execute_command, &command, &why))
         return;
-    json_object_update_new(preview, json_pack("{s:b, s:s, s:s, s:n}", "allowed", 0, "code", "forbidden",
-                                              "refusal", why.message, "preview_token"));
+    mark_refused(preview, RESULT_FORBIDDEN, why.message);
+}
+
+static void add_safeguards(struct request *request, struct view *view, json_t *preview)
+{
+    const struct rollback_body *body = request->parsed;
+    struct rollback_execute execute = {
+        .target = body->target, .resource = body->resource, .strategy = body->strategy};
+    const struct command command = {.type = &rollback_execute_command,
+                                    .body = &execute,
+                                    .principal = request->principal,
+                                    .credential = request->credential};
+    if (!json_is_true(json_object_get(preview, "allowed")))
+        return;
+    const struct safeguard_verdict verdict = safeguards_check(view_reader(view), &request->decoded, &command);
+    if (verdict.refusal == NULL)
+        return;
+    mark_refused(preview, verdict.code, verdict.refusal);
+    json_object_set(preview, "phase_after", json_object_get(preview, "phase_before"));
 }
 
 static enum error_code rollback_preview(struct request *request, struct view *view, json_t **out,
@@ -100,8 +124,10 @@ static enum error_code rollback_preview(struct request *request, struct view *vi
         return rollback_targets(body->target, out, error);
     const char *strategy = given(body->strategy) ? body->strategy : NULL;
     enum error_code code = view_preview(view, body->target, body->resource, strategy, out, error);
-    if (code == ERROR_OK)
+    if (code == ERROR_OK) {
         add_denial(request, view, *out);
+        add_safeguards(request, view, *out);
+    }
     if (code == ERROR_NOT_FOUND) {
         size_t length = strcspn(body->resource, "/");
         rollout_missing(request, view, arena_text(&request->arena, body->resource, length),

@@ -30,6 +30,7 @@ static const struct {
     {"stage_not_found", "see the plan's stages: " DESCRIBE},
     {"plan_exists", "see it: " DESCRIBE "; or choose another --plan-id"},
     {"plan_terminal", "to take its version off the hosts, roll it back: " RECOVER "rollback; " CREATE},
+    {"needs_override", "nothing was changed; see what has happened so far: autonomy status"},
     {"plan_phase", "see its phase: " DESCRIBE},
     {"plan_activated", "hosts already run it; roll it back: " RECOVER "rollback"},
     {"stage_phase", "see each stage's phase: " DESCRIBE},

@@ -127,6 +127,8 @@ const struct command flags_release_row = {
 static enum cli_exit run_flags_undo(struct cli *cli)
 {
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    if (cli_typed(cli, "despite"))
+        json_object_set_new(body, "despite_safe_value", json_true());
     const enum cli_exit exit = cli_call(
         cli, "POST", arena_printf(&cli->arena, "/v1/flags/%s/undo", cli_escape(cli, cli->positional[0])),
         body, &answer);
@@ -139,11 +141,18 @@ static enum cli_exit run_flags_undo(struct cli *cli)
     return CLI_DONE;
 }
 
+static const struct flag with_undo[] = {{.name = "despite",
+                                         .type = FLAG_CHOICE,
+                                         .value = "CHECK",
+                                         .choices = "safe_value",
+                                         .help = "undo even a change that has set a flag to its safe value"},
+                                        {0}};
+
 const struct command flags_undo_row = {
     .path = "flags undo",
     .summary = "Take back a flag's last change, on all hosts at once",
     .run = run_flags_undo,
-    .sets = {with_reason_must, with_server_write, with_output_text},
+    .sets = {with_reason_must, with_undo, with_server_write, with_output_text},
     .positional = "KEY",
     .names = NAMES_FLAGS,
     .positional_min = 1,

@@ -527,7 +527,8 @@ static enum cli_exit run_recover(struct cli *cli)
     json_t *body = body_of(cli, flags);
     put_wave_seconds(cli, body);
     if (cli_value(cli, "despite"))
-        json_object_set_new(body, "despite_no_rollback", json_true());
+        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", cli_value(cli, "despite")),
+                            json_true());
     wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
     return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }
@@ -553,8 +554,9 @@ static const struct flag with_recover[] = {
     {.name = "despite",
      .type = FLAG_CHOICE,
      .value = "MARK",
-     .choices = "no_rollback",
-     .help = "go back even across a version that has changed data for good"},
+     .choices = "no_rollback|way_back",
+     .help = "no_rollback: go back even across a version that has changed data for good; way_back: withdraw "
+             "a version that hosts need for their own rollback"},
     DRY_RUN_ROW,
     {0}};
 

@@ -47,6 +47,8 @@ static enum cli_exit roll_back(struct cli *cli, const char *plan_id, const char 
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
                              "pace", cli_typed(cli, "pace") ? cli_value(cli, "pace") : pace);
     put_wave_seconds(cli, body);
+    if (cli_typed(cli, "despite"))
+        json_object_set_new(body, "despite_way_back", json_true());
     wait_add(cli, WAIT_ROLLBACK, plan_id);
     const enum cli_exit exit =
         cli_call(cli, "POST", arena_printf(&cli->arena, "/v1/rollouts/%s/recover", plan_id), body, out);
@@ -65,7 +67,9 @@ static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
             plan_id);
         struct cluster_answer answer;
         cluster_client_send(cli->client, "POST", "/v1/rollback/preview", question, &answer);
-        if (json_is_false(json_object_get(answer.json, "allowed")))
+        const bool is_overridden =
+            cli_typed(cli, "despite") && strcmp(member_text(cli, answer.json, "code"), "needs_override") == 0;
+        if (json_is_false(json_object_get(answer.json, "allowed")) && !is_overridden)
             exit = cli_fail(cli,
                             strcmp(member_text(cli, answer.json, "code"), "forbidden") == 0 ? CLI_DENIED
                                                                                             : CLI_FAILED,
@@ -294,7 +298,12 @@ static const struct flag with_undo[] = {
     {.name = "version",
      .type = FLAG_WORD,
      .value = "VERSION",
-     .help = "the version to roll back; when absent, the one that most hosts run"},
+     .help = "the bad version, not the one to return to; when absent, the one that most hosts run"},
+    {.name = "despite",
+     .type = FLAG_CHOICE,
+     .value = "CHECK",
+     .choices = "way_back",
+     .help = "withdraw a version that hosts need for their own rollback"},
     PACE_ROW,
     WAVE_ROW,
     DRY_RUN_ROW,

@@ -341,6 +341,7 @@ static bool find_dependent(struct undo *self, struct undo_plan *plan, const char
         undo_add_move(self, plan->version, self->version);
         return false;
     }
+    seats.is.on = plan->version; /* an agent names no version while its worker is down */
     for (uint32_t i = 0; i < self->count; i++)
         if (version_same(self->all[i].version, plan->version)) {
             undo_take_back(&self->plans[i], &seats.plans[i]);
@@ -381,7 +382,8 @@ static bool is_real_rollback(const struct undo *self, const struct undo_plan *si
         return false;
     const struct destinations where =
         destinations_find(self->reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_STUCK, self->arena);
-    return where.leaving + where.unchecked > 0;
+    return where.leaving > 0 ||
+           where.staying < sibling->hosts; /* a host whose worker is down is in neither */
 }
 
 const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena)

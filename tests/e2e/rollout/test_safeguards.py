@@ -3,12 +3,12 @@ Each story runs at the newest level, where the state machine refuses, and at lev
 import contextlib
 import json
 
-from edge import Host
+from edge import Archive, Host
 from harness import Cluster, cli, cli_env, in_parallel, main, wait_for
 from released import last_released
-from agent.test_edge_fleet import enrol
+from agent.test_edge_fleet import enrol, on_record
 from flags.test_staged_flags import define, expect, install, stored
-from rollout.test_release import describe, pack_rules, release, run, versions
+from rollout.test_release import describe, pack_rules, release, run, set_limits, versions
 from rollout.test_release_guards import write_plan
 
 CI = "ci@example.com"
@@ -56,6 +56,8 @@ def test_way_back_is_kept(program="autonomyd"):
                       "rollback execute --target rollout_plan --resource rules-2"):
             assert "autonomy rollout undo rules --version 3" in run(cluster, *words.split(), code=1), words
         assert preview(cluster, "/v1/rollouts/rules-2/recover", strategy="rollback")["code"] == "needs_override"
+        for policy, refused in ("revert", True), ("keep", False):
+            assert ("needs_override" in run(cluster, "rollout", "recover", "rules-2", "rollback", "--policy", policy, "--dry-run")) == refused
         run(cluster, "rollout", "undo", "rules", "--version", "3", "--wait")
         assert versions(hosts) == ["2"]
 
@@ -72,6 +74,20 @@ def test_way_back_is_kept(program="autonomyd"):
             wait_for("its report", lambda plan=f"p{version}": describe(cluster, plan)["stages"][0]["nodes"]["activated"] == 1)
         assert "--version 6" in run(cluster, "rollout", "plan", "cancel", "p5", code=1)
         run(cluster, "rollout", "undo", "rules", "--version", "1")
+
+
+def test_way_back_of_a_crashing_worker_is_kept(program="autonomyd"):
+    with fleet_founded_by(program, 1, nodes=1) as (cluster, hosts):
+        fault = cluster.folder / "fault"
+        for version, script in ("1", "exec sleep 600"), ("2", f"while [ ! -e {fault} ]; do sleep 0.2; done; exit 1"):
+            release(cluster, Archive(cluster.folder, {"name": "shop", "version": version, "worker": {"command": ["sh", "-c", script]}}))
+        set_limits(hosts[0], crash_seconds=1)  # the agent's own trial is over
+        hosts[0].wait_verified("shop")
+        fault.touch()
+        wait_for("the crashes", lambda: on_record(cluster)["state"] == "unwell")
+        assert "--version 2" in run(cluster, "rollout", "undo", "shop", "--version", "1", code=1)
+        run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
+        assert versions(hosts, "shop") == ["1"]
 
 
 def test_older_version_that_hosts_run_is_rolled_back(program="autonomyd"):
@@ -167,7 +183,7 @@ def test_overrides_are_recorded(program="autonomyd"):
 
 def test_nodes_do_the_same_at_level_4():
     for story in (test_way_back_is_kept, test_older_version_that_hosts_run_is_rolled_back, test_undo_keeps_a_safe_value,
-                  test_only_an_approver_skips_an_approval, test_overrides_are_recorded):
+                  test_only_an_approver_skips_an_approval, test_way_back_of_a_crashing_worker_is_kept, test_overrides_are_recorded):
         story(last_released(version="0.4.0"))
 
 

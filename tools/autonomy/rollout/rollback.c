@@ -70,7 +70,11 @@ enum cli_exit rollback_show_preview(struct cli *cli, const char *target, const c
     json_t *preview = NULL;
     enum cli_exit exit = ask_preview(cli, target, resource, strategy, &preview);
     const char *policy = cli_value(cli, "policy"); /* the route takes none */
-    if (exit == CLI_DONE && policy && strcmp(policy, "keep") == 0)
+    const bool keeps = exit == CLI_DONE && policy && strcmp(policy, "keep") == 0;
+    if (keeps && strcmp(member_text(cli, preview, "code"), "needs_override") == 0) /* it withdraws nothing */
+        json_object_update_new(preview, json_pack("{s:b, s:n, s:n, s:s}", "allowed", 1, "code", "refusal",
+                                                  "phase_after", "rolled_back"));
+    if (keeps)
         json_object_update_new(preview, json_pack("{s:s, s:i}", "message", "hosts would keep what they run",
                                                   "nodes_affected", 0));
     return answer_print(cli, exit, preview);

@@ -40,6 +40,16 @@ static const char *roll_back(struct fleet *fleet, const char *plan_id, const cha
     return fixture_text(fleet->fixture, result, "message");
 }
 
+static void withdraw_way_back(struct fleet *fleet)
+{
+    const bool is_guarded = fixture_describe(fleet->fixture).level >= LEVEL_5;
+    if (is_guarded)
+        assert_result(
+            run(fleet->fixture, "rollout.recover", "{\"plan_id\": \"old\", \"reason\": \"r\"" ROLLBACK "}"),
+            RESULT_NEEDS_OVERRIDE);
+    (void)roll_back(fleet, "old", is_guarded ? ", \"despite_way_back\": true" : "");
+}
+
 /* Takes the JSON. */
 static const char *read_member(const struct fleet *fleet, json_t *json, const char *path)
 {
@@ -127,7 +137,7 @@ static void withdrawn_version_is_skipped(void **state)
     json_t *stuck = NULL;
     start_fleet(&fleet, *state);
     roll_out(&fleet, "p", "3", "2", MANUAL);
-    (void)roll_back(&fleet, "old", "");
+    withdraw_way_back(&fleet);
     assert_non_null(strstr(preview_run(*state, "rollout.gate.approve",
                                        "{\"plan_id\": \"p\", \"stage_id\": \"all\", \"reason\": \"r\"}")
                                .text,
@@ -192,7 +202,7 @@ static void hosts_without_a_destination_stay(void **state)
     fleet_start(&fleet, *state);
     roll_out(&fleet, "old", "2", NULL, ALL);
     roll_out(&fleet, "p", "3", "2", ALL);
-    (void)roll_back(&fleet, "old", "");
+    withdraw_way_back(&fleet);
     if (fixture_describe(fleet.fixture).level >= LEVEL_4) {
         assert_shown(&fleet, "rollback_to", "1");
         assert_shown(&fleet, "actions", "[\"rollback\"]");

@@ -123,9 +123,10 @@ enum unit_state offer_fetch(struct unit_core *self, const struct unit_event *eve
     const struct offer *offer = &self->offer;
     const struct release *kept = find_kept(self);
     self->is_prepared = false;
-    self->prepared = offer->remove ? (struct release){0} : kept ? *kept : offer->release;
+    self->prepared = (struct release){0};
     if (offer->remove)
         return offer_confirm(self, event);
+    self->prepared = kept ? *kept : offer->release;
     if (offer->release.signature[0])
         SET_TEXT(self->prepared.signature, "%s", offer->release.signature);
     return STATE_FETCHING;

@@ -21,7 +21,7 @@ static const size_t marks[] = {offsetof(struct journal, is_canary),  offsetof(st
                                offsetof(struct journal, is_one_way), offsetof(struct journal, owes_before),
                                offsetof(struct journal, owes_apply), offsetof(struct journal, is_removed)};
 
-#define FAILURE_SHIFT 60 /* the highest bits have `failure` */
+#define FAILURE_SHIFT 49 /* `failure` has the highest of the 53 bits that a stored number may use */
 
 struct release_record {
     const char *version, *sha256, *signature;

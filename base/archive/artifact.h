@@ -98,7 +98,7 @@ struct artifact {
     size_t link_count;
     const char **readers; /* artifacts whose workers read these files; none: all on the host */
     size_t reader_count;
-    const char **before, **apply; /* hooks around a switch; see agent/install/hooks.h */
+    const char **before, **apply; /* hooks around a switch; see agent/core/switch.c */
     size_t before_count, apply_count;
     bool no_rollback; /* it changes data so that earlier versions can't run any more */
     /* A service under the host's own manager has these two instead of a worker. Parsing moves them to a stand-in worker that only

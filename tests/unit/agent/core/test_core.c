@@ -106,12 +106,23 @@ static struct version_traits draw_traits(struct walk *self)
                                    .start_ms = 3000};
 }
 
+static void write_journal(struct walk *self)
+{
+    struct error error = {0};
+    struct bytes packed;
+    bytes_init(&packed, 0);
+    journal_pack(&self->core.journal, &packed);
+    assert_int_equal(journal_unpack(bytes_span(&packed), &self->journal, &error), ERROR_OK);
+    assert_int_equal(self->journal.failure, self->core.journal.failure);
+    bytes_done(&packed);
+}
+
 static void act_on_disk(struct walk *self, struct unit_event *event)
 {
     const enum unit_action_kind kind = self->action.kind;
     const bool takes_effect = event->error.code == ERROR_OK || chance(self, 50);
     if (kind == ACTION_WRITE_JOURNAL && takes_effect)
-        self->journal = self->core.journal;
+        write_journal(self);
     if (kind == ACTION_WRITE_RESTART && takes_effect)
         self->restart = self->core.restart.record;
     if (kind == ACTION_LINK && takes_effect)

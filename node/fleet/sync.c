@@ -284,6 +284,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     /* All flags may take a while. An agent that doesn't say what it has seen would get nothing else for ever. */
     if (code == ERROR_OK && (self->flags_seen == NULL || !lacks_killed(self)))
         code = evaluator_file(evaluator, view, &self->file, error);
+    self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
     if (code != ERROR_OK) {
         flag_text_release(self->killed);
         host_orders_done(orders);

@@ -197,6 +197,23 @@ def test_range_in_needs_has_both_bounds():
         check_ranges(cluster, host)
 
 
+def test_ranges_at_level_4_with_an_agent_of_0_4_0():
+    cluster = Cluster(1)
+    node, = cluster.nodes
+    current, node.program = node.program, last_released("autonomyd", "0.4.0")
+    with cluster:
+        cluster.make_people_admins()
+        node.kill()
+        node.program = current
+        node.start()
+        cluster.wait_ready()
+        assert node.record()["level"] == 4
+        with Host([node.url], name="web-0", **enrol(cluster, "web-0")) as host:
+            host.stop()
+            host.start(program=last_released("edged", "0.4.0"))
+            check_ranges(cluster, host)
+
+
 def test_dates_meet_needs_and_other_versions_get_a_warning():
     def is_warned(name, version):
         archive = Archive(cluster.folder, {"name": name, "version": version})

@@ -121,7 +121,8 @@ def test_undo_keeps_a_safe_value(program="autonomyd"):
             assert 'oncall@example.com set mode to its safe value, "off"' in said and 'back to "bad"' in said, said
         expect(hosts, "off")
 
-        steps = (lambda: leader.ask("PUT", "/v1/flags/mode", {"value": "off", "reason": "test"}), lambda: follower.ask("POST", path, {"reason": "test"}),
+        steps = (lambda: leader.ask("PUT", "/v1/flags/mode", {"value": "off", "reason": "test"}),
+                 lambda: follower.ask("POST", path, {"reason": "test"}),
                  lambda: leader.ask("POST", path, {"reason": "test"}))
         for _ in range(30):
             assert leader.ask("PUT", "/v1/flags/mode", {"value": "bad", "reason": "test"}).status == 200
@@ -143,7 +144,8 @@ def test_only_an_approver_skips_an_approval(program="autonomyd"):
         job = cli_env(cluster, AUTONOMY_OPERATOR=CI, AUTONOMY_TOKEN=cluster.security.issue(cluster.nodes[0], CI))
 
         def expect_refusals():
-            for words in "rollout recover rules-2 skip_failed", "rollback execute --target rollout_stage --resource rules-2/canary --strategy skip_failed":
+            for words in ("rollout recover rules-2 skip_failed",
+                          "rollback execute --target rollout_stage --resource rules-2/canary --strategy skip_failed"):
                 done = cli(job, *words.split(), "--reason", "hurry", check=False)
                 assert done.returncode == 4 and "would skip its approval" in done.stderr, done
             assert describe(cluster, "rules-2")["current_stage_id"] == "canary" and sorted(versions(hosts)) == ["1", "2"]
@@ -162,7 +164,8 @@ def test_only_an_approver_skips_an_approval(program="autonomyd"):
 
         run(cluster, "rollout", "plan", "create", "--plan-id", "p3", "--artifact", "rules", "--artifact-version", "3",
             "--stage", "first:nodes=absent:soak=1h", "--stage", "second:nodes=away:manual", "--publish")
-        codes = [cli(job, "rollout", "recover", "p3", strategy, "--reason", "hurry", check=False).returncode for strategy in ("skip_failed", "skip_failed", "rollback")]
+        codes = [cli(job, "rollout", "recover", "p3", strategy, "--reason", "hurry", check=False).returncode
+                 for strategy in ("skip_failed", "skip_failed", "rollback")]
         assert codes == [0, 4, 0], "a job may still skip other gates, and roll back"
 
 

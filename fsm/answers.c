@@ -5,6 +5,7 @@
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/attention/attention.h"
+#include "fsm/attention/plan_status.h"
 #include "fsm/attention/settled.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
@@ -154,6 +155,9 @@ static const struct field plan_fields[] = {
                OR_NULL),
     SHAPE_TEXT("awaited", .help = "in words: the first hosts that haven't finished, or that it has none",
                OR_NULL),
+    SHAPE_LIST("blockers", plan_blocker_shape, .help = "everything that holds it in its stage"),
+    SHAPE_COUNT("may_run", .help = "hosts that run its version, or may"),
+    SHAPE_STRUCT("automatic", plan_automatic_shape, .help = "what happens if no operator acts"),
 };
 const struct schema plan_answer_shape = SHAPE("plan", plan_fields);
 
@@ -401,6 +405,16 @@ static const struct field monitor_check_fields[] = {
 };
 static const struct schema monitor_seen_shape = SHAPE("monitor check shown", monitor_check_fields);
 
+static const struct field signal_fields[] = {
+    SHAPE_WORD("name", signal_kind_names),
+    SHAPE_COUNT("value", .help = "null: not measured", OR_NULL),
+    SHAPE_COUNT("baseline", .help = "the old version's value; null: not known", OR_NULL),
+    SHAPE_COUNT("limit", .help = "the highest value that is allowed"),
+    SHAPE_WORD("verdict", signal_verdict_names),
+    SHAPE_WORD("action", signal_action_names, .help = "once the limit is exceeded"),
+};
+static const struct schema signal_shape = SHAPE("monitor signal", signal_fields);
+
 static const struct field monitor_fields[] = {
     SHAPE_TEXT("plan_id"),
     SHAPE_TEXT("stage_id"),
@@ -426,6 +440,7 @@ static const struct field monitor_fields[] = {
     SHAPE_STRUCT("settings", monitor_settings_schema),
     SHAPE_LIST("recent_checks", monitor_seen_shape),
     SHAPE_YES_NO("unmeasured", .help = "too many hosts can't read their counters, so the monitor can't pass"),
+    SHAPE_LIST("signals", signal_shape, .help = "as of the last check"),
 };
 const struct schema monitor_shape = SHAPE("monitor", monitor_fields);
 static const struct field monitor_page_fields[] = SHAPE_PAGE(monitor_shape);

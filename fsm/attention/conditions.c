@@ -30,7 +30,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [CLUSTER_SPLIT]         = {"split_brain", RANK_HARM, false,
         "has nodes that contradict each other", "{why}"},
     [RELEASE_ERRORS]        = {"errors", RANK_HARM, UNDO,
-        "answers {rate} of its requests with errors", RUNS " Its monitor rolls it back above {limit}."},
+        "answers {rate} of its requests with errors", RUNS " {why}"},
     [RELEASE_UNHEALTHY]     = {"unhealthy", RANK_HARM, UNDO,
         "has bad health checks", RUNS " {why}"},
     [RELEASE_ESCALATED]     = {"escalated", RANK_HARM, UNDO,
@@ -152,9 +152,8 @@ const struct condition_rule *condition_rule(enum condition condition)
 static const char *word_of(const struct finding *self, const char *name, struct arena *arena)
 {
     const struct field_pair texts[] = {
-        {"names", self->names}, {"version", self->version}, {"stage", self->stage},
-        {"rate", self->rate},   {"limit", self->limit},     {"by", self->by},
-        {"time", self->time},   {"kept", self->kept},       {"why", self->why}};
+        {"names", self->names}, {"version", self->version}, {"stage", self->stage}, {"rate", self->rate},
+        {"by", self->by},       {"time", self->time},       {"kept", self->kept},   {"why", self->why}};
     const char *bar = strchr(name, '|');
     if (bar != NULL)
         return self->count == 1 ? arena_text(arena, name, (size_t)(bar - name)) : bar + 1;

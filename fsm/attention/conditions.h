@@ -90,11 +90,12 @@ const struct condition_rule *condition_rule(enum condition condition);
 struct finding {
     enum condition condition;
     const char *id, *subject;
-    uint64_t since_ms; /* 0: not known */
-    uint64_t count;    /* {count}, {hosts}; it chooses in {one|many} */
-    uint64_t total;    /* {of}: "2 of 5 hosts" */
-    uint64_t stranded; /* hosts that a plan counts as going back, and that won't move */
-    const char *names, *version, *stage, *rate, *limit, *by, *time;
+    uint64_t since_ms;    /* 0: not known */
+    uint64_t count;       /* {count}, {hosts}; it chooses in {one|many} */
+    uint64_t total;       /* {of}: "2 of 5 hosts" */
+    uint64_t stranded;    /* hosts that a plan counts as going back, and that won't move */
+    uint64_t unconfirmed; /* hosts that it no longer counts, and that may still run its version */
+    const char *names, *version, *stage, *rate, *by, *time;
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;
     bool undo; /* as its rule says, unless the plan has no way back */
@@ -147,7 +148,9 @@ void release_hosts(struct view *view, const struct plan *plan, uint32_t state, r
 
 /* --- release_actions.c, release_view.c --- */
 
-/** Has the plan completed, and would a rollback move none of its hosts? False if there are too many to check. */
+/** Would a rollback move none of its hosts? False if there are too many to check. */
+bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena);
+/** Has the plan completed, so that such a rollback wouldn't even stop it? */
 bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
 
 #define RELEASE_ACTIONS_MAX 9u
@@ -163,7 +166,9 @@ struct json_t *release_verdict_json(struct view *view, const struct plan *plan, 
 /* Of a plan that is active or paused. @return whether `out` has a condition now */
 bool monitor_find_harm(struct view *view, const struct plan *plan, struct attention_time *time,
                        struct arena *arena, struct finding *out);
-bool monitor_find_wait(struct view *view, const struct plan *plan, struct arena *arena, struct finding *out);
+/** Adds since when, and why, to a finding whose condition is that the monitor can't pass. */
+void monitor_explain_wait(struct view *view, const struct plan *plan, struct arena *arena,
+                          struct finding *out);
 
 /* --- fleet_conditions.c --- */
 

@@ -5,6 +5,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/trail/audit.h"
 
 #define PROBLEM_STAYS_MS 60000u /* by the last check alone, the verdict would flip every few seconds */
@@ -89,6 +90,27 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
                : RELEASE_UNHEALTHY;
 }
 
+static const char *say_error_limit(struct reader reader, const struct plan *plan,
+                                   const struct monitor *monitor, struct arena *arena)
+{
+    const struct monitor_signal signal = plan_find_error_limit(reader, plan, monitor);
+    const char *limit = words_percent(signal.limit, arena);
+    if (signal.action == SIGNAL_WAITS)
+        return "No automatic rollback will come: there is no old version to compare with. Roll it back, or "
+               "acknowledge the monitor once it waits.";
+    if (signal.action != SIGNAL_ROLLS_BACK)
+        return "No automatic rollback will come: its monitor allows any error rate now.";
+    if (!plan_stages_flags(plan) && release_would_stay(reader, plan, arena))
+        return arena_printf(arena, "Its monitor stops the rollout above %s, but its hosts have no way back.",
+                            limit);
+    const enum plan_blocker wait = guard_find_blocker(plan);
+    if (wait != BLOCKER_NONE)
+        return arena_printf(arena,
+                            "It waits for a person: %s. Its monitor rolls it back only if it stays above %s.",
+                            blocker_rule(wait)->text, limit);
+    return arena_printf(arena, "Its monitor rolls it back above %s.", limit);
+}
+
 bool monitor_find_harm(struct view *view, const struct plan *plan, struct attention_time *time,
                        struct arena *arena, struct finding *out)
 {
@@ -108,30 +130,23 @@ bool monitor_find_harm(struct view *view, const struct plan *plan, struct attent
     out->condition = is_bad ? judge_bad_watch(view, plan, &monitor) : RELEASE_WAS_BAD;
     out->since_ms = spell.reason == NULL ? 0 : spell.edge_ms;
     out->rate = words_percent(watch->error_rate_bps, arena);
-    out->limit = words_percent(watch->settings.error_rate_bps, arena);
-    out->why = words_sentence(is_bad ? watch->reason : spell.reason, arena);
+    out->why = out->condition == RELEASE_ERRORS
+                   ? say_error_limit(view_reader(view), plan, &monitor, arena)
+                   : words_sentence(is_bad ? watch->reason : spell.reason, arena);
     return true;
 }
 
-bool monitor_find_wait(struct view *view, const struct plan *plan, struct arena *arena, struct finding *out)
+void monitor_explain_wait(struct view *view, const struct plan *plan, struct arena *arena,
+                          struct finding *out)
 {
     const struct reader reader = view_reader(view);
     struct monitor monitor;
     const struct monitor_watch *watch = &monitor.watch;
-    if (!monitor_awaited(plan) || !monitor_read(reader, plan->plan_id, arena, &monitor) ||
-        !monitor_current(reader, plan, &monitor))
-        return false;
-    if (watch->phase == MONITOR_STOPPED) {
-        out->condition = RELEASE_UNWATCHED;
-        out->since_ms = store_wall_ms(reader_meta(reader), watch->ended_ms);
-        out->why = words_reason(monitor.ended_by, monitor.end_reason, arena);
-        return true;
-    }
-    if (!monitor_watch_lacks_requests(watch, reader_meta(reader)->time_ms))
-        return false;
-    out->condition = watch->unmeasured ? RELEASE_UNMEASURED : RELEASE_FEW_REQUESTS;
-    if (watch->unmeasured)
-        out->why = words_sentence(watch->reason, arena);
-    out->since_ms = store_wall_ms(reader_meta(reader), watch->from_ms + watch->settings.watch_ms);
-    return true;
+    if (!monitor_read(reader, plan->plan_id, arena, &monitor))
+        return;
+    const bool is_stopped = out->condition == RELEASE_UNWATCHED;
+    out->since_ms = store_wall_ms(reader_meta(reader),
+                                  is_stopped ? watch->ended_ms : watch->from_ms + watch->settings.watch_ms);
+    out->why = is_stopped ? words_reason(monitor.ended_by, monitor.end_reason, arena)
+                          : words_sentence(watch->reason, arena);
 }

@@ -10,15 +10,20 @@
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
 
-bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena)
+bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    if (plan->phase != PLAN_COMPLETED || plan_exposed(plan) == 0 || plan_exposed(plan) > DESTINATIONS_UNITS)
+    if (plan_exposed(plan) == 0 || plan_exposed(plan) > DESTINATIONS_UNITS)
         return false;
     /* The first host usually shows that there is one. */
     struct destinations where = destinations_find(reader, plan, DESTINATIONS_IF_NOW, 1, arena);
     if (where.staying > 0 && where.unchecked > 0)
         where = destinations_find(reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS, arena);
     return where.staying > 0 && where.leaving + where.unchecked == 0;
+}
+
+bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    return plan->phase == PLAN_COMPLETED && release_would_stay(reader, plan, arena);
 }
 
 /* A rollback that left hosts where they are, or takes them back slowly, may be followed by one that doesn't. */

@@ -6,10 +6,10 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
-#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -170,59 +170,62 @@ static bool find_stopped(struct release *self)
     return plan_halted(plan) || plan->phase == PLAN_PAUSED;
 }
 
-static bool lacks_only_approval(struct release *self)
-{
-    const struct plan *plan = self->plan;
-    const struct plan_stage *stage = &plan->stages[plan->current];
-    const uint64_t now_ms = self->time->now_ms;
-    if (plan_is_guarded(plan))
-        return plan_guard_awaits_approval(plan);
-    if (stage_gate(stage, GATE_MANUAL) == NULL || stage->approved || monitor_awaited(plan) ||
-        time_is_before(self->time, stage_soak_end_ms(stage, now_ms)))
-        return false;
-    for (size_t i = 0; i < stage->spec.gate_count; i++)
-        if (stage->spec.gates[i].kind != GATE_MANUAL &&
-            !gate_passed(plan, stage, &stage->spec.gates[i], now_ms, NULL))
-            return false;
-    return true;
-}
-
 static const char *say_what_holds(const struct release *self)
 {
-    static const char nothing[] = "waits for";
     char waits[WAITS_BYTES];
     if (self->plan->unsettled && !plan_hosts_known(self->plan))
         return "Its hosts are being selected.";
-    plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits);
-    const size_t length = strlen(waits);
-    const bool is_empty = length >= strlen(nothing) && strcmp(waits + length - strlen(nothing), nothing) == 0;
-    return is_empty ? NULL : words_sentence(waits, self->arena);
+    return plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits)
+               ? words_sentence(waits, self->arena)
+               : NULL;
+}
+
+static enum condition name_wait(const struct plan *plan, enum plan_blocker wait)
+{
+    switch (wait) {
+    case BLOCKER_NONE:
+        return RELEASE_UNDER_WAY;
+    case BLOCKER_FROZEN:
+        return RELEASE_FROZEN;
+    case BLOCKER_DOUBTED:
+        return RELEASE_DOUBTED;
+    case BLOCKER_APPROVAL:
+        return RELEASE_APPROVAL;
+    case BLOCKER_MONITOR_STOPPED:
+        return RELEASE_UNWATCHED;
+    case BLOCKER_FEW_REQUESTS:
+        return RELEASE_FEW_REQUESTS;
+    case BLOCKER_UNMEASURED:
+        return plan_is_guarded(plan) ? RELEASE_STUCK : RELEASE_UNMEASURED;
+    default:
+        return RELEASE_STUCK;
+    }
 }
 
 static void find_in_open_stage(struct release *self)
 {
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
-    if (plan->frozen_by != NULL) {
-        found->condition = RELEASE_FROZEN;
+    const struct wall_time now = {self->time->now_ms};
+    const uint64_t blockers = plan_read_blockers(view_reader(self->view), plan, now, self->arena);
+    const enum plan_blocker wait = blockers_find_wait(plan, blockers);
+    const uint64_t still_ms = plan_still_since_ms(plan);
+    if (blockers & BLOCKED_BY(BLOCKER_APPROVAL)) /* then the end of a soak writes nothing */
+        (void)time_is_before(self->time, stage_soak_end_ms(&plan->stages[plan->current], now.wall_ms));
+    found->condition = name_wait(plan, wait);
+    if (wait == BLOCKER_FROZEN) {
         found->by = plan->frozen_by;
-    } else if (plan->doubted && plan->current + 1 < plan->stage_count) {
-        found->condition = RELEASE_DOUBTED;
+    } else if (wait == BLOCKER_DOUBTED) {
         found->since_ms = 0;
-    } else if (guard_find_wait(plan) != NULL) {
-        found->condition = RELEASE_STUCK;
-        found->since_ms = plan->moved_ms;
+    } else if (wait == BLOCKER_APPROVAL) {
+        found->since_ms = still_ms < now.wall_ms ? still_ms : plan->moved_ms;
+    } else if (wait == BLOCKER_NONE || found->condition == RELEASE_STUCK) {
+        found->since_ms = wait == BLOCKER_NONE    ? plan->stages[0].opened_ms
+                          : wait == BLOCKER_STUCK ? still_ms
+                                                  : plan->moved_ms;
         found->why = say_what_holds(self);
-    } else if (monitor_find_wait(self->view, plan, self->arena, found)) {
-        return;
-    } else if (lacks_only_approval(self)) {
-        found->condition = RELEASE_APPROVAL;
-        found->since_ms =
-            plan_still_since_ms(plan) < self->time->now_ms ? plan_still_since_ms(plan) : plan->moved_ms;
     } else {
-        found->condition = plan->stuck_recorded ? RELEASE_STUCK : RELEASE_UNDER_WAY;
-        found->since_ms = plan->stuck_recorded ? plan_still_since_ms(plan) : plan->stages[0].opened_ms;
-        found->why = say_what_holds(self);
+        monitor_explain_wait(self->view, plan, self->arena, found);
     }
 }
 
@@ -363,7 +366,7 @@ static void find_unconfirmed(struct release *self)
                     ? "cancelled"
                     : arena_printf(self->arena, "rolled back %s", found->by);
     found->condition = RELEASE_UNCONFIRMED;
-    found->count = switchers.count;
+    found->count = found->unconfirmed = switchers.count;
     found->names = words_names(switchers.names, switchers.count, self->arena);
 }
 

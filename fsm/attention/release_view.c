@@ -6,7 +6,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
-#include "fsm/attention/settled.h"
+#include "fsm/attention/plan_status.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -104,24 +104,70 @@ json_t *release_verdict_json(struct view *view, const struct plan *plan, const s
     return view_shown(view, json, "plan", plan->plan_id);
 }
 
+static json_t *blockers_json(uint64_t blockers)
+{
+    json_t *list = json_array();
+    if (blockers & BLOCKED_BY(BLOCKER_ENDED))
+        return list;
+    for (enum plan_blocker blocker = 0; blocker < BLOCKER_COUNT; blocker++) {
+        const struct blocker_rule *rule = blocker_rule(blocker);
+        if (blockers & BLOCKED_BY(blocker))
+            json_array_append_new(list, json_pack("{s:s, s:b, s:s}", "name", rule->name, "needs_person",
+                                                  rule->needs_person, "text", rule->text));
+    }
+    return list;
+}
+
+static const char *const course_names[COURSE_COUNT] = {"none", "start", "continue", "wait", "rollback"};
+
+static json_t *automatic_json(const struct plan_status *status)
+{
+    const struct monitor_signal *errors = &status->on_errors;
+    return json_pack(
+        "{s:s, s:s, s:o, s:s?, s:o}", "next", course_names[status->course], "on_errors",
+        signal_action_names[errors->action], "error_limit_bps",
+        errors->action == SIGNAL_NO_ACTION ? json_null() : json_integer((json_int_t)errors->limit),
+        "on_deadline", status->deadline.wall_ms == 0 ? NULL : deadline_act_names[status->on_deadline],
+        "deadline_at", json_of_time(status->deadline.wall_ms));
+}
+
 void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
 {
-    struct attention_time time = {now_ms, UINT64_MAX};
     struct arena arena;
     struct plan plan;
     arena_init(&arena, 2 * PLAN_ARENA_BYTES);
     if (plan_read(view_reader(view), json_string_value(json_object_get(shown, "plan_id")), &arena, &plan)) {
-        const struct finding finding = release_find(view, &plan, &time, &arena);
-        json_object_update_new(shown, release_verdict_json(view, &plan, &finding, &arena));
+        const struct plan_status status = plan_status(view, &plan, (struct wall_time){now_ms}, &arena);
+        json_object_update_new(shown, release_verdict_json(view, &plan, &status.finding, &arena));
         json_object_set_new(shown, "failures", failures_json(view, &plan, &arena));
-        const struct release_end end = settled_judge_plan(view, &plan, &finding, now_ms, &arena);
-        json_object_set_new(
-            shown, "outcome",
-            json_of_text(end.outcome == RELEASE_OUTCOME_NONE ? NULL : release_outcome_names[end.outcome]));
-        json_object_set_new(shown, "awaited", json_of_text(end.awaited));
+        json_object_set_new(shown, "outcome",
+                            json_of_text(status.outcome == RELEASE_OUTCOME_NONE
+                                             ? NULL
+                                             : release_outcome_names[status.outcome]));
+        json_object_set_new(shown, "awaited", json_of_text(status.awaited));
+        json_object_set_new(shown, "blockers", blockers_json(status.blockers));
+        json_object_set_new(shown, "may_run", json_integer((json_int_t)status.may_run));
+        json_object_set_new(shown, "automatic", automatic_json(&status));
     }
     arena_done(&arena);
 }
+
+static const struct field blocker_fields[] = {
+    SHAPE_TEXT("name", .help = "as in docs/waiting.md"),
+    SHAPE_YES_NO("needs_person"),
+    SHAPE_TEXT("text"),
+};
+const struct schema plan_blocker_shape = SHAPE("plan blocker", blocker_fields);
+
+static const struct field automatic_fields[] = {
+    SHAPE_WORD("next", course_names),
+    SHAPE_WORD("on_errors", signal_action_names, .help = "the monitor's action, as of its last check"),
+    SHAPE_COUNT("error_limit_bps", .help = "the error rate above which it acts", OR_NULL),
+    SHAPE_WORD("on_deadline", deadline_act_names, .help = "if the stage's gates fail at its deadline",
+               OR_NULL),
+    SHAPE_TIME("deadline_at", OR_NULL),
+};
+const struct schema plan_automatic_shape = SHAPE("plan automatic", automatic_fields);
 
 static const struct field failure_fields[] = {
     SHAPE_TEXT("detail", .help = "the reason, as hosts give it"),

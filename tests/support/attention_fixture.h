@@ -64,7 +64,7 @@ static json_t *attention_get(struct fixture *self)
     return json;
 }
 
-static const char *answer_at(struct fixture *self, const char *path)
+FIXTURE_FN const char *answer_at(struct fixture *self, const char *path)
 {
     json_t *json = attention_get(self);
     const char *text = text_at(self, json, path);

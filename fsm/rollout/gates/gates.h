@@ -1,6 +1,7 @@
 /* Whether a plan may continue, how fast, and when to ask again. Pure, so commands and views get the same answer. */
 #pragma once
 
+#include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 
@@ -18,14 +19,18 @@ struct gate_progress gate_measure(const struct plan *plan, const struct plan_sta
 bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint64_t now_ms);
 /** A host can die during a soak or while an approval is awaited. Must the open stage ask its hosts before the next one opens? */
 bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms);
-/** Can the open stage be left behind, by all that is known now? */
-bool plan_stage_done(const struct plan *plan, uint64_t now_ms);
-/** Is an approval all that the open stage of a guarded plan still needs? */
-bool plan_guard_awaits_approval(const struct plan *plan);
+/** Hosts whose answer the last stage still needs; 0 in any other stage. */
+uint64_t plan_count_last_awaited(const struct plan *plan);
+/** Does a gate of the open stage stay shut even if all hosts that haven't answered succeed? */
+bool plan_has_failed_gate(const struct plan *plan);
+
+/* --- waits_text.c --- */
+
 /** The hosts that a rollback waits for, in a sentence. @param to  their destination; NULL: unknown */
 void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes);
-/** What holds the plan up, in a sentence. For a rollback, use destinations_stuck_reason(). */
-void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes);
+/** What holds the plan up, in a sentence. For a rollback, use destinations_stuck_reason().
+ * @return false: the sentence names nothing */
+bool plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes);
 
 /* --- plan_due.c --- */
 

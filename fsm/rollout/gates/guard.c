@@ -1,6 +1,7 @@
 #include "fsm/rollout/gates/guard.h"
 
 #include "fsm/fsm.h"
+#include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
@@ -121,35 +122,43 @@ bool guard_lacks_approval(const struct plan *plan)
     return stage_gate(stage, GATE_MANUAL) != NULL && !stage->approved;
 }
 
-const char *guard_find_wait(const struct plan *plan)
+enum plan_blocker guard_find_blocker(const struct plan *plan)
 {
+    static const enum plan_blocker doubts[DOUBT_COUNT] = {[DOUBT_UNMEASURED] = BLOCKER_UNMEASURED,
+                                                          [DOUBT_NO_REQUESTS] = BLOCKER_NO_REQUESTS,
+                                                          [DOUBT_UNDECIDED] = BLOCKER_UNDECIDED,
+                                                          [DOUBT_NO_BASELINE] = BLOCKER_NO_BASELINE};
     if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan) ||
         plan->guard.harm != NULL)
-        return NULL;
+        return BLOCKER_NONE;
     const struct totals sum = add_stages(plan);
     if (misses_canary(plan))
-        return "its canary has gone silent";
+        return BLOCKER_CANARY_SILENT;
     if (plan->guard.score.doubt != DOUBT_NONE)
-        return release_score_say_doubt(&plan->guard.score);
+        return doubts[plan->guard.score.doubt];
     if (plan->unsettled && !plan->guard.wait_recorded)
-        return NULL;
+        return BLOCKER_NONE;
     if (has_too_many_failures(plan, &sum))
-        return "it has failed on too many hosts to pass, and on too few for a rollback";
+        return BLOCKER_FAILED_HOSTS;
     if (sum.queued + sum.called + sum.switching == 0 && plan_flags_find_missing(plan) != NULL)
-        return "one of its readers has no available host";
+        return BLOCKER_NO_READER;
     if (sum.queued + sum.called + sum.switching + sum.overtaken > 0 ||
         has_enough_hosts(plan, &sum, sum.reached))
-        return NULL;
-    return guard_count_scope(plan) == 0
-               ? "no host is in its scope"
-               : "too many hosts are offline, on hold or outside their update window";
+        return BLOCKER_NONE;
+    return guard_count_scope(plan) == 0 ? BLOCKER_EMPTY_SCOPE : BLOCKER_HOSTS_UNAVAILABLE;
+}
+
+const char *guard_find_wait(const struct plan *plan)
+{
+    const enum plan_blocker blocker = guard_find_blocker(plan);
+    return blocker == BLOCKER_NONE ? NULL : blocker_rule(blocker)->text;
 }
 
 uint64_t guard_due_ms(const struct plan *plan)
 {
     if (!plan_is_guarded(plan) || plan_phase_terminal(plan->phase))
         return 0;
-    if (plan->guard.harm != NULL || (!plan->guard.wait_recorded && guard_find_wait(plan) != NULL))
+    if (plan->guard.harm != NULL || (!plan->guard.wait_recorded && guard_find_blocker(plan) != BLOCKER_NONE))
         return FSM_DEADLINE_SWEEP;
     return plan->guard.look_ms;
 }

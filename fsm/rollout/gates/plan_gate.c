@@ -1,4 +1,4 @@
-/* Decides each gate (gate_passed), and whether a stage may be left (plan_stage_done). Commands and views both ask here. */
+/* Decides each gate (gate_passed). Commands and views both ask here. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "fsm/rollout/gates/gates.h"
-#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -194,7 +193,7 @@ bool stage_passed(const struct plan *plan, const struct plan_stage *stage, uint6
 
 /* The last stage stays open while nodes are on their way: a plan that is over can be neither paused nor
  * judged. */
-static uint64_t last_awaited(const struct plan *plan)
+uint64_t plan_count_last_awaited(const struct plan *plan)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
     const bool last = plan->current + 1 == plan->stage_count;
@@ -203,14 +202,6 @@ static uint64_t last_awaited(const struct plan *plan)
         return 0;
     /* without a gate nobody waits for the minute that hosts have by default */
     return stage->spec.healthy_seconds == 0 ? answers.missing - answers.unproven : answers.missing;
-}
-
-/* No stage passes before it has met a host; but an approval does for one that has none and asks for nothing else. */
-static bool is_untested(const struct plan *plan, const struct plan_stage *stage)
-{
-    const bool is_approved =
-        !stage->met && stage->approved && stage->spec.gate_count == 1 && plan->monitor.gate == PLAN_UNWATCHED;
-    return !plan_hosts_known(plan) && !is_approved;
 }
 
 bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms)
@@ -223,94 +214,14 @@ bool plan_must_ask_again(const struct plan *plan, uint64_t now_ms)
            (stage->asked_ms == 0 || now_ms > stage->asked_ms + ANSWERS_VALID_MS);
 }
 
-/* A soak or a monitor needs healthy answers from most hosts. The other gates count them by their own rule. */
-static bool lacks_answers(const struct plan *plan, const struct plan_stage *stage)
-{
-    return (stage_gate(stage, GATE_TIME_SOAK) != NULL || plan->monitor.gate != PLAN_UNWATCHED) &&
-           stage->counts.unheard > 0 && 2 * stage->counts.unheard >= stage->counts.state[NODE_ACTIVATED];
-}
-
-bool plan_stage_done(const struct plan *plan, uint64_t now_ms)
+bool plan_has_failed_gate(const struct plan *plan)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
-    if (plan->unsettled || is_untested(plan, stage) ||
-        (plan->doubted && plan->current + 1 < plan->stage_count))
-        return false;
-    if (plan->phase != PLAN_ACTIVE || stage->phase != STAGE_OPEN || plan->leaving != 0 ||
-        plan_is_frozen(plan))
-        return false;
-    if (plan_is_guarded(plan) && (guard_stage_is_empty(plan) || !guard_stage_is_filled(plan)))
-        return guard_stage_is_filled(plan) && !guard_lacks_approval(plan);
-    return !plan_hosts_ready(plan) && !monitor_awaited(plan) && stage_passed(plan, stage, now_ms) &&
-           last_awaited(plan) == 0 && !lacks_answers(plan, stage);
-}
-
-bool plan_guard_awaits_approval(const struct plan *plan)
-{
-    const struct plan_stage *stage = &plan->stages[plan->current];
-    return plan->phase == PLAN_ACTIVE && !plan->unsettled && guard_lacks_approval(plan) &&
-           guard_stage_is_filled(plan) &&
-           (guard_stage_is_empty(plan) ||
-            (!monitor_awaited(plan) && gate_passed(plan, stage, &stage->spec.gates[0], 0, NULL)));
-}
-
-/* --- what holds a plan up --- */
-
-void plan_say_who_owes(const struct plan *plan, const char *to, char *out, size_t out_bytes)
-{
-    const uint64_t offered = plan_sum(plan, NODE_REVERT_OFFERED), waiting = plan_exposed(plan);
-    snprintf(out, out_bytes,
-             "going back%s%s: %" PRIu64 " node%s not answered, %" PRIu64 " wait for the offer",
-             to == NULL ? "" : " to version ", to == NULL ? "" : to, offered,
-             offered == 1 ? " has" : "s have", waiting);
-}
-
-void plan_waits_for(const struct plan *plan, uint64_t now_ms, char *out, size_t out_bytes)
-{
-    const struct plan_stage *stage = &plan->stages[plan->current];
-    if (plan->phase == PLAN_PUBLISHED) {
-        char when[TIME_TEXT_BYTES];
-        time_format(plan->start_ms, when);
-        snprintf(out, out_bytes, "waits for its start at %s", when);
-        return;
-    }
-    if (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING) {
-        plan_say_who_owes(plan, plan->artifact.previous_version, out, out_bytes);
-        return;
-    }
-    if (stage->phase == STAGE_HALTED) {
-        snprintf(out, out_bytes, "stage %s is halted; recover or cancel the plan", stage->spec.stage_id);
-        return;
-    }
-    if (plan->frozen_by != NULL) {
-        snprintf(out, out_bytes, "waits for the end of the freeze %s", plan->frozen_by);
-        return;
-    }
-    if (guard_find_wait(plan) != NULL) {
-        snprintf(out, out_bytes, "stage %s waits for a person: %s", stage->spec.stage_id,
-                 guard_find_wait(plan));
-        return;
-    }
-    int used = snprintf(out, out_bytes, "stage %s waits for", stage->spec.stage_id);
-    for (size_t i = 0; i < stage->spec.gate_count && used > 0 && (size_t)used < out_bytes; i++) {
-        char detail[GATE_DETAIL_BYTES];
-        if (!gate_passed(plan, stage, &stage->spec.gates[i], now_ms, detail))
-            used += snprintf(out + used, out_bytes - (size_t)used, " %s (%s)",
-                             gate_kind_names[stage->spec.gates[i].kind], detail);
-    }
-    if (monitor_awaited(plan) && used > 0 && (size_t)used < out_bytes)
-        used +=
-            snprintf(out + used, out_bytes - (size_t)used, " its health monitor (autonomy monitor describe)");
-    if (is_untested(plan, stage) && used > 0 && (size_t)used < out_bytes)
-        used +=
-            snprintf(out + used, out_bytes - (size_t)used,
-                     stage->met ? " its hosts to be counted" : " a host: none that is known belongs to it");
-    if (stage->asked_ms != 0 && (plan->unsettled || lacks_answers(plan, stage)) && used > 0 &&
-        (size_t)used < out_bytes)
-        used += snprintf(out + used, out_bytes - (size_t)used,
-                         " its hosts to report that they are still healthy");
-    const uint64_t awaited = last_awaited(plan);
-    if (awaited > 0 && used > 0 && (size_t)used < out_bytes)
-        snprintf(out + used, out_bytes - (size_t)used, "%s %" PRIu64 " node%s to answer",
-                 stage_passed(plan, stage, now_ms) ? "" : " and", PLAN_NODES(awaited));
+    const struct plan_gate *ratio = stage_gate(stage, GATE_SUCCESS_RATIO);
+    const struct answers answers = answers_of(plan, stage);
+    const uint64_t percent = stage_gate(stage, GATE_HEALTH) != NULL ? 100
+                             : ratio != NULL                        ? ratio->min_percent
+                                                                    : 0;
+    const uint64_t at_best = answers.good + answers.missing;
+    return at_best * 100 < percent * (at_best + answers.bad);
 }

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/limits.h"
+#include "fsm/rollout/health/monitor_signal.h"
 
 #define DEVIATIONS 3u /* standard deviations that chance doesn't explain */
 
@@ -65,12 +66,19 @@ bool monitor_check_is_blind(const struct monitor_check *check)
     return check->hosts > 0 && check->unheard == check->hosts;
 }
 
+/* The threshold's share of the hosts, but never all of them. */
+static uint64_t count_tolerated_hosts(const struct monitor_settings *settings,
+                                      const struct monitor_check *check)
+{
+    const uint64_t share = check->hosts * settings->error_rate_bps / MONITOR_BPS;
+    return share < check->hosts || share == 0 ? share : check->hosts - 1;
+}
+
 /* Do so many hosts have it that it is the version's? */
 static bool counts_as_failure(const struct monitor_settings *settings, const struct monitor_check *check,
                               uint64_t hosts)
 {
-    return hosts > 0 &&
-           (hosts >= check->hosts || monitor_above(hosts, check->hosts, settings->error_rate_bps));
+    return hosts > count_tolerated_hosts(settings, check);
 }
 
 static struct monitor_seen see_check(const struct monitor_watch *self, uint64_t now_ms,
@@ -113,7 +121,8 @@ static struct monitor_seen *remember_check(struct monitor_watch *self, const str
 }
 
 struct sums {
-    uint64_t errors, requests, failed;
+    uint64_t errors, requests;
+    uint64_t failed, probe_failed; /* checks; the first includes the second */
 };
 
 static struct sums sum_up(const struct monitor_watch *self)
@@ -123,6 +132,7 @@ static struct sums sum_up(const struct monitor_watch *self)
         sums.errors += self->window[i].errors;
         sums.requests += self->window[i].requests;
         sums.failed += self->window[i].failed;
+        sums.probe_failed += self->window[i].probe_failed;
     }
     return sums;
 }
@@ -165,51 +175,111 @@ static const char *worst_of(const struct monitor_check *check)
     return check->worst_count > 0 ? check->worst[0] : "no host is named";
 }
 
+static struct monitor_signal judge_errors(const struct monitor_watch *self)
+{
+    const struct monitor_settings *set = &self->settings;
+    const struct monitor_counts *old = &self->score.old;
+    const struct sums sums = sum_up(self);
+    const uint64_t mid_bps =
+        set->degraded_bps < set->error_rate_bps ? set->degraded_bps : set->error_rate_bps;
+    const bool is_known = self->rated && !self->unmeasured;
+    struct monitor_signal signal = {
+        .kind = SIGNAL_ERROR_RATE,
+        .value = is_known ? self->error_rate_bps : SIGNAL_NO_VALUE,
+        .baseline = old->requests > 0 ? old->errors * MONITOR_BPS / old->requests : SIGNAL_NO_VALUE,
+        .limit = self->window_count > 0 ? self->window[self->window_count - 1].allowed_bps : 0,
+        .verdict = is_known ? SIGNAL_FINE : SIGNAL_UNKNOWN,
+        .action = SIGNAL_ROLLS_BACK};
+    if (signal.limit == 0) /* only a strict watch stores it */
+        signal.limit = monitor_score_allowed_bps(&self->score, set->error_rate_bps);
+    if (self->window_count >= set->window_checks && sums.failed >= set->window_failures &&
+        is_rate_high(self, &sums))
+        signal.verdict = SIGNAL_EXCEEDED;
+    else if (sums.failed > sums.probe_failed ||
+             (sums.requests > 0 && monitor_above(sums.errors, sums.requests, mid_bps)))
+        signal.verdict = SIGNAL_SUSPECT;
+    return signal;
+}
+
+static struct monitor_signal judge_probes(const struct monitor_watch *self)
+{
+    return (struct monitor_signal){.kind = SIGNAL_PROBE_FAILURES,
+                                   .value = self->probe_failures,
+                                   .baseline = SIGNAL_NO_VALUE,
+                                   .limit = self->settings.consecutive_failures - 1,
+                                   .verdict = self->probe_failures >= self->settings.consecutive_failures
+                                                  ? SIGNAL_EXCEEDED
+                                              : sum_up(self).probe_failed > 0 ? SIGNAL_SUSPECT
+                                                                              : SIGNAL_FINE,
+                                   .action = SIGNAL_PAUSES};
+}
+
+static struct monitor_signal judge_hosts(const struct monitor_settings *settings,
+                                         const struct monitor_check *check, enum signal_kind kind,
+                                         uint64_t hosts, enum signal_action action)
+{
+    return (struct monitor_signal){.kind = kind,
+                                   .value = hosts,
+                                   .baseline = SIGNAL_NO_VALUE,
+                                   .limit = count_tolerated_hosts(settings, check),
+                                   .verdict = counts_as_failure(settings, check, hosts) ? SIGNAL_EXCEEDED
+                                                                                        : SIGNAL_FINE,
+                                   .action = action};
+}
+
+struct monitor_signals monitor_watch_signals(const struct monitor_watch *watch)
+{
+    struct monitor_signals signals = {.count = 0};
+    if (watch->checks == 0)
+        return signals;
+    signals_add(&signals, judge_errors(watch));
+    signals_add(&signals, judge_probes(watch));
+    return signals;
+}
+
+/* @param is_window_bad  even without the hosts of this check */
+static const char *say_decision(const struct monitor_watch *self, const struct monitor_check *check,
+                                const struct monitor_signals *signals, bool is_window_bad,
+                                struct arena *arena)
+{
+    const struct sums sums = sum_up(self);
+    const char *rate = self->rated ? percent_of(arena, &sums) : "unknown, without requests";
+    if (self->decision == MONITOR_HEALTHY)
+        return arena_printf(arena, "No check failed; error rate %s", rate);
+    if (self->decision == MONITOR_ROLLBACK)
+        return arena_printf(arena, "High error rate (%s) with %" PRIu64 " failures", rate, sums.failed);
+    if (signals_have_exceeded(signals, SIGNAL_CRITICAL_HOSTS))
+        return arena_printf(arena, "Critical: %" PRIu64 " of %" PRIu64 " hosts (%s)", check->critical,
+                            check->hosts, worst_of(check));
+    if (self->decision == MONITOR_ESCALATE && monitor_check_is_blind(check))
+        return arena_printf(arena, "Nothing was measured: no host has sent a sample; is there a worker? (%s)",
+                            worst_of(check));
+    if (self->decision == MONITOR_ESCALATE)
+        return arena_printf(arena, "Failures in a row: %" PRIu64 " or more (%s)",
+                            self->settings.consecutive_failures, worst_of(check));
+    if (is_window_bad)
+        return arena_printf(arena, "%" PRIu64 " of %zu checks failed; error rate %s", sums.failed,
+                            self->window_count, rate);
+    return arena_printf(arena, "Memory or open files at the warning: %" PRIu64 " of %" PRIu64 " hosts (%s)",
+                        check->warned, check->hosts, worst_of(check));
+}
+
 static void decide_on_window(struct monitor_watch *self, const struct monitor_check *check,
                              struct arena *arena)
 {
     const struct monitor_settings *set = &self->settings;
     const struct sums sums = sum_up(self);
-    const uint64_t mid_bps =
-        set->degraded_bps < set->error_rate_bps ? set->degraded_bps : set->error_rate_bps;
-    const bool high = is_rate_high(self, &sums);
-    const bool mid = sums.requests > 0 && monitor_above(sums.errors, sums.requests, mid_bps);
     self->rated = sums.requests > 0;
     self->error_rate_bps =
         self->rated ? (sums.errors * MONITOR_BPS * 2 + sums.requests) / (sums.requests * 2) : 0;
     self->failures = sums.failed;
-    const char *rate = self->rated ? percent_of(arena, &sums) : "unknown, without requests";
-    if (self->window_count >= set->window_checks && high && sums.failed >= set->window_failures) {
-        self->decision = MONITOR_ROLLBACK;
-        self->reason =
-            arena_printf(arena, "High error rate (%s) with %" PRIu64 " failures", rate, sums.failed);
-    } else if (counts_as_failure(set, check, check->critical)) {
-        self->decision = MONITOR_ESCALATE;
-        self->reason = arena_printf(arena, "Critical: %" PRIu64 " of %" PRIu64 " hosts (%s)", check->critical,
-                                    check->hosts, worst_of(check));
-    } else if (self->probe_failures >= set->consecutive_failures ||
-               counts_as_failure(set, check, check->failing)) {
-        self->decision = MONITOR_ESCALATE;
-        self->reason =
-            monitor_check_is_blind(check)
-                ? arena_printf(arena,
-                               "Nothing was measured: no host has sent a sample; is there a worker? (%s)",
-                               worst_of(check))
-                : arena_printf(arena, "Failures in a row: %" PRIu64 " or more (%s)",
-                               set->consecutive_failures, worst_of(check));
-    } else if (sums.failed > 0 || mid) {
-        self->decision = MONITOR_DEGRADE;
-        self->reason = arena_printf(arena, "%" PRIu64 " of %zu checks failed; error rate %s", sums.failed,
-                                    self->window_count, rate);
-    } else if (counts_as_failure(set, check, check->warned)) {
-        self->decision = MONITOR_DEGRADE;
-        self->reason =
-            arena_printf(arena, "Memory or open files at the warning: %" PRIu64 " of %" PRIu64 " hosts (%s)",
-                         check->warned, check->hosts, worst_of(check));
-    } else {
-        self->decision = MONITOR_HEALTHY;
-        self->reason = arena_printf(arena, "No check failed; error rate %s", rate);
-    }
+    struct monitor_signals signals = monitor_watch_signals(self);
+    const bool is_window_bad = signals_decide(&signals) != MONITOR_HEALTHY;
+    signals_add(&signals, judge_hosts(set, check, SIGNAL_CRITICAL_HOSTS, check->critical, SIGNAL_PAUSES));
+    signals_add(&signals, judge_hosts(set, check, SIGNAL_FAILING_HOSTS, check->failing, SIGNAL_PAUSES));
+    signals_add(&signals, judge_hosts(set, check, SIGNAL_WARNED_HOSTS, check->warned, SIGNAL_WAITS));
+    self->decision = signals_decide(&signals);
+    self->reason = say_decision(self, check, &signals, is_window_bad, arena);
 }
 
 /* What doesn't decide, and somebody should know all the same. */

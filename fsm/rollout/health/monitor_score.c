@@ -1,6 +1,6 @@
 #include "fsm/rollout/health/monitor_score.h"
 
-#include "fsm/rollout/health/monitor_rule.h"
+#include "fsm/rollout/health/monitor_signal.h"
 
 #define PPM      1000000u /* rates are in millionths */
 #define PARTS    64u      /* of a request: scaling a check down loses nothing that matters */
@@ -66,12 +66,27 @@ static uint64_t old_rate(struct monitor_score *self, uint64_t full, const struct
     return now > before ? now : before;
 }
 
+static uint64_t find_allowed(uint64_t least, uint64_t old)
+{
+    const uint64_t as_old = old + old / 4, above = as_old > least ? as_old : least;
+    return above < PPM ? above : PPM;
+}
+
+static uint64_t round_up_to_bps(uint64_t rate)
+{
+    return (rate * MONITOR_BPS + PPM - 1) / PPM;
+}
+
+uint64_t monitor_score_allowed_bps(const struct monitor_score *self, uint64_t rate_bps)
+{
+    return round_up_to_bps(find_allowed(rate_bps * (PPM / MONITOR_BPS), rate_of(&self->old)));
+}
+
 uint64_t monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64_t window_checks,
                            const struct monitor_counts *now, const struct monitor_counts *old)
 {
     const uint64_t least = rate_bps * (PPM / MONITOR_BPS),
-                   there = old_rate(self, monitor_score_full(rate_bps), old), as_old = there + there / 4,
-                   above = as_old > least ? as_old : least, allowed = above < PPM ? above : PPM,
+                   allowed = find_allowed(least, old_rate(self, monitor_score_full(rate_bps), old)),
                    room = PPM - allowed, worse = allowed + (allowed < room ? allowed : room) / 4;
     if (now->requests > 0) {
         self->bad = clamp(self->bad + weigh(now, allowed, worse), -(int64_t)(window_checks + 2) * SURE, SURE);
@@ -79,7 +94,7 @@ uint64_t monitor_score_add(struct monitor_score *self, uint64_t rate_bps, uint64
         self->requests = self->requests < MONITOR_COUNT_MAX - now->requests ? self->requests + now->requests
                                                                             : MONITOR_COUNT_MAX;
     }
-    return (allowed * MONITOR_BPS + PPM - 1) / PPM;
+    return round_up_to_bps(allowed);
 }
 
 bool monitor_score_bad(const struct monitor_score *self)

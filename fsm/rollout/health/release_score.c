@@ -2,6 +2,8 @@
 
 #include <inttypes.h>
 
+#include "fsm/rollout/health/monitor_signal.h"
+
 #define ERRORS(count)   ((uint64_t)(count)*MONITOR_BPS)
 #define STEP_MAX        ERRORS(2)
 #define SUSPECT         ERRORS(1)
@@ -104,14 +106,49 @@ const char *release_score_say(const struct release_score *self, struct arena *ar
                                                      say_rate(rate_bps(self->before), arena));
 }
 
-const char *release_score_say_doubt(const struct release_score *self)
+static enum signal_verdict judge_points(uint64_t points, uint64_t value)
 {
-    static const char *const texts[DOUBT_COUNT] = {
-        [DOUBT_UNMEASURED] = "its request counters can't be read",
-        [DOUBT_NO_REQUESTS] = "it gets no requests, although the old version does",
-        [DOUBT_UNDECIDED] = "it has too many errors to pass, and too few for a rollback",
-        [DOUBT_NO_BASELINE] = "over 20% of its requests fail, and there is no old version to compare with"};
-    return texts[self->doubt];
+    return points >= HARMFUL          ? SIGNAL_EXCEEDED
+           : points >= UNDECIDED      ? SIGNAL_SUSPECT
+           : value == SIGNAL_NO_VALUE ? SIGNAL_UNKNOWN
+                                      : SIGNAL_FINE;
+}
+
+/* Without a baseline, errors may not be the version's fault, so a person decides. */
+static struct monitor_signals list_signals(const struct release_score *self,
+                                           const struct monitor_watch *watch, bool has_baseline)
+{
+    const uint64_t limit = watch->settings.error_rate_bps;
+    const uint64_t value = watch->rated && !watch->unmeasured ? watch->error_rate_bps : SIGNAL_NO_VALUE;
+    struct monitor_signals signals = {.count = 0};
+    signals_add(&signals, (struct monitor_signal){.kind = SIGNAL_ERROR_RATE,
+                                                  .value = value,
+                                                  .baseline = has_baseline && limit < MONITOR_BPS
+                                                                  ? (limit - MARGIN_BPS) / 2
+                                                                  : SIGNAL_NO_VALUE,
+                                                  .limit = limit,
+                                                  .verdict = judge_points(self->points, value),
+                                                  .action = has_baseline ? SIGNAL_ROLLS_BACK : SIGNAL_WAITS});
+    if (self->ceiling_bps != 0)
+        signals_add(&signals, (struct monitor_signal){.kind = SIGNAL_ERROR_CEILING,
+                                                      .value = value,
+                                                      .baseline = SIGNAL_NO_VALUE,
+                                                      .limit = self->ceiling_bps,
+                                                      .verdict = judge_points(self->ceiling_points, value),
+                                                      .action = SIGNAL_ROLLS_BACK});
+    return signals;
+}
+
+/* A watch stores its limit, and not its baseline. So if only other hosts give the baseline, and it is exactly 9.5 %, it reads as
+ * none: the signal then promises less than the rule does. */
+struct monitor_signals release_score_signals(const struct release_score *score,
+                                             const struct monitor_watch *watch)
+{
+    if (watch->checks == 0)
+        return (struct monitor_signals){.count = 0};
+    return list_signals(score, watch,
+                        watch->settings.error_rate_bps != NO_BASELINE_BPS ||
+                            find_limit_bps(score, &(struct monitor_check){.hosts = 0}) == NO_BASELINE_BPS);
 }
 
 bool release_score_take(struct release_score *self, struct monitor_watch *watch, uint64_t number,
@@ -132,15 +169,14 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     const bool is_unmeasured = self->counts && 2 * check->unmeasured >= check->counting;
     const uint64_t end_ms = watch->from_ms + count_periods(self, is_unmeasured) * watch->settings.watch_ms +
                             (is_unmeasured ? SAMPLE_MS : 0);
-    const bool is_harmful = (self->points >= HARMFUL && limit_bps != 0) || self->ceiling_points >= HARMFUL;
+    watch->rated = check->requests > 0;
+    watch->error_rate_bps = rate_bps((struct monitor_counts){check->errors, check->requests});
+    const struct monitor_signals signals = list_signals(self, watch, limit_bps != 0);
+    watch->decision = signals_decide(&signals);
+    const bool is_harmful = watch->decision == MONITOR_ROLLBACK;
     const bool is_over = now_ms >= end_ms;
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over);
     watch->unmeasured = self->doubt == DOUBT_UNMEASURED;
-    watch->rated = check->requests > 0;
-    watch->error_rate_bps = rate_bps((struct monitor_counts){check->errors, check->requests});
-    watch->decision = is_harmful                  ? MONITOR_ROLLBACK
-                      : self->points >= UNDECIDED ? MONITOR_DEGRADE
-                                                  : MONITOR_HEALTHY;
     watch->phase = is_harmful                             ? MONITOR_ROLLED_BACK
                    : is_over && self->doubt == DOUBT_NONE ? MONITOR_PASSED
                                                           : MONITOR_WATCHING;

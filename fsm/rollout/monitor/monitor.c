@@ -6,6 +6,7 @@
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -265,9 +266,9 @@ bool monitor_awaits_person(struct reader reader, const struct plan *plan, const 
     if (!monitor_current(reader, plan, self))
         return false;
     if (plan_is_guarded(plan))
-        return (guard_find_wait(plan) != NULL || plan->stuck_recorded) && plan->guard.harm == NULL;
-    return !self->acknowledged && (self->watch.phase == MONITOR_EXPIRED_DEGRADED ||
-                                   monitor_watch_lacks_requests(&self->watch, now_ms));
+        return (guard_find_blocker(plan) != BLOCKER_NONE || plan->stuck_recorded) && plan->guard.harm == NULL;
+    const enum plan_blocker blocker = watch_find_blocker(&self->watch, (struct state_time){now_ms});
+    return !self->acknowledged && blocker != BLOCKER_NONE && blocker != BLOCKER_MONITOR_STOPPED;
 }
 
 static void pass_guarded_stage(struct apply *apply, struct plan *plan, const struct monitor *self)

@@ -11,6 +11,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/plan_view.h"
 
 static const struct field guard_fields[] = {
@@ -27,19 +28,13 @@ static const struct field guard_fields[] = {
 };
 const struct schema plan_guard_shape = SHAPE("plan guard", guard_fields);
 
-static const char *say_wait(const struct plan *plan)
+static const char *say_wait(struct reader reader, const struct plan *plan, struct arena *arena)
 {
-    if (plan->phase == PLAN_PUBLISHED)
-        return "its start time hasn't come";
-    if (plan->phase == PLAN_PAUSED || plan_halted(plan))
-        return plan_halted(plan) ? "it is halted" : "it is paused";
-    if (plan->frozen_by != NULL)
-        return "it is frozen";
-    if (guard_find_wait(plan) == NULL && plan_guard_awaits_approval(plan))
-        return "it needs an approval";
-    if (guard_find_wait(plan) == NULL && plan->phase == PLAN_ACTIVE && plan->stuck_recorded)
-        return "its stage is stuck";
-    return guard_find_wait(plan);
+    const struct store_meta *meta = reader_meta(reader);
+    const struct wall_time now = state_time_to_wall(meta, (struct state_time){meta->time_ms});
+    const uint64_t blockers = plan_read_blockers(reader, plan, now, arena);
+    const enum plan_blocker wait = blockers_find_wait(plan, blockers & ~BLOCKED_BY(BLOCKER_DRAFT));
+    return wait == BLOCKER_NONE ? NULL : blocker_rule(wait)->text;
 }
 
 static const char *say_progress(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -111,8 +106,8 @@ json_t *guard_json(struct reader reader, const struct plan *plan, struct arena *
                      (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
                      "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
                      say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
-                     "waits", say_wait(plan), "harm", guard->harm, "has_started", guard->has_started,
-                     "quotas", quotas_json(plan));
+                     "waits", say_wait(reader, plan, arena), "harm", guard->harm, "has_started",
+                     guard->has_started, "quotas", quotas_json(plan));
 }
 
 const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena)

@@ -10,6 +10,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
 
@@ -245,6 +246,27 @@ static json_t *checks_json(struct view *view, const struct monitor_watch *watch)
     return checks;
 }
 
+static json_t *value_json(uint64_t value)
+{
+    return value == SIGNAL_NO_VALUE ? json_null() : json_integer((json_int_t)value);
+}
+
+static json_t *signals_json(struct view *view, const struct plan *plan, const struct monitor *monitor)
+{
+    const struct monitor_signals signals = plan_list_signals(view_reader(view), plan, monitor);
+    json_t *list = json_array();
+    for (size_t i = 0; i < signals.count; i++) {
+        const struct monitor_signal *signal = &signals.all[i];
+        json_array_append_new(
+            list,
+            json_pack("{s:s, s:o, s:o, s:o, s:s, s:s}", "name", signal_kind_names[signal->kind], "value",
+                      value_json(signal->value), "baseline", value_json(signal->baseline), "limit",
+                      value_json(signal->limit), "verdict", signal_verdict_names[signal->verdict], "action",
+                      signal_action_names[signal->action]));
+    }
+    return list;
+}
+
 /* One that a paused or ended plan has left watches nothing. */
 static const char *state_of(struct view *view, const struct plan *plan, const struct monitor *self)
 {
@@ -274,6 +296,7 @@ static json_t *monitor_json(struct view *view, const struct plan *plan, const st
         self->ended_by, "end_reason", self->end_reason, "pattern", monitor_pattern(watch), "settings",
         schema_to_json(&monitor_settings_schema, &watch->settings), "recent_checks", checks_json(view, watch),
         "unmeasured", watch->unmeasured);
+    json_object_set_new(json, "signals", signals_json(view, plan, self));
     return view_shown(view, json, "the monitor of plan", self->plan_id);
 }
 

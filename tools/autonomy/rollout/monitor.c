@@ -58,6 +58,16 @@ static const char *path_of(struct cli *cli, const char *verb)
     return arena_printf(&cli->arena, "/v1/monitors/%s%s", cli_escape(cli, cli->positional[0]), verb);
 }
 
+/* A guarded release keeps no list of its checks, and ignores most settings. */
+static void print_signals(struct cli *cli, json_t *signals)
+{
+    static const char *const names[] = {"SIGNAL",  "VALUE",           "BASELINE", "LIMIT",
+                                        "VERDICT", "ABOVE THE LIMIT", NULL};
+    static const char *const members[] = {"name", "value", "baseline", "limit", "verdict", "action", NULL};
+    fputs("This is a guarded release, so its monitor applies only these limits:\n", cli->out);
+    rows_print(cli, signals, names, members, "none");
+}
+
 static void print_monitor(struct cli *cli, json_t *monitor)
 {
     static const struct label labels[] = {{"Plan ID", "plan_id", NULL},
@@ -89,7 +99,11 @@ static void print_monitor(struct cli *cli, json_t *monitor)
     json_object_foreach(json_object_get(monitor, "settings"), name, value)
         label_print(cli, "  ", 24, name, member_text(cli, json_object_get(monitor, "settings"), name));
     fputc('\n', cli->out);
-    rows_print(cli, checks, names, members, "no check yet");
+    json_t *signals = json_object_get(monitor, "signals");
+    if (json_array_size(checks) == 0 && json_array_size(signals) > 0)
+        print_signals(cli, signals);
+    else
+        rows_print(cli, checks, names, members, "no check yet");
 }
 
 static enum cli_exit run_monitor_describe(struct cli *cli)

@@ -134,6 +134,9 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         return arena_printf(
             &cli->arena, "%s waits for an approval: `autonomy rollout approve %s %s --reason REASON`.",
             subject, member_text(cli, plan, "plan_id"), member_text(cli, plan, "current_stage_id"));
+    if (member_is(cli, plan, "condition", "doubted") || member_is(cli, plan, "condition", "monitor_stopped"))
+        return arena_printf(&cli->arena, "%s %s. %s", subject, member_text(cli, plan, "text"),
+                            member_text(cli, plan, "detail"));
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
     return arena_printf(&cli->arena,
                         "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "

@@ -1,0 +1,224 @@
+#include "fsm/attention/plan_status.h"
+
+#include <inttypes.h>
+
+#include "fsm/attention/search.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/view/pending.h"
+#include "fsm/rollout/view/plan_outlook.h"
+#include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+#define DROP_MS 60000u /* in which a host that is there drops a flag change */
+
+const char *const release_outcome_names[RELEASE_OUTCOME_COUNT] = {"completed", "rolled_back", "kept",
+                                                                  "failed", "superseded"};
+
+static bool find_host(void *context, const struct plan_node *node)
+{
+    return note_match(context, node->node_id);
+}
+
+static bool find_superseded_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    return note_match(self, node->stage != PLAN_STAGE_NONE
+                                ? arena_printf(self->arena, "%s (a later plan has it)", node->node_id)
+                                : NULL);
+}
+
+/* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry.
+ * @return NULL: nothing speaks against the host */
+static const char *name_doubt(const struct search *self, const struct plan_node *node, struct arena *arena)
+{
+    const uint64_t seconds =
+        node->stage == PLAN_STAGE_NONE ? 0 : self->plan->stages[node->stage].spec.healthy_seconds;
+    struct host host;
+    const struct host_artifact *row = host_read(view_reader(self->view), node->node_id, arena, &host)
+                                          ? host_artifact(&host, self->plan->artifact.name)
+                                          : NULL;
+    if (row != NULL && host_row_is_unhealthy(row))
+        return "unhealthy";
+    if (row != NULL && host_row_is_changing(row))
+        return host.silent_ms != 0 ? "silent, and may have changed its version" : "changing";
+    if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
+        self->now.wall_ms < node->activated_ms + seconds * 1000)
+        return arena_printf(arena, "not yet healthy for %" PRIu64 " s", seconds);
+    return NULL;
+}
+
+static bool find_unproven_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const char *doubt = name_doubt(self, node, &one);
+    const bool continues =
+        note_match(self, doubt != NULL ? arena_printf(&one, "%s (%s)", node->node_id, doubt) : NULL);
+    arena_done(&one);
+    return continues;
+}
+
+static bool owes_answer(const struct search *self, const char *host_id)
+{
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(self->view), host_id, self->plan->artifact.name, &one);
+    const bool owes = row != NULL && row->evidence.asked != 0;
+    arena_done(&one);
+    return owes;
+}
+
+static enum release_outcome judge_rollback(struct search *self, const struct finding *finding)
+{
+    const struct plan *plan = self->plan;
+    const enum condition condition = finding->condition;
+    const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
+    if (plan_stages_flags(plan)) {
+        release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+        release_hosts(self->view, plan, NODE_ACTIVATED, find_host, self);
+        if (plan_flags_count_holders(plan) == 0)
+            return RELEASE_OUTCOME_ROLLED_BACK;
+        return plan->guard.lost_canary || self->now.wall_ms > plan->ended_ms + DROP_MS
+                   ? RELEASE_OUTCOME_FAILED
+                   : RELEASE_OUTCOME_NONE;
+    }
+    if (plan->guard.lost_canary && owes_answer(self, plan->guard.canary)) {
+        (void)note_match(self, plan->guard.canary);
+        return RELEASE_OUTCOME_FAILED;
+    }
+    if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent + finding->stranded ||
+                          (plan->revert.state == REVERT_RUNNING && plan_exposed(plan) > 0)))
+        return RELEASE_OUTCOME_NONE;
+    if (is_unfinished || condition == RELEASE_NO_WAY_BACK)
+        return RELEASE_OUTCOME_FAILED;
+    if (condition == RELEASE_KEPT)
+        return RELEASE_OUTCOME_KEPT;
+    if (condition != RELEASE_UNCONFIRMED)
+        return RELEASE_OUTCOME_ROLLED_BACK;
+    (void)note_match(self, finding->names);
+    return self->now.wall_ms > plan->ended_ms + plan_wave_ms(plan) ? RELEASE_OUTCOME_FAILED
+                                                                   : RELEASE_OUTCOME_NONE;
+}
+
+/* A completed plan still makes offers: after a retry, and to hosts that were away. */
+static uint64_t count_unanswered(const struct plan *plan)
+{
+    uint64_t count = plan_sum(plan, NODE_OFFERED);
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (!plan->stages[i].forced && plan->stages[i].phase != STAGE_HALTED)
+            count += plan->stages[i].counts.state[NODE_PENDING];
+    return count;
+}
+
+static bool is_superseded(const struct search *self)
+{
+    const struct plan *plan = self->plan;
+    return plan->current + 1 == plan->stage_count && plan_exposed(plan) == 0 &&
+           plan_sum(plan, NODE_SUPERSEDED) > 0 &&
+           !version_same(plan_newest(view_reader(self->view), plan->artifact.name, self->arena),
+                         plan->plan_id);
+}
+
+/* Hosts that a guarded plan has left out are named, and not waited for. */
+static enum release_outcome judge_release(struct search *self)
+{
+    const struct plan *plan = self->plan;
+    if (plan->phase != PLAN_COMPLETED)
+        return RELEASE_OUTCOME_NONE;
+    if (2 * plan_sum(plan, NODE_SUPERSEDED) >
+        guard_count_scope(plan) + 2 * plan->outside.state[NODE_SUPERSEDED])
+        return RELEASE_OUTCOME_SUPERSEDED;
+    release_hosts(self->view, plan, NODE_FAILED, find_host, self);
+    release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+    release_hosts(self->view, plan, NODE_PENDING, find_host, self);
+    release_hosts(self->view, plan, NODE_SUPERSEDED, find_superseded_host, self);
+    return RELEASE_OUTCOME_COMPLETED;
+}
+
+static enum release_outcome judge_rollout(struct search *self)
+{
+    const struct plan *plan = self->plan;
+    if (count_unanswered(plan) > 0) {
+        release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+        if (plan->phase == PLAN_COMPLETED)
+            release_hosts(self->view, plan, NODE_PENDING, find_host, self);
+        return RELEASE_OUTCOME_NONE;
+    }
+    if (is_superseded(self))
+        return RELEASE_OUTCOME_SUPERSEDED;
+    if (plan->phase != PLAN_COMPLETED || plan_halted(plan))
+        return RELEASE_OUTCOME_NONE;
+    if (plan_sum(plan, NODE_FAILED) > 0)
+        return RELEASE_OUTCOME_FAILED;
+    if (plan_exposed(plan) == 0)
+        (void)note_match(self, "no host runs its version, so check which hosts its stages select");
+    release_hosts(self->view, plan, NODE_ACTIVATED, find_unproven_host, self);
+    return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
+}
+
+static void find_outcome(struct search *search, struct plan_status *status)
+{
+    const struct plan *plan = search->plan;
+    uint32_t looks = LOOKS_MAX;
+    if (pending_in_plan(view_reader(search->view), plan))
+        return;
+    if (plan->superseded_by != NULL) {
+        status->outcome = RELEASE_OUTCOME_SUPERSEDED;
+        return;
+    }
+    const bool is_taken_back = plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED;
+    status->outcome = is_taken_back           ? judge_rollback(search, &status->finding)
+                      : plan_is_guarded(plan) ? judge_release(search)
+                                              : judge_rollout(search);
+    status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
+    if (status->awaited == NULL && search->count > 0)
+        status->awaited = words_names(search->names, search->count, search->arena);
+}
+
+static uint64_t count_may_run(const struct plan *plan, const struct finding *finding)
+{
+    if (plan_stages_flags(plan) && plan_is_withdrawn(plan))
+        return plan_flags_count_holders(plan);
+    return plan_exposed(plan) + (plan_is_withdrawn(plan) ? plan_revert_stay(plan) : 0) +
+           plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_REVERT_OFFERED) +
+           plan_sum(plan, NODE_REVERT_FAILED) + finding->unconfirmed;
+}
+
+static enum plan_course find_course(const struct plan *plan, const struct plan_status *status)
+{
+    if (plan_is_withdrawn(plan))
+        return status->outcome == RELEASE_OUTCOME_NONE ? COURSE_ROLL_BACK : COURSE_NONE;
+    if (plan_phase_terminal(plan->phase))
+        return COURSE_NONE;
+    if (plan->guard.harm != NULL)
+        return COURSE_ROLL_BACK;
+    const enum plan_blocker wait = blockers_find_wait(plan, status->blockers);
+    return wait == BLOCKER_NONE ? COURSE_CONTINUE : wait == BLOCKER_SCHEDULED ? COURSE_START : COURSE_WAIT;
+}
+
+struct plan_status plan_status(struct view *view, const struct plan *plan, struct wall_time now,
+                               struct arena *arena)
+{
+    const struct reader reader = view_reader(view);
+    struct attention_time time = {now.wall_ms, UINT64_MAX};
+    struct search search = {.view = view, .arena = arena, .plan = plan, .now = now};
+    struct plan_status status = {.finding = release_find(view, plan, &time, arena),
+                                 .blockers = plan_read_blockers(reader, plan, now, arena),
+                                 .outcome = RELEASE_OUTCOME_NONE};
+    struct monitor monitor;
+    find_outcome(&search, &status);
+    status.may_run = count_may_run(plan, &status.finding);
+    status.course = find_course(plan, &status);
+    if (plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor))
+        status.on_errors = plan_find_error_limit(reader, plan, &monitor);
+    const uint64_t deadline_ms = plan_deadline_ms(plan, now.wall_ms);
+    status.deadline.wall_ms = deadline_ms != 0 && deadline_ms < now.wall_ms ? now.wall_ms : deadline_ms;
+    status.on_deadline = plan->stages[plan->current].spec.on_deadline;
+    return status;
+}

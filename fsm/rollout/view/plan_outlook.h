@@ -1,0 +1,16 @@
+/* What a plan and its monitor's record say together: all its blockers, and the signals that can stop it. */
+#pragma once
+
+#include "fsm/rollout/gates/blockers.h"
+#include "fsm/rollout/health/monitor_signal.h"
+#include "fsm/rollout/storage/storage.h"
+
+/** plan_blockers(), and the reason why its monitor doesn't pass. */
+uint64_t plan_read_blockers(struct reader reader, const struct plan *plan, struct wall_time now,
+                            struct arena *arena);
+/** By the plan's rule. A monitor that no longer checks keeps an action only where it has taken it. */
+struct monitor_signals plan_list_signals(struct reader reader, const struct plan *plan,
+                                         const struct monitor *monitor);
+/** What the monitor will do about errors, and above which rate. */
+struct monitor_signal plan_find_error_limit(struct reader reader, const struct plan *plan,
+                                            const struct monitor *monitor);

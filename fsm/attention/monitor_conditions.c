@@ -96,8 +96,7 @@ static const char *say_error_limit(struct reader reader, const struct plan *plan
     const struct monitor_signal signal = plan_find_error_limit(reader, plan, monitor);
     const char *limit = words_percent(signal.limit, arena);
     if (signal.action == SIGNAL_WAITS)
-        return "No automatic rollback will come: there is no old version to compare with. Roll it back, or "
-               "acknowledge the monitor once it waits.";
+        return "No automatic rollback will come: there is no old version to compare with.";
     if (signal.action != SIGNAL_ROLLS_BACK)
         return "No automatic rollback will come: its monitor allows any error rate now.";
     if (!plan_stages_flags(plan) && release_would_stay(reader, plan, arena))

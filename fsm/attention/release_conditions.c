@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -326,14 +327,36 @@ struct switchers {
     uint32_t count, looks;
 };
 
-/* A switch that began before the plan, or after a later plan's offer, is to another version. In a view, a plan's times follow
- * the wall clock, and a host's don't. */
-static bool is_switching_for(const struct release *self, const struct host_artifact *row)
+/* Without facts, only times tell which version a switch is to. One that began before the plan, or after a later plan's offer, is to
+ * another. An agent reports a failed start before it stops that worker, so the switch lasts until it names a version again. */
+static bool guess_switch_for(const struct release *self, const struct host_artifact *row)
 {
     const struct plan *plan = self->plan;
-    return host_row_is_interrupted(row) &&
-           store_wall_ms(reader_meta(view_reader(self->view)), row->since_ms) >= plan->published_ms &&
-           (version_same(row->plan_id, plan->plan_id) || row->since_ms < row->offered_ms);
+    const struct host_status status = host_last_status(row);
+    const struct wall_time since =
+        state_time_to_wall(reader_meta(view_reader(self->view)), (struct state_time){row->since_ms});
+    if (since.wall_ms < plan->published_ms)
+        return false;
+    if (host_row_is_interrupted(row) &&
+        (version_same(row->plan_id, plan->plan_id) || row->since_ms < row->offered_ms))
+        return true;
+    const bool has_not_returned =
+        host_activity_is_switch(status.activity) || status.health == ARTIFACT_UNHEALTHY;
+    return row->version == NULL && status.failure != FAILURE_NONE && has_not_returned &&
+           since.wall_ms <= plan->ended_ms + plan_wave_ms(plan);
+}
+
+static bool may_run_uncounted(const struct release *self, const struct host_artifact *row)
+{
+    const char *version = self->plan->artifact.version;
+    if (!host_has_facts(&row->told))
+        return guess_switch_for(self, row);
+    const struct host_status status = host_last_status(row);
+    const bool is_counted_elsewhere =
+        version_same(row->on, version) ||
+        (version_same(row->version, version) && !version_same(row->plan_id, self->plan->plan_id));
+    return !is_counted_elsewhere &&
+           (version_same(status.version, version) || version_same(status.next, version));
 }
 
 static bool add_switcher(void *context, const struct plan_node *node)
@@ -344,21 +367,25 @@ static bool add_switcher(void *context, const struct plan_node *node)
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(release->view), node->node_id, release->plan->artifact.name, &one);
-    if (row != NULL && is_switching_for(release, row) && self->count++ < NAMES_SHOWN)
+    if (row != NULL && may_run_uncounted(release, row) && self->count++ < NAMES_SHOWN)
         self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
     arena_done(&one);
     return ++self->looks < LOOKS_MAX;
 }
 
-/* A plan stops counting a host whose offer it withdraws, but an agent that has begun to switch will finish that. */
+/* A plan stops counting a host that has failed, or whose offer it withdraws. But the worker lives until the agent has
+ * finished its switch. */
 static void find_unconfirmed(struct release *self)
 {
     const uint64_t *tally = reader_meta(view_reader(self->view))->tally;
     struct finding *found = &self->found;
     struct switchers switchers = {.release = self};
     if (!self->names_destination || found->condition == RELEASE_KEPT || plan_stages_flags(self->plan) ||
-        tally[TALLY_HOSTS_CHANGING] + tally[TALLY_HOSTS + HEALTH_SILENT] == 0)
+        tally[TALLY_HOSTS_CHANGING] + tally[TALLY_HOSTS + HEALTH_UNWELL] +
+                tally[TALLY_HOSTS + HEALTH_SILENT] ==
+            0)
         return;
+    release_hosts(self->view, self->plan, NODE_FAILED, add_switcher, &switchers);
     release_hosts(self->view, self->plan, NODE_SUPERSEDED, add_switcher, &switchers);
     if (switchers.count == 0)
         return;

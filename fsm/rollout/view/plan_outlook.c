@@ -7,8 +7,8 @@ uint64_t plan_read_blockers(struct reader reader, const struct plan *plan, struc
 {
     const uint64_t blockers = plan_blockers(plan, now.wall_ms);
     struct monitor monitor;
-    if (blockers == 0 || !monitor_awaited(plan) || !monitor_read(reader, plan->plan_id, arena, &monitor) ||
-        !monitor_current(reader, plan, &monitor))
+    if (blockers == 0 || plan->guard.harm != NULL || !monitor_awaited(plan) ||
+        !monitor_read(reader, plan->plan_id, arena, &monitor) || !monitor_current(reader, plan, &monitor))
         return blockers;
     const enum plan_blocker reason =
         watch_find_blocker(&monitor.watch, (struct state_time){reader_meta(reader)->time_ms});

@@ -5,6 +5,7 @@ A wait that has to run out gets a goal that can't be reached, and a wait in prog
 import contextlib
 import http.server
 import json
+import pathlib
 import re
 import signal
 import threading
@@ -157,6 +158,48 @@ def test_rollback_is_not_done_while_a_host_is_lost_in_its_switch() -> None:
         run(cluster, "wait settled --hosts web-1")
         run(cluster, "wait plan p2", 8)
         assert host.about("web")["version"] == "1"
+
+
+def check_that_wait_outlasts_worker(had_version: bool, starts: bool, undoes: bool = True) -> None:
+    """Version 2 ignores SIGTERM, so it lives until it is killed. Unless it `starts`, the undo comes before its probe has passed."""
+    with fleet() as (cluster, host):
+        port, pid_file = free_port(), host.folder / "pid"
+        if had_version:
+            run(cluster, create(host, "1", port=port) + " --publish --wait")
+        command = ["/bin/sh", "-c", f"trap '' TERM; echo $$ >{pid_file}; exec sleep 600"]
+        probe = {"command": ["/bin/true" if starts else "/bin/false"], "every": "200ms"}
+        archive = Archive(host.folder, manifest("web", "2", port, command=command, probe=probe, start_within="6s", stop_after="3s"))
+        run(cluster, f"release {archive.path} --reason new --wait {SHORT}", 11)
+        pid = wait_for("the worker of version 2", lambda: pid_file.exists() and pid_file.read_text().strip())
+        if starts:
+            wait_for("its report", lambda: cluster.nodes[0].ask("GET", "/v1/rollouts/web-2").json()["guard"]["running"])
+        else:
+            published = cluster.nodes[0].ask("GET", "/v1/rollouts/web-2").json()["published_at"]
+            wait_for("the report of its switch", lambda: any((row["since"] or "") > published
+                                                             for row in cluster.nodes[0].ask("GET", "/v1/hosts/web-1").json()["artifacts"]))
+        said = run(cluster, "rollout undo web --version 2 --reason errors --wait") if undoes else run(cluster, "wait plan web-2", 8)
+        assert not pathlib.Path("/proc", pid).exists(), (said, cluster.nodes[0].ask("GET", "/v1/hosts/web-1").json())
+        assert not had_version or get(port)
+
+
+def test_undo_waits_for_a_slow_stop() -> None:
+    check_that_wait_outlasts_worker(had_version=True, starts=True)
+
+
+def test_undo_waits_for_a_slow_start() -> None:
+    check_that_wait_outlasts_worker(had_version=True, starts=False)
+
+
+def test_undo_waits_for_the_slow_stop_of_a_first_release() -> None:
+    check_that_wait_outlasts_worker(had_version=False, starts=True)
+
+
+def test_undo_waits_for_the_slow_start_of_a_first_release() -> None:
+    check_that_wait_outlasts_worker(had_version=False, starts=False)
+
+
+def test_automatic_rollback_waits_for_a_worker_that_failed_to_start() -> None:
+    check_that_wait_outlasts_worker(had_version=True, starts=False, undoes=False)
 
 
 def test_undo_without_a_quorum_says_that_nothing_happened() -> None:

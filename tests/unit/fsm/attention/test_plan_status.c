@@ -176,6 +176,47 @@ static void gate_that_cannot_pass_needs_a_person(void **state)
     assert_page("automatic.on_deadline", "null");
 }
 
+#define FACTS(more) "\"facts\": {\"health\": \"unknown\", " more "}"
+
+static void roll_back_during(struct fixture *self, const char *switching)
+{
+    publish(self, "p", "2", "1", MANUAL);
+    tick(self);
+    report_host(self, switching);
+    act(self, "p", "rollout.recover", ROLLBACK);
+    report_host(self, switching);
+    assert_page("condition", "unconfirmed");
+    pass_time(self, MINUTE_MS);
+}
+
+static void rollback_waits_for_an_old_agent_to_return(void **state)
+{
+    struct fixture *self = *state;
+    report_host(self, "\"version\": \"1\"");
+    roll_back_during(self, "\"failed\": false");
+    report_host(self, "\"failed\": true, \"offer_id\": \"1.1\"");
+    assert_page("outcome", "null");
+    assert_page("may_run", "1");
+    report_host(self, "\"failed\": true, \"offer_id\": \"1.1\", \"version\": \"1\"");
+    assert_page("outcome", "rolled_back");
+    pass_time(self, HOUR_MS);
+    report_host(self, "\"failed\": true, \"offer_id\": \"1.1\""); /* now the old version is unhealthy */
+    assert_page("outcome", "rolled_back");
+}
+
+static void rollback_waits_for_a_first_installation_to_end(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"h\"}]}"));
+    roll_back_during(self, FACTS("\"activity\": \"switching\", \"next\": \"2\""));
+    report_host(self, "\"failed\": true, " FACTS("\"activity\": \"returning\", \"next\": \"2\""));
+    assert_page("outcome", "null");
+    report_host(self, "\"failed\": true, " FACTS("\"activity\": \"idle\", \"failure\": \"start\""));
+    assert_page("outcome", "rolled_back");
+    assert_page("may_run", "0");
+}
+
 static void manual_says_which_blockers_need_a_person(void **state)
 {
     struct fixture *self = *state;
@@ -207,6 +248,8 @@ int main(void)
         status_test(stopped_monitor_makes_a_release_wait),
         status_test(blockers_clear_one_by_one),
         status_test(gate_that_cannot_pass_needs_a_person),
+        status_test(rollback_waits_for_an_old_agent_to_return),
+        status_test(rollback_waits_for_a_first_installation_to_end),
         status_test(manual_says_which_blockers_need_a_person),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -113,3 +113,8 @@ target_link_libraries(sample-worker PRIVATE autonomy_flags)
 add_executable(log_digests support/log_digests.c)
 target_link_libraries(log_digests PRIVATE autonomy_fsm autonomy_kv PkgConfig::CMOCKA)
 target_include_directories(log_digests PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+
+# The views along a recorded log; run by tools/fingerprint.
+add_executable(log_views support/log_views.c)
+target_link_libraries(log_views PRIVATE autonomy_fakes autonomy_consensus autonomy_fsm autonomy_kv autonomy_base)
+target_include_directories(log_views PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})

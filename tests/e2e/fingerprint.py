@@ -3,6 +3,7 @@ import json
 import pathlib
 import subprocess
 import sys
+import tarfile
 
 from harness import BIN, ROOT, Cluster
 from network import isolate
@@ -56,7 +57,20 @@ def replay_released_logs() -> str:
     return run.stdout
 
 
-READERS = {"help.txt": read_help, "mcp.json": read_mcp_tools, "openapi.json": read_openapi, "metrics.txt": read_metrics,
+def read_views() -> str:
+    lines = []
+    for path in sorted(ROOT.glob("tests/released/*/logs.tar.xz")):
+        with tarfile.open(path) as archive:
+            for member in archive:
+                log = archive.extractfile(member).read()
+                text = subprocess.run([BIN / "log_views"], input=log, stdout=subprocess.PIPE, check=True).stdout.decode()
+                assert text, f"{member.name} gave no view"
+                lines += [f"{path.parent.name}/{member.name} {line}" for line in text.splitlines(True)]
+    assert lines, "no recorded logs were found"
+    return "".join(lines)
+
+
+READERS = {"views.txt": read_views, "help.txt": read_help, "mcp.json": read_mcp_tools, "openapi.json": read_openapi, "metrics.txt": read_metrics,
            "digests.txt": lambda: output_of("log_digests"), "released.txt": replay_released_logs, "traces.txt": read_traces}
 
 if __name__ == "__main__":

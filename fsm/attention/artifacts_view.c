@@ -11,6 +11,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 
@@ -86,7 +87,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
 {
     (void)arena;
     for (size_t i = 0; i < host->artifact_count; i++) {
-        const char *version = host_version_on(&host->artifacts[i]);
+        const char *version = host_status(host, &host->artifacts[i]).version;
         struct artifact *artifact =
             text_given(version) ? list_artifact(context, host->artifacts[i].told.name) : NULL;
         if (artifact == NULL)

@@ -6,6 +6,7 @@
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/view.h"
@@ -89,24 +90,12 @@ static bool count_host(struct fleet_survey *self, struct trouble *trouble, const
 static const char *quote_row(struct fleet_survey *self, const struct host *host,
                              const struct host_artifact *row, const char *detail)
 {
-    const char *version = host_version_on(row), *output;
-    const bool is_known = text_given(version) && strcmp(version, "unknown") != 0;
+    const char *version = host_status(host, row).version, *output;
+    const bool is_known = host_version_is_known(version);
     return words_line(arena_printf(&self->arena, "%s%s%s on %s%s%s", row->told.name, is_known ? " " : "",
                                    is_known ? version : "", host->host_id, text_given(detail) ? ": " : "",
                                    text_given(detail) ? words_failure(detail, &self->arena, &output) : ""),
                       &self->arena);
-}
-
-/* It has a version that doesn't run well, and not because it is changing or restarting. */
-static bool is_unwell(const struct host_artifact *row)
-{
-    if (text_given(row->told.version) || row->restart_id != NULL || !text_given(host_version_on(row)))
-        return false;
-    const enum host_end end = host_end_of(row, &row->told);
-    if (end == HOST_GAVE_UP ||
-        (row->version == NULL && row->told.failed)) /* of a first version, nothing has ever run there */
-        return strcmp(host_version_on(row), "unknown") != 0;
-    return row->version == NULL || end == HOST_UNWELL || row->told.by_hand;
 }
 
 static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
@@ -114,9 +103,11 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
     const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL;
     for (size_t i = host->artifact_count; i > 0; i--) {
         const struct host_artifact *row = &host->artifacts[i - 1];
-        if (row->told.restarts > 0)
+        const enum artifact_health health = host_last_status(row).health;
+        if (health == ARTIFACT_CRASHING && row->told.restarts > 0) /* no count comes during a download */
             crashing = row;
-        else if (is_unwell(row) && !host_name_is_staged(row->told.name))
+        else if ((health == ARTIFACT_UNHEALTHY || health == ARTIFACT_CRASHING) &&
+                 !host_name_is_staged(row->told.name))
             unwell = row;
         if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
             changed = row;
@@ -141,10 +132,11 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
 /* Nothing is known to be installed or on its way, and no person has chosen that. */
 static bool has_no_version(const struct host_artifact *row)
 {
-    const char *version = host_version_on(row);
-    return (version == NULL || strcmp(version, "unknown") == 0) &&
-           (row->told.failed || host_row_is_uninstalled(row)) && row->told.restarts == 0 &&
-           !host_row_is_changing(row) && !row->told.by_hand && row->pin == NULL &&
+    if (!row->told.failed && !host_row_is_uninstalled(row))
+        return false;
+    const struct host_status status = host_last_status(row);
+    return !host_version_is_known(status.version) && status.health != ARTIFACT_CRASHING &&
+           status.origin != ORIGIN_BY_HAND && !host_row_is_changing(row) && row->pin == NULL &&
            !host_name_is_staged(row->told.name);
 }
 

@@ -8,6 +8,7 @@
 #include "fsm/attention/charts.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define NAMES_MAX  50u /* labels or artifacts whose values are counted */
@@ -74,8 +75,7 @@ static enum tile judge_host(const struct census *self, const struct host *host)
 /* @return NULL: the row is a flag change, or the host has no version of it */
 static const char *find_version(const struct host_artifact *row)
 {
-    const char *version = row == NULL || host_name_is_staged(row->told.name) ? NULL : host_version_on(row);
-    return text_given(version) ? version : NULL;
+    return row == NULL || host_name_is_staged(row->told.name) ? NULL : host_last_status(row).version;
 }
 
 static const char *find_agent(const struct host *host)

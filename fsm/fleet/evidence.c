@@ -2,7 +2,9 @@
 
 #include <string.h>
 
+#include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
 #define EXITS_MAX      3u
@@ -59,8 +61,10 @@ static bool is_up(const struct host_artifact *row)
 
 bool evidence_is_switching(const struct host_artifact *row)
 {
-    const bool has_offer = row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED;
-    return (has_offer || row->restart_id != NULL) && host_waits(row) == NULL;
+    if (!host_has_facts(&row->told))
+        return host_guess_busy(row);
+    const enum artifact_activity activity = host_last_status(row).activity;
+    return activity != ACTIVITY_IDLE && activity != ACTIVITY_WAITING;
 }
 
 bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms)

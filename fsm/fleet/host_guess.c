@@ -64,8 +64,6 @@ static bool may_be_switching(const struct host_artifact *row, const char *instal
 
 static enum artifact_health guess_health(const struct host_artifact *row, const struct host_facts *facts)
 {
-    if (row->told.restarts > 0)
-        return ARTIFACT_CRASHING;
     if (facts->installed == NULL)
         return ARTIFACT_HEALTH_UNKNOWN;
     if (text_given(row->told.version))

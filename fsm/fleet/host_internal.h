@@ -23,9 +23,6 @@ bool host_row_has_offer(const struct host_artifact *row);
 bool host_told_is_plain(const struct host_told *told);
 /** Drops the facts that follow from the rest of the record, so that a healthy host at rest stores none. */
 void host_trim_facts(struct host_told *told);
-/** An agent's first request to a node has no facts. Those on record stay if the rest of the report is unchanged.
- * @param now  without a name: the host no longer reports the artifact */
-struct host_facts host_facts_after(const struct host_told *before, const struct host_told *now);
 /** Of trimmed facts. Steps within a switch make no difference, and `version` already says whether it is healthy. */
 bool host_facts_same(const struct host_facts *a, const struct host_facts *b);
 

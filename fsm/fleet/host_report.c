@@ -91,22 +91,13 @@ static bool take_facts(const struct apply *apply, struct host_artifact *row, con
     struct host_facts *facts = &row->told.facts;
     if (apply->level < LEVEL_5 || (!host_has_facts(before) && (told == NULL || !host_has_facts(told))))
         return false;
-    *facts = host_facts_after(before, told != NULL ? told : &(struct host_told){0});
+    *facts = told != NULL ? told->facts : (struct host_facts){0};
     if (facts->installed != NULL && facts->activity == ACTIVITY_IDLE && !row->told.failed)
         row->on = facts->installed;
     if (host_facts_same(&before->facts, facts))
         return false;
     row->since_ms = apply->time_ms;
     return true;
-}
-
-/* The new agent may be an older one, which would never correct the facts on record. */
-static void take_agent_version(struct host *host, const char *version)
-{
-    const bool is_other = !host_text_same(host->agent_version, version);
-    for (size_t i = 0; is_other && i < host->artifact_count; i++)
-        host->artifacts[i].told.facts = (struct host_facts){0};
-    host->agent_version = version;
 }
 
 /* Those that it had before, and behind them what is new. */
@@ -295,7 +286,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
-    take_agent_version(&host, report->agent_version);
+    host.agent_version = report->agent_version;
     host.followed = report->followed;
     host.labels = report->labels;
     host.label_count = report->label_count;

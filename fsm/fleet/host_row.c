@@ -100,18 +100,6 @@ void host_trim_facts(struct host_told *told)
         *facts = (struct host_facts){0};
 }
 
-struct host_facts host_facts_after(const struct host_told *before, const struct host_told *now)
-{
-    /* Facts of a host that has nothing are all zero, so they can't be told from missing ones. */
-    const bool are_missing = !host_has_facts(now) && !host_told_is_plain(now) && now->name != NULL &&
-                             (before->facts.installed != NULL || before->facts.activity == ACTIVITY_IDLE);
-    const bool still_hold = are_missing && before->failed == now->failed && before->by_hand == now->by_hand &&
-                            before->restarts == now->restarts && host_text_same(before->on, now->on) &&
-                            host_text_same(before->version, now->version) &&
-                            host_text_same(before->offer_id, now->offer_id);
-    return still_hold ? before->facts : now->facts;
-}
-
 bool host_facts_same(const struct host_facts *a, const struct host_facts *b)
 {
     const bool same_versions = host_text_same(a->installed, b->installed) && host_text_same(a->next, b->next);

@@ -21,6 +21,8 @@ static enum artifact_activity find_activity(const struct host_artifact *row, con
 static enum artifact_health find_health(const struct host_artifact *row, const struct host_facts *facts,
                                         enum artifact_activity activity)
 {
+    if (row->told.restarts > 0)
+        return ARTIFACT_CRASHING;
     if (facts->health == ARTIFACT_CRASHING || text_given(row->told.version))
         return facts->health;
     if (activity == ACTIVITY_RESTARTING)

@@ -1,7 +1,7 @@
 /* The status of one artifact on one host. Views, tallies and plans ask here, and don't work it out from a report.
  *
  * The status comes from the agent's facts where the record has them, and otherwise from host_guess.h. Below level 5 the state
- * machine must not decide by it, because those levels are frozen. */
+ * machine may use only ARTIFACT_CRASHING, which means the same at every level. */
 #pragma once
 
 #include "base/host_facts.h"

@@ -9,6 +9,7 @@
 #include "fsm/answers.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/older/older.h"
@@ -24,8 +25,7 @@
 
 static bool row_differs(const struct host_artifact *row, const struct host_told *now)
 {
-    const struct host_facts facts = host_facts_after(&row->told, now);
-    return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &facts) ||
+    return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
            !host_text_same(row->told.waiting_id, now->waiting_id) ||
            !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
 }
@@ -249,17 +249,30 @@ bool view_host_adopted(struct view *self, const char *cluster_id)
 
 /* --- for people --- */
 
+/* One word for the status and the offer together. */
 static const char *state_name(const struct host_artifact *row)
 {
-    const enum host_end end = host_end_of(row, &row->told);
+    const struct host_status status = host_last_status(row);
+    const bool is_down = host_row_is_unhealthy(row) && !text_given(row->told.version);
     if (host_row_is_by_hand(row))
         return "by_hand";
-    if (row->version == NULL)
-        return host_row_is_interrupted(row) ? "changing" : "own";
-    return end == HOST_DONE      ? "current"
-           : end == HOST_GAVE_UP ? "failed"
-           : end == HOST_UNWELL  ? "unwell"
-                                 : "changing";
+    if (host_end_of(row, &row->told) == HOST_GAVE_UP)
+        return "failed";
+    if (is_down && (!host_activity_is_switch(status.activity) || status.failure != FAILURE_NONE))
+        return "unwell";
+    if (host_row_is_changing(row) || host_row_has_offer(row))
+        return "changing";
+    if (row->version != NULL)
+        return host_end_of(row, &row->told) == HOST_DONE ? "current" : "unwell";
+    return status.origin == ORIGIN_PLAN && text_given(row->told.version) ? "current" : "own";
+}
+
+static json_t *status_json(struct host_status status)
+{
+    return json_pack("{s:s?, s:s, s:s, s:s, s:s}", "version", status.version, "health",
+                     artifact_health_names[status.health], "activity",
+                     artifact_activity_names[status.activity], "failure",
+                     artifact_failure_names[status.failure], "origin", artifact_origin_names[status.origin]);
 }
 
 /* Why an offer failed says nothing about the one after it. @return NULL: there is nothing to say */
@@ -274,12 +287,14 @@ static const char *detail_of(const struct host_artifact *row, struct arena *aren
     return arena_printf(arena, "%s; %s", restarts, detail);
 }
 
-static json_t *artifact_json(struct reader reader, const struct host_artifact *row, struct arena *arena)
+static json_t *artifact_json(struct reader reader, const struct host *host, const struct host_artifact *row,
+                             struct arena *arena)
 {
     json_t *json = json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
                              row->told.version, "wanted_version", row->version, "state", state_name(row),
                              "plan_id", row->plan_id, "detail", detail_of(row, arena), "since",
                              json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
+    json_object_set_new(json, "status", status_json(host_status(host, row)));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
@@ -323,7 +338,8 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
         if (host_text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
             break;
     if (row == NULL) {
-        row = json_pack("{s:s, s:n, s:n, s:n}", "name", offer->artifact, "version", "detail", "since");
+        row = json_pack("{s:s, s:n, s:n, s:n, s:o}", "name", offer->artifact, "version", "detail", "since",
+                        "status", status_json(host_last_status(NULL)));
         json_array_append_new(artifacts, row);
     }
     json_object_update_new(row, json_pack("{s:s?, s:s, s:s?}", "wanted_version", offer->version, "state",
@@ -338,7 +354,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
         json_object_set_new(labels, host->labels[i].key, json_string(host->labels[i].value));
     for (size_t i = 0; i < host->artifact_count; i++)
         if (!host_row_is_empty(&host->artifacts[i]) && !host_name_is_staged(host->artifacts[i].told.name))
-            json_array_append_new(artifacts, artifact_json(reader, &host->artifacts[i], arena));
+            json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], arena));
     if (pending != NULL)
         pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json =
@@ -444,6 +460,14 @@ json_t *agents_json(const uint64_t tally[TALLY_COUNT])
 
 /* --- what these answers are made of --- */
 
+static const struct field status_fields[] = {
+    SHAPE_TEXT("version", .help = "the installed version, healthy or not, or `unknown`; null: none", OR_NULL),
+    SHAPE_WORD("health", artifact_health_names, .help = "unknown while the host is silent"),
+    SHAPE_WORD("activity", artifact_activity_names),
+    SHAPE_WORD("failure", artifact_failure_names, .help = "where the last finished attempt failed"),
+    SHAPE_WORD("origin", artifact_origin_names, .help = "of the installed version"),
+};
+static const struct schema status_shape = SHAPE("host artifact status", status_fields);
 static const char *const states[] = {"own", "current", "failed", "changing", "unwell", "by_hand", "pending"};
 static const struct field artifact_fields[] = {
     SHAPE_TEXT("name"),
@@ -456,6 +480,7 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("plan_id", .help = "whose offer is the newest", OR_NULL),
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
+    SHAPE_STRUCT("status", status_shape, .help = "inferred below level 5, and for agents up to 0.4.0"),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
     SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",

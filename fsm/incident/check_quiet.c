@@ -2,6 +2,7 @@
  * still goes on. Texts name no durations, so that they stay the same while time passes. */
 #include <string.h>
 
+#include "fsm/fleet/host_status.h"
 #include "fsm/incident/inquiry.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/storage/storage.h"
@@ -57,8 +58,9 @@ static void note_host(void *context, const struct plan_node *node, const struct 
     }
     const bool attached = scope_has_thing(&calm->scope, THING_HOST, host->host_id);
     for (size_t i = 0; i < host->artifact_count; i++) {
-        const struct host_told *told = &host->artifacts[i].told;
-        if (told->restarts != 0 && (attached || scope_has_artifact(&calm->scope, told->name)))
+        const struct host_artifact *row = &host->artifacts[i];
+        if (host_status(host, row).health == ARTIFACT_CRASHING &&
+            (attached || scope_has_artifact(&calm->scope, row->told.name)))
             add_once(&calm->crashing, host->host_id);
     }
 }

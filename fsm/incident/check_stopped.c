@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/incident/inquiry.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -16,15 +17,23 @@ struct remains {
     struct name_list unheard; /* may run it */
 };
 
+/* Without facts, the answer is that of the frozen levels. */
+static bool may_run(const struct host_artifact *row, const char *version)
+{
+    if (!host_has_facts(&row->told))
+        return version_same(host_version_on(row), version);
+    const struct host_status status = host_last_status(row);
+    return version_same(status.version, version) || version_same(status.next, version);
+}
+
 static void note_host(void *context, const struct plan_node *node, const struct host *host)
 {
     struct remains *self = context;
     const struct host_artifact *row = host != NULL ? host_artifact(host, self->plan->artifact.name) : NULL;
     /* Without an agent there is only the plan's word: an activated node that isn't exposed has gone on, or was removed. */
-    const bool runs =
-        host != NULL
-            ? row != NULL && version_same(host_version_on(row), self->plan->artifact.version)
-            : node->exposed || node->state == NODE_REVERT_OFFERED || node->state == NODE_REVERT_FAILED;
+    const bool runs = host != NULL ? row != NULL && may_run(row, self->plan->artifact.version)
+                                   : node->exposed || node->state == NODE_REVERT_OFFERED ||
+                                         node->state == NODE_REVERT_FAILED;
     const bool silent = host != NULL && host->silent_ms != 0;
     const bool owes_answer =
         row != NULL && row->offer_id != NULL && !version_same(row->offer_id, row->told.offer_id);

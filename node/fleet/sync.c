@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crypto/signature.h"
 #include "base/hash.h"
+#include "base/semver.h"
 #include "fsm/fleet/host.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
@@ -269,11 +270,30 @@ static bool has_work(const struct host_orders *orders)
     return json_array_size(orders->offers) + json_array_size(orders->restarts) > orders->waiting;
 }
 
+/* In its first request to a node, an agent doesn't know the node's level, and sends neither `takes_staged` nor facts. Trouble in
+ * such a report would be judged by guesses. So the report isn't recorded: the agent is answered at once, and repeats it in full. */
+static bool lacks_facts(const struct host_sync *self, uint32_t level)
+{
+    if (level < LEVEL_5 || self->takes_staged || !semver_meets(self->report.agent_version, ">=0.5.0"))
+        return false;
+    for (size_t i = 0; i < self->report.artifact_count; i++) {
+        const struct host_told *told = &self->report.artifacts[i];
+        if (!host_has_facts(told) && (told->failed || told->restarts > 0 || !text_given(told->version)))
+            return true;
+    }
+    return false;
+}
+
 static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
                                   struct error *error)
 {
     struct evaluator *evaluator = self->desk.evaluator;
     enum error_code code = view_host_orders(view, &self->report, orders, error);
+    if (code == ERROR_OK && orders->differs && !orders->is_twin &&
+        lacks_facts(self, reader_meta(view_reader(view))->level)) {
+        orders->differs = false;
+        orders->is_asked = true;
+    }
     self->is_adopted = name_valid(self->seen.cluster_id) && view_host_adopted(view, self->seen.cluster_id);
     self->switches = local_switches_version(self->desk.switches);
     self->has_local_switch = local_switches_any_holds(self->desk.switches, view_reader(view));

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <time.h>
 
+#include "base/host_facts.h"
 #include "fsm/attention/attention.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/flag_release.h"
@@ -30,6 +31,7 @@ struct bench {
     struct arena arena;
     double total_ms, longest_ms; /* of the entries since stage_begin() */
     uint32_t entries;
+    uint64_t log_bytes;
     const char *longest; /* the command that took longest_ms */
     bool guarded;        /* the level is the newest, and hosts answer questions */
     bool watched;        /* new plans have a monitor */
@@ -61,6 +63,7 @@ static void apply_one(struct bench *self, const char *name, const void *body)
     self->longest = took > self->longest_ms ? name : self->longest;
     self->longest_ms = took > self->longest_ms ? took : self->longest_ms;
     self->entries++;
+    self->log_bytes += encoded.length;
     bytes_done(&encoded);
 }
 
@@ -68,14 +71,15 @@ static void stage_begin(struct bench *self)
 {
     self->total_ms = self->longest_ms = 0;
     self->entries = 0;
+    self->log_bytes = 0;
 }
 
 static void stage_end(struct bench *self, const char *what)
 {
     struct rusage usage;
     getrusage(RUSAGE_SELF, &usage);
-    printf("%-44s %7u entries  longest %8.1f ms  all %9.0f ms  memory %5ld MB  (%s)\n", what, self->entries,
-           self->longest_ms, self->total_ms, usage.ru_maxrss / 1024,
+    printf("%-44s %7u entries %10" PRIu64 " bytes  longest %8.1f ms  all %9.0f ms  memory %5ld MB  (%s)\n",
+           what, self->entries, self->log_bytes, self->longest_ms, self->total_ms, usage.ru_maxrss / 1024,
            self->entries > 0 ? self->longest : "none");
     fflush(stdout);
     stage_begin(self);
@@ -88,6 +92,16 @@ static const char *name(struct bench *self, const char *prefix, uint32_t number)
 
 /* --- hosts --- */
 
+/* As an agent sends them and a node passes them on. */
+static void add_facts(struct host_told *told)
+{
+    told->facts =
+        (struct host_facts){.installed = told->version,
+                            .health = told->version != NULL ? ARTIFACT_HEALTHY : ARTIFACT_HEALTH_UNKNOWN,
+                            .failure = told->failed ? FAILURE_START : FAILURE_NONE};
+    host_told_limit(told, FSM_LEVEL);
+}
+
 /* The host's answer: it runs what it was offered last. @return false: it has nothing new to say */
 static bool answer(struct bench *self, uint32_t number, struct host_report *out)
 {
@@ -98,7 +112,7 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
     bool is_new = false;
     *out = (struct host_report){.host_id = host_id,
                                 .seen = self->guarded ? self->index : 0,
-                                .agent_version = "0.4.0",
+                                .agent_version = "0.5.0",
                                 .labels = host.labels,
                                 .label_count = host.label_count,
                                 .artifacts = arena_new(&self->arena, HOST_ROWS_MAX * sizeof *out->artifacts)};
@@ -112,6 +126,8 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
             is_new = true;
         }
         told.worker.runs = self->guarded && strcmp(told.name, "everywhere") == 0;
+        if (self->guarded && !host_name_is_staged(told.name))
+            add_facts(&told);
         out->artifacts[out->artifact_count++] = told;
         is_new |= row->evidence.asked != 0;
     }

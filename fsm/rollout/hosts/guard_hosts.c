@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_guess.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/record.h"
@@ -151,13 +152,6 @@ static const char *shorten_failure(const char *failure, struct arena *arena)
     return arena_text(arena, both, utf8_fit(both, DETAIL_BYTES));
 }
 
-/* Every released agent names the URL when it can't get or unpack the file. */
-static bool is_about_download(const struct plan *plan, const char *failure)
-{
-    return strstr(failure, "download of ") != NULL ||
-           (text_given(plan->artifact.url) && strstr(failure, plan->artifact.url) != NULL);
-}
-
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat)
 {
     struct plan *plan = seat->plan;
@@ -165,9 +159,10 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan_node *node = &seat->node;
     const char *failure = find_failure(apply, seats, node);
     struct monitor_counts counted = {0};
-    plan->flags.was_read |=
-        plan_stages_flags(plan) && seats->row != NULL && version_same(seats->row->told.detail, STAGED_READ);
-    guard->has_started |= node->exposed || (failure != NULL && !is_about_download(plan, failure));
+    plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
+    guard->has_started |= node->exposed;
+    if (failure != NULL && apply->level < LEVEL_5) /* later levels decide when they note the failure */
+        guard->has_started |= !host_guess_download_failed_at_level_4(failure, plan->artifact.url);
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
     const bool harmed = failure != NULL && node->state == NODE_ACTIVATED && node->unproven;
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;

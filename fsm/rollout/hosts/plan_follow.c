@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_guess.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -82,6 +84,15 @@ static bool has_failed_to_revert(const struct party *self)
     return !self->is_asked && gave_up(self->seats.row) && self->seats.row->action == HOST_REVERT;
 }
 
+/* May any code of the failed version have run? Only then is the version itself to blame. */
+static bool may_have_started(const struct host_artifact *row, const struct plan *plan)
+{
+    if (!host_has_facts(&row->told))
+        return !host_guess_download_failed(&row->told, plan->artifact.url);
+    const enum artifact_failure failure = host_last_status(row).failure;
+    return failure != FAILURE_NONE && failure != FAILURE_DOWNLOAD && failure != FAILURE_VERIFICATION;
+}
+
 static void note_refusal(struct party *self)
 {
     const struct host_artifact *row = self->seats.row;
@@ -101,6 +112,9 @@ static void note_refusal(struct party *self)
     if (seat != NULL && !is_known) {
         note_failure(self, seat, row->told.detail);
         seat->node.version = row->told.version;
+        if (self->apply->level >= LEVEL_5 && plan_is_guarded(seat->plan) &&
+            !plan_phase_terminal(seat->plan->phase))
+            seat->plan->guard.has_started |= may_have_started(row, seat->plan);
     }
 }
 

@@ -60,6 +60,32 @@ def test_a_release_warns_of_agents_that_cannot_download_it() -> None:
         assert "can't download" not in try_release("--url", archive.path.as_uri())
 
 
+def test_a_first_request_without_facts_changes_no_status() -> None:
+    """An agent that has just started or moved doesn't know the node's level yet. An older agent never sends facts."""
+    with Cluster(1) as cluster:
+        node, env = cluster.nodes[0], cli_env(cluster)
+
+        def sync(version: str, artifact: dict, **more: bool) -> int:
+            body = {"agent_version": version, "artifacts": [{"name": "web", **artifact}], **more}
+            return node.ask("POST", "/v1/hosts/a/sync?wait=1ms", body).status
+
+        def statuses() -> list[dict]:
+            return [row["status"] for row in node.ask("GET", "/v1/hosts/a").json().get("artifacts", [])]
+        failed = {"offer_id": "1.1", "failed": True, "detail": "download of settings finished"}
+        codes = {"health": "unhealthy", "activity": "idle", "failure": "crash"}
+        known = [{"version": "1", "origin": "own", **codes}]
+        assert sync("0.5.0", {"facts": {"health": "fine"}}) in (400, 422)
+        assert sync("0.5.0", {**failed, "facts": {"installed": "1", **codes}}, takes_staged=True) == 200
+        wait_for("the facts on record", lambda: statuses() == known)
+        with Terminal(["fleet", "describe", "a"], env) as terminal:
+            assert terminal.end() == 0 and "runs web 1, which is unhealthy" in terminal.plain(), terminal.plain()
+        assert sync("0.5.0", failed) == 200
+        report(node, "b", "0.5.0")  # reports are committed in order
+        assert statuses() == known
+        assert sync("0.4.0", failed) == 200
+        wait_for("a guess after the downgrade", lambda: statuses()[0]["failure"] == "download")
+
+
 def test_the_metric_names_at_most_16_versions() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]

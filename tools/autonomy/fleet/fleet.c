@@ -43,6 +43,14 @@ static const char *state_text(struct cli *cli, const json_t *artifact)
     return strcmp(state, "by_hand") == 0 ? "by hand" : state;
 }
 
+/* `version` names only a healthy version, and scripts rely on that. Nodes up to 0.4.0 send no `status`. */
+static void name_unhealthy_version(struct cli *cli, json_t *artifact)
+{
+    json_t *installed = json_object_get(json_object_get(artifact, "status"), "version");
+    if (cli->for_people && installed != NULL && member_is(cli, artifact, "state", "unwell"))
+        json_object_set(artifact, "version", installed);
+}
+
 static enum cli_exit run_fleet_list(struct cli *cli)
 {
     static const char *const names[] = {"HOST", "ARTIFACT", "VERSION", "WANTED", "STATE", "SINCE", NULL};
@@ -64,6 +72,7 @@ static enum cli_exit run_fleet_list(struct cli *cli)
         const json_t *artifacts = json_object_get(host, "artifacts");
         json_array_foreach(artifacts, j, artifact)
         {
+            name_unhealthy_version(cli, artifact);
             table_cell(&table, member_text(cli, host, "host_id"));
             table_cell(&table, member_text(cli, artifact, "name"));
             table_cell(&table, member_text(cli, artifact, "version"));
@@ -268,10 +277,15 @@ static void put_in_words(struct cli *cli, json_t *artifact)
 {
     const char *waits = member_text(cli, artifact, "waits"), *detail = member_text(cli, artifact, "detail");
     const char *state = state_text(cli, artifact);
+    const char *wanted = member_text(cli, artifact, "wanted_version");
+    const json_t *status = json_object_get(artifact, "status");
+    const bool is_update =
+        strcmp(state, "waiting") == 0 || (strcmp(state, "unwell") == 0 && wanted[0] != '\0' &&
+                                          status != NULL && !member_is(cli, status, "version", wanted));
     if (waits[0] != '\0')
         json_object_set_new(artifact, "detail",
-                            json_sprintf("%s%s%s%s", strcmp(state, "waiting") == 0 ? "" : "a restart waits: ",
-                                         waits, detail[0] != '\0' ? "; " : "", detail));
+                            json_sprintf("%s%s%s%s", is_update ? "" : "a restart waits: ", waits,
+                                         detail[0] != '\0' ? "; " : "", detail));
     json_object_set_new(artifact, "state", json_string(state));
 }
 
@@ -286,6 +300,8 @@ static enum cli_exit run_fleet_describe(struct cli *cli)
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, host_path(cli)), NULL, &answer);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
+    json_array_foreach(json_object_get(answer, "artifacts"), i, artifact)
+        name_unhealthy_version(cli, artifact);
     if (cli->for_people) {
         fleet_print_host(cli, answer);
         json_decref(answer);

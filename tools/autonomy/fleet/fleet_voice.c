@@ -62,7 +62,7 @@ static const struct host_state {
     enum mark mark;
 } states[] = {
     {"failed", "has given up on {name} {wanted_version}[, and runs {version}].", MARK_HARM},
-    {"unwell", "runs {name} {version}, which is unhealthy.", MARK_HARM},
+    {"unwell", "runs {name}[ {version}], which is unhealthy.", MARK_HARM},
     {"by_hand", "had {name} changed by hand[ to {version}].", MARK_WAITS},
     {"changing", "is changing {name}[ from {version}][ to {wanted_version}].", MARK_UNDER_WAY},
     {"pending", "waits for its turn to change {name}[ from {version}][ to {wanted_version}].", MARK_LATER},

@@ -146,7 +146,7 @@ def test_crashing_host_leaves_a_frozen_node():
         home.kill(signal.SIGSTOP)
         shop.outage.touch()
         others = ",".join(node.url for node in shop.cluster.nodes if node is not home)
-        run(shop.cluster, "kill-switch", "activate", "stop", "--orchestrator-url", others)
+        run(shop.cluster, "kill-switch", "activate", "stop", "--orchestrator-url", others, "--timeout", "60s")
         wait_for("the kill switch on the host", lambda: not is_on(), patience_s=120)
 
 

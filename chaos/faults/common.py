@@ -1,5 +1,6 @@
 """What the modules of the chaos run share: its two kinds of ending badly, waiting, and the clock of the history."""
 import time
+from collections.abc import Callable
 
 
 class Environment(Exception):
@@ -25,3 +26,13 @@ def wait_for(what, condition, patience_s):
         if time.monotonic() > end:
             raise Violation(f"waited {patience_s} s in vain for {what}")
         time.sleep(0.05)
+
+
+def comes_true(condition: Callable[[], object], patience_s: float) -> bool:
+    """For a condition that may stay false."""
+    end = time.monotonic() + patience_s
+    while not condition():
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.25)
+    return True

@@ -1,6 +1,7 @@
-"""Faults of hosts: their agents, keepers and wires. What they run is judged at the end (fleet.py)."""
+"""Faults of hosts: their agents, keepers, wires and database. What they run is judged at the end (fleet.py)."""
 import os
 import signal
+from contextlib import suppress
 from typing import Any
 
 from catalog import fault
@@ -20,9 +21,10 @@ def kill_agent(run: Any) -> None:
 @fault("kill-keeper", "fleet", "kill -9 of a worker's keeper", NEEDS)
 def kill_keeper(run: Any) -> None:
     host = run.random().choice(run.fleet.hosts)
-    with run.fault("kill-keeper", host):
+    with run.operator.disturbance("kill-keeper"), run.fault("kill-keeper", host):
         for pid in host.keepers_and_workers()[0]:
-            os.kill(pid, signal.SIGKILL)
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
         run.hold(0, 3)
 
 
@@ -54,3 +56,22 @@ def cut_off_host(run: Any) -> None:
 @fault("one-node-host", "fleet", "a host hears one node only, whatever happens to that one", (*NEEDS, "namespaces"))
 def one_node_host(run: Any) -> None:
     hear_only(run, "one-node-host", 1)
+
+
+@fault("outage", "fleet", "the service's database is down: every version exits, and none starts", NEEDS, mixes=False)
+def outage(run: Any) -> None:
+    run.operator.wait_installed()
+    run.hold(0, 8)  # into any stage of a release
+    with run.operator.disturbance("outage"), run.fault("outage"), run.operator.service.trouble("outage"):
+        run.hold(1, 15)
+
+
+@fault("dead-versions", "fleet", "an undo while no older version of the service starts, as after a migration", NEEDS, mixes=False)
+def dead_versions(run: Any) -> None:
+    run.operator.wait_installed()
+    service = run.operator.service
+    run.hold(0, 8)
+    older = [f"dead-{version}" for version in range(1, service.newest)]
+    with run.operator.disturbance("dead-versions"), run.fault("dead-versions"), service.trouble(*older):
+        service.undo(str(service.newest), wait_s=1)
+        run.hold(1, 15)

@@ -21,8 +21,9 @@ from typing import Any, NamedTuple
 from common import Violation
 from security import new_token
 
-PROGRAMS = ("edged", "sample-worker")
+PROGRAMS = ("edged", "edgectl", "sample-worker")
 ARTIFACT = "shop"
+SERVICE = "orders"      # a second artifact on the same hosts; see service.py
 FIRST_NUMBER = 21       # of the hosts' places; those before it are for nodes
 HOSTS_MAX = 19
 SETTLED_S = 60
@@ -48,7 +49,7 @@ class Version(NamedTuple):
 class Host:
     """A place with an agent. Its keepers and workers outlive the agent, so they are found by what stands in /proc."""
 
-    def __init__(self, run: Any, number: int) -> None:
+    def __init__(self, run: Any, number: int, run_dir: str | None = None, limits: dict[str, int] | None = None) -> None:
         self.world, self.program, self.number, self.name = run.world, run.bin / "edged", FIRST_NUMBER + number, f"h{number + 1}"
         self.world.add(self.number)
         self.folder = run.out / "hosts" / self.name
@@ -59,11 +60,13 @@ class Host:
         urls = [f"http{'s' if self.security else ''}://{node.api[0]}:{node.api[1]}" for node in run.cluster.nodes]
         first = number % (len(urls) or 1)
         # A socket's path must be short.
-        run_dir = f"/run/{self.name}" if self.world.isolated else str(self.folder)
+        self.run_dir = run_dir or (f"/run/{self.name}" if self.world.isolated else str(self.folder))
+        values = {"PORT": str(self.world.api(self.number)[1]), "SERVICE_PORT": str(self.world.wire(self.number)[1]),
+                  "HOST": self.name, "ADDRESS": self.world.listen(self.number)}
         (self.folder / "edged.yaml").write_text(json.dumps({
             "name": self.name, "labels": {"site": "lab" if number == 0 else "shop"}, "urls": urls[first:] + urls[:first],
-            "state_dir": str(self.state), "run_dir": run_dir, "values": {"PORT": str(self.world.api(self.number)[1])},
-            "limits": {"free_bytes": 1}, **({"token_file": str(self.folder / "token")} if self.security else {})}))
+            "state_dir": str(self.state), "run_dir": self.run_dir, "values": values,
+            "limits": {"free_bytes": 1, **(limits or {})}, **({"token_file": str(self.folder / "token")} if self.security else {})}))
 
     def enrol(self, cluster: Any) -> None:
         """As `autonomy fleet add` does, but for the role: as long as nobody has one, everybody may do all."""
@@ -77,6 +80,20 @@ class Host:
             return (self.state / "authority").read_text()
         except FileNotFoundError:
             return ""
+
+    def read_flag(self, key: str) -> Any:
+        """As a program on the host does; None if there is no such flag."""
+        try:
+            flag = json.loads((self.state / "flags.json").read_text())["flags"][key]
+        except (FileNotFoundError, KeyError):
+            return None
+        return flag["variants"][flag["defaultVariant"]]
+
+    def ask_home(self) -> str:
+        """The URL of the node that the agent asked last."""
+        status = subprocess.check_output([self.program.with_name("edgectl"), "--socket", f"{self.run_dir}/ctl.sock",
+                                          "status", "--output", "json"])
+        return str(json.loads(status)["control_plane"]["url"]).rstrip("/")
 
     def start(self) -> None:
         with open(self.folder / "log", "ab") as log:
@@ -101,7 +118,9 @@ class Host:
             self.process.kill()
             self.process.wait()
 
-    def keepers_and_workers(self) -> tuple[list[int], list[int]]:
+    def keepers_and_workers(self, below: str = "") -> tuple[list[int], list[int]]:
+        """`below` is a pattern for the workers' folders within the state folder."""
+        pattern = re.compile((re.escape(f"EDGED_RUN={self.state}/") + below).encode())
         keepers, workers = [], []
         for path in Path("/proc").glob("[0-9]*"):
             try:
@@ -109,11 +128,14 @@ class Host:
                 if words[:2] == [b"edged", b"keep"]:
                     if str(self.state).encode() in words[2]:
                         keepers.append(int(path.name))
-                elif f"EDGED_RUN={self.state}/".encode() in (path / "environ").read_bytes():
+                elif pattern.search((path / "environ").read_bytes()):
                     workers.append(int(path.name))
             except OSError:
                 pass  # it has ended
         return keepers, workers
+
+    def service_workers(self) -> list[int]:
+        return self.keepers_and_workers(f"artifacts/{SERVICE}/")[1]
 
     def clean(self) -> None:
         """Ends the agent first, so that it starts nothing again."""
@@ -129,7 +151,7 @@ class Host:
 
     def look(self, versions: dict[str, Version]) -> tuple[str, str | None]:
         """The version that its worker is of; and what is wrong with it."""
-        workers = self.keepers_and_workers()[1]
+        workers = self.keepers_and_workers(f"(?!artifacts/{SERVICE}/)")[1]
         if len(workers) != 1:
             return "nothing", f"has {len(workers)} workers"
         try:

@@ -20,6 +20,7 @@ import fleet
 import world
 from common import Environment, Violation
 from run import Run
+from trials import TRIALS
 from verdict import judge
 
 # Each registers its faults.
@@ -31,6 +32,7 @@ def arguments_of(words):
     parser.add_argument("--nodes", type=int, default=5)
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--faults", default="all")
+    parser.add_argument("--trials")
     parser.add_argument("--seed", type=int)
     parser.add_argument("--out")
     parser.add_argument("--rate", type=int, default=400)
@@ -55,6 +57,10 @@ def arguments_of(words):
     if arguments.probe and arguments.secure:
         parser.error("--probe: not with --secure, whose faults replace the authority that the probe trusts")
     arguments.fault_names = names_of(arguments.faults, parser)
+    trials = arguments.trials or ("all" if arguments.faults == "all" and arguments.agents else "none")
+    arguments.trial_names = {"all": list(TRIALS), "none": []}.get(trials, trials.split(","))
+    if unknown := set(arguments.trial_names) - set(TRIALS):
+        parser.error(f"--trials: there is no {min(unknown)}; see --list")
     if arguments.seed is None:
         arguments.seed = random.SystemRandom().randrange(1, 10**6)
     if arguments.out is None:
@@ -83,7 +89,7 @@ def inner(arguments):
     """In the namespaces: the run itself. Its words for the outer process go to OUT/outcome.json."""
     world.end_with_the_input()
     outcome = {"count": None, "environment": None, "interrupted": False, "failures": [], "violations": [], "notes": [], "damages": 0,
-               "fleet": None}
+               "fleet": None, "promises": []}
     run = None
     try:
         run = Run(arguments, world.Network() if arguments.inner == "network" else world.Loopback())
@@ -102,11 +108,14 @@ def inner(arguments):
             run.close()
             run.join_history()
             outcome.update(violations=run.violations, notes=run.notes, damages=len(run.damages),
-                           fleet=run.fleet and run.fleet.summary())
+                           fleet=run.fleet and run.fleet.summary(), promises=run.promises.describe())
             if not arguments.keep_data and not run.violations:
                 run.cluster.erase_data()
                 if run.fleet:
                     run.fleet.erase_data()
+                    run.operator.service.erase_data()
+                for trial in run.trials:
+                    trial.erase_data()
         (pathlib.Path(arguments.out) / "outcome.json").write_text(json.dumps(outcome))
     return 0
 
@@ -118,6 +127,9 @@ def main():
             print(f"{group}:")
             for name in names:
                 print(f"  {name:<18} {catalog.FAULTS[name].text}")
+        print("trials, for --trials:")
+        for name, script in TRIALS.items():
+            print(f"  {name:<18} {script.play.__doc__}")
         return 0
     arguments = arguments_of(words)
     if arguments.inner:

@@ -16,6 +16,10 @@ from common import Environment, Violation, now_us, wait_for
 from fleet import Fleet
 from nodes import Cluster
 from probe import Probe
+from promises import Promises
+from service_operator import ServiceOperator
+from trial import prepare_trials
+from trials import TRIALS
 
 POLL_S = 0.2
 RECOVERY_BOUND_S = 5  # changes are acknowledged again so soon after the last fault
@@ -42,6 +46,9 @@ class Run:
             where.serve_names(self.out / "names")
         self.cluster = Cluster(where, self.out / "nodes", self.bin / "autonomyd", arguments.nodes, self._settings(), arguments.secure)
         self.fleet = Fleet(self, arguments.agents) if arguments.agents else None
+        self.promises = Promises(self.violation)
+        self.operator = ServiceOperator(self) if self.fleet else None
+        self.trials = []
         self.clients = self.probe = None
 
     def _settings(self):
@@ -338,6 +345,7 @@ class Run:
         self.start_clients()
         if self.fleet:
             self.fleet.start()
+            self.operator.thread.start()
         if self.arguments.probe:
             self.probe = Probe(self.cluster, self.out / "probe.log")
         self.pause(1)
@@ -345,6 +353,7 @@ class Run:
         last = now_us()
         if self.fleet:
             self.fleet.stop_shipping()
+            self.operator.stop()
         self.cluster.wait_well("the last fault")
         self.pause(RECOVERY_BOUND_S)
         end = now_us()
@@ -355,12 +364,21 @@ class Run:
         self.cluster.one_authority()
         if self.fleet:
             self.fleet.settle(last / 1e6)
+            self.operator.settle()
         self.last_reads()
         self.write({"type": "history", "about": f"{len(self.cluster.nodes)} nodes, {self.arguments.minutes:g} minutes, seed {self.arguments.seed}",
                     "request_prefix": f"{self.arguments.run}-", "audit_complete": True,
                     "recovery_ns": RECOVERY_BOUND_S * 10**9, "end_ns": end * 1000})
         self.say(f"last fault healed {(end - last) / 1e6:.1f} s before the clients stopped")
+        self.play_trials()
         return count
+
+    def play_trials(self):
+        self.trials = prepare_trials(self, {name: TRIALS[name] for name in self.arguments.trial_names})
+        for trial in self.trials:
+            trial.thread.start()
+        for trial in self.trials:
+            trial.thread.join()
 
     def _left_out(self, name):
         why = self.missing(FAULTS[name])
@@ -379,7 +397,10 @@ class Run:
         if self.probe:
             self.probe.kill()
         if self.fleet:
+            self.operator.service.over.set()
             self.fleet.close()
+        for trial in self.trials:
+            trial.close()
         self.cluster.end()
         if self.quota:
             self.quota.close()

@@ -33,6 +33,7 @@ def judge(arguments, outcome):
     rows = verdict["availability"] if verdict else []
     damages = verdict["damages"] if verdict else []
     table(rows)
+    print(*outcome["promises"], sep="\n")
     for violation in outcome["violations"]:
         print(f"violation: {violation}")
     for failure in outcome["failures"]:
@@ -41,7 +42,8 @@ def judge(arguments, outcome):
     code = 1 if checked == 1 or outcome["violations"] else 0 if whole else 3
     name = {0: "no violation", 1: "VIOLATION", 3: "NOT PROVEN"}[code]
     summary = {"seed": arguments.seed, "nodes": arguments.nodes, "minutes": arguments.minutes, "clients": outcome["count"],
-               "verdict": name, "notes": outcome["notes"], "failures": outcome["failures"], "checked": checked, "fleet": outcome["fleet"]}
+               "verdict": name, "notes": outcome["notes"], "failures": outcome["failures"], "checked": checked, "fleet": outcome["fleet"],
+               "promises": outcome["promises"]}
     (out / "chaos.json").write_text(json.dumps(summary, indent=1) + "\n")
     if outcome["fleet"]:
         hosts = ", ".join(f"{host} runs {version}" for host, version in outcome["fleet"]["hosts"].items())

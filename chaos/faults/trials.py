@@ -1,0 +1,226 @@
+"""Each trial provokes a case that random faults would seldom hit, or that would destroy the history of the run's own cluster."""
+import json
+import shutil
+import signal
+import subprocess
+import time
+from collections.abc import Callable
+
+from common import comes_true
+from fleet import SERVICE, Host
+from nodes import OPERATOR
+from service import DONE, DOWN, FAILED, PATIENCE_S, REFUSED, ROLLED_BACK, UNDER_WAY, expect_exit
+from trial import Script, Trial
+
+LINGER_S = 5  # how long a trial watches for a move that must not come
+
+# --- releases and rollbacks ---
+
+
+def play_undo(trial: Trial) -> None:
+    """a release and its undo, a version that never starts, and an undo across no_rollback"""
+    service = trial.service
+    trial.start_hosts()
+    trial.install()
+    with service.operation():
+        said = expect_exit(service.release(version := service.build()), DONE)
+    trial.judge("green-is-true", "release", service.check_green(said, version))
+    trial.judge("stays-up", "release", service.check_stays_up())
+    trial.wait_for("hosts that were left out", lambda: service.all_serve(version))
+    destination = service.read_plan(version)["rollback_to"]
+    with service.operation():
+        said = expect_exit(service.undo(version), DONE)
+    trial.judge("green-is-true", "undo", service.check_green(said, destination))
+    trial.judge("stays-up", "undo", service.check_stays_up())
+    trial.judge("goes-where-said", "undo", service.check_destination(version, destination))
+    with service.operation():
+        said = expect_exit(service.release(version := service.build(works=False)), ROLLED_BACK)
+    trial.judge("green-is-true", "bad-release", service.check_green(said, destination))
+    trial.judge("stays-up", "bad-release", service.check_stays_up())
+    trial.judge("goes-where-said", "bad-release", service.check_destination(version, destination))
+    version = trial.install(no_rollback=True)
+    with service.operation():
+        expect_exit(service.undo(version, wait_s=LINGER_S), DONE, REFUSED, FAILED, UNDER_WAY)
+        comes_true(service.read_starts, LINGER_S)
+    trial.judge("goes-where-said", "no-rollback", service.check_destination(version, version))
+
+
+def play_outage(trial: Trial) -> None:
+    """the database is down from a release's last stage until its rollback has ended"""
+    service = trial.service
+    trial.start_hosts()
+    trial.install()
+    trial.install()
+    (service.folder / "plan.yaml").write_text("guard: {approve_after: [rest]}\n")
+    expect_exit(service.release(version := service.build(), "-f", str(service.folder / "plan.yaml"), wait_s=1), UNDER_WAY)
+    trial.wait_for("the last stage", lambda: service.read_plan(version)["condition"] == "approval" and service.all_serve(version))
+    destination = service.read_plan(version)["rollback_to"]
+    with service.operation():
+        with service.trouble("outage"):
+            said = service.command("wait", "plan", f"{SERVICE}-{version}", "--timeout", f"{3 * PATIENCE_S}s", "--output", "json")
+            trial.judge("green-is-true", "outage", service.check_green(expect_exit(said, ROLLED_BACK, FAILED), destination))
+            trial.wait_for("all hosts to be down", lambda: service.all_serve(DOWN))
+            is_shown = comes_true(lambda: json.loads(trial.command("status", "--output", "json"))["counts"]["harm"], PATIENCE_S)
+            trial.judge("green-is-true", "status", [] if is_shown else ["status shows no problem while no host serves"])
+        trial.judge("comes-back", "outage", service.check_comes_back())
+    trial.judge("goes-where-said", "outage", service.check_destination(version, destination))
+
+
+def play_new_host(trial: Trial) -> None:
+    """a host joins while the database is down"""
+    service, (old, new) = trial.service, trial.hosts
+    trial.start_hosts([old])
+    expect_exit(service.release(version := service.build()), DONE)
+
+    def has_failed() -> bool:
+        starts = service.read_starts().count([new.name, version])
+        return starts > 3 or (starts > 0 and not any(new.keepers_and_workers()))
+    old.clean()  # the case is only about the new host
+    old.process = None
+    service.hosts = [new]
+    with service.trouble("outage"):
+        new.start()
+        trial.wait_for("the new host to give up, or to keep trying", has_failed)
+    trial.judge("comes-back", "new-host", service.check_comes_back())
+
+
+def play_dead_destination(trial: Trial) -> None:
+    """an undo to a version that no longer starts"""
+    service = trial.service
+    trial.start_hosts()
+    old, new = trial.install(), trial.install()
+    with service.operation(), service.trouble(f"dead-{old}"):
+        said = expect_exit(service.undo(new, "--wave-timeout", "5s"), DONE, FAILED)
+        trial.judge("green-is-true", "dead-destination", service.check_green(said, old))
+        comes_true(service.check_stays_up, PATIENCE_S)
+    trial.judge("stays-up", "dead-destination", service.check_stays_up())
+    trial.judge("comes-back", "dead-destination", service.check_comes_back())
+    trial.judge("goes-where-said", "dead-destination", service.check_destination(new, old))
+
+
+def play_broken_apply(trial: Trial) -> None:
+    """a release whose apply hook fails in both directions"""
+    service = trial.service
+    trial.start_hosts()
+    old = trial.install()
+    with service.operation():
+        said = expect_exit(service.release(service.build(apply=["/bin/false"])), ROLLED_BACK, FAILED)
+    trial.judge("green-is-true", "broken-apply", service.check_green(said, old))
+
+# --- kill switches ---
+
+
+def define_switch(trial: Trial, name: str) -> None:
+    """A flag that is on, and a kill switch of the same name."""
+    trial.command("flags", "define", name, "--type", "bool", "--default", "true", "--safe", "false")
+    trial.command("kill-switch", "define", name, "--flags", name)
+    trial.wait_for(f"the flag {name}", lambda: all(host.read_flag(name) for host in trial.hosts))
+
+
+def activate_switch(trial: Trial, name: str) -> list[str]:
+    """Waits for the hosts, and returns which of them don't obey."""
+    def find_faults() -> list[str]:
+        return [f"{host.name} doesn't obey the kill switch" for host in trial.hosts if host.read_flag(name) is not False]
+    trial.cluster.change("POST", f"/v1/kill-switches/{name}/activate", {"reason": "chaos"})
+    began = time.monotonic()
+    comes_true(lambda: not find_faults(), PATIENCE_S)
+    trial.run.say(f"trial {trial.name}: waited {time.monotonic() - began:.1f} s for the kill switch {name}")
+    return find_faults()
+
+
+def count_failed_requests(host: Host) -> int:
+    return (host.folder / "log").read_text().count("no answer")
+
+
+def play_lost_node(trial: Trial) -> None:
+    """a kill switch while a host's node is killed, and another while it is frozen"""
+    host, nodes = trial.hosts[0], {node.url: node for node in trial.cluster.nodes}
+    trial.start_hosts()
+    define_switch(trial, "killed")
+    home = nodes[host.ask_home()]
+    home.end()
+    trial.judge("stop-arrives", "killed-node", activate_switch(trial, "killed"))
+    home.start()
+    trial.cluster.wait_well("the restart")
+    define_switch(trial, "frozen")
+    home, failed = nodes[host.ask_home()], count_failed_requests(host)
+    home.send(signal.SIGSTOP)
+    # A host that was just leaving this node gets an answer from its new one, and so shows that it isn't affected.
+    trial.cluster.change("POST", "/v1/flag-definitions", {"flags": {"news": {"variants": {"a": 1}, "defaultVariant": "a"}}, "reason": "chaos"})
+    has_left = comes_true(lambda: host.ask_home() != home.url, LINGER_S)
+    trial.judge("stop-arrives", "frozen-node-eventually", activate_switch(trial, "frozen"))
+    if not has_left:
+        is_late = count_failed_requests(host) > failed
+        trial.judge("stop-arrives", "frozen-node", [f"{host.name} obeyed only after a timeout"] if is_late else [])
+
+# --- recovery ---
+
+
+def get_ahead(trial: Trial) -> Callable[[], list[str]]:
+    """Gives the host a version and a kill switch that the saved state lacks. Returns a check that it still has both."""
+    host, version = trial.hosts[0], trial.install(no_rollback=True)
+    trial.judge("stop-arrives", "calm", activate_switch(trial, "cart"))
+    workers = host.service_workers()
+
+    def check_unmoved() -> list[str]:
+        return ([f"{host.name} has stopped its worker of version {version}"] if host.service_workers() != workers else []) + (
+            [f"{host.name} has lifted the kill switch"] if host.read_flag("cart") is not False else [])
+    return check_unmoved
+
+
+def play_restore(trial: Trial) -> None:
+    """the cluster is restored from a backup that is older than what its host has"""
+    node = trial.cluster.nodes[0]
+    trial.start_hosts()
+    define_switch(trial, "cart")
+    trial.install()
+    backup = json.loads(trial.command("backup", "create", "--output", "json"))
+    copy = shutil.copytree(backup["path"], node.folder / "copy" / backup["backup_id"])
+    old_id = node.status(PATIENCE_S)["cluster_id"]
+    check_unmoved = get_ahead(trial)
+    node.end()
+    shutil.rmtree(node.data)
+    subprocess.run([node.program, "backup", "restore", copy, "--config", node.folder / "config.yaml", "--confirm", "--reason", "chaos",
+                    "--operator", OPERATOR], check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+    trial.cluster.start()
+    trial.wait_for("the host to ask the restored cluster", lambda: check_unmoved() or old_id in trial.command("fleet", "status"))
+    comes_true(check_unmoved, LINGER_S)
+    trial.judge("recovery-moves-nothing", "restore", check_unmoved())
+    said = expect_exit(trial.service.command("fleet", "adopt", old_id, "--reason", "chaos"), DONE, REFUSED)
+    comes_true(check_unmoved, PATIENCE_S if said.code == DONE else LINGER_S)
+    trial.judge("recovery-moves-nothing", "adoption", check_unmoved())
+
+
+def play_reverted_disks(trial: Trial) -> None:
+    """the cluster returns from an older copy of its disk, and takes unrelated changes"""
+    node = trial.cluster.nodes[0]
+    trial.start_hosts()
+    define_switch(trial, "cart")
+    define_switch(trial, "other")
+    trial.install()
+    node.end(signal.SIGTERM)
+    shutil.copytree(node.data, node.folder / "copy")
+    trial.cluster.start()
+    check_unmoved = get_ahead(trial)
+    lost_index = node.status(PATIENCE_S)["applied_index"]
+    node.end()
+    shutil.rmtree(node.data)
+    (node.folder / "copy").rename(node.data)
+    trial.cluster.start()
+    for number in range(lost_index):
+        trial.cluster.change("PUT", "/v1/flags/other", {"value": number % 2 == 1, "reason": "chaos"})
+    comes_true(check_unmoved, PATIENCE_S)
+    trial.judge("recovery-moves-nothing", "reverted-disks", check_unmoved())
+
+
+TRIALS = {
+    "undo": Script(play_undo, hosts=3),
+    # Its hosts are past a new version's first minute, as they are for most of a real stage.
+    "outage": Script(play_outage, hosts=2, limits={"crash_seconds": 1}),
+    "new-host": Script(play_new_host, hosts=2),
+    "dead-destination": Script(play_dead_destination, hosts=2),
+    "broken-apply": Script(play_broken_apply, hosts=1),
+    "lost-node": Script(play_lost_node, hosts=1, nodes=3),
+    "restore": Script(play_restore, hosts=1),
+    "reverted-disks": Script(play_reverted_disks, hosts=1),
+}

@@ -230,6 +230,8 @@ class Fleet:
         path, reason = f"/v1/rollouts/{version.plan_id}", {"reason": "chaos"}
         if self.random.random() < 0.5 or self._change(f"{path}/cancel", reason)[0] != 200:
             answer = self._change(f"{path}/recover", {**reason, "strategy": "rollback"})
+            if answer[1].get("code") == "needs_override":  # it is the way back of a newer version
+                answer = self._change(f"{path}/recover", {**reason, "strategy": "rollback", "despite_way_back": True})
             if answer[0] != 200:
                 raise Violation(f"{version.name} can't be taken back: {answer}")
         self.taken_back.add(version.name)

@@ -32,6 +32,7 @@ def arguments_of(words):
     parser.add_argument("--nodes", type=int, default=5)
     parser.add_argument("--minutes", type=float, default=10)
     parser.add_argument("--faults", default="all")
+    parser.add_argument("--each", action="store_true")
     parser.add_argument("--trials")
     parser.add_argument("--seed", type=int)
     parser.add_argument("--out")

@@ -274,9 +274,10 @@ class Run:
 
     def make_faults(self, names, until):
         """Every fault in turn, in an order of the seed's; now and then two at once."""
-        bag, number = [], 0
-        while time.monotonic() < until:
+        bag, number, rounds = [], 0, 0
+        while time.monotonic() < until or (self.arguments.each and rounds == 1 and bag):
             if not bag:
+                rounds += 1
                 bag = sorted(names)
                 self.rng.shuffle(bag)
             fault = FAULTS[bag.pop()]

@@ -114,7 +114,8 @@ def test_a_secure_cluster_under_faults_serves_the_proven_only():
     need_namespaces()
     with Folder() as folder:
         run = subprocess.run(words(folder / "run", "--secure", "--nodes", "3", "--minutes", "0.3", "--seed", "3", "--rate", "100", "--faults",
-                                   "revoke-token,new-authority,stranger,kill-leader"), capture_output=True, text=True, timeout=400, check=False)
+                                   "revoke-token,new-authority,stranger,kill-leader", "--each"),
+                             capture_output=True, text=True, timeout=400, check=False)
         assert run.returncode == 0 and "no violation" in run.stdout.splitlines()[-1], (run.returncode, run.stdout[-3000:], run.stderr[-1000:])
         made = {json.loads(l)["name"] for l in (folder / "run/history.jsonl").read_text().splitlines() if '"type":"fault"' in l}
         assert {"revoke-token", "new-authority", "stranger"} <= made, made

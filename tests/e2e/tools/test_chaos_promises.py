@@ -13,8 +13,8 @@ import promises  # noqa: E402
 def test_every_promise_is_exercised_and_only_the_listed_cases_fail():
     with tempfile.TemporaryDirectory(prefix="chaos-") as folder:
         run = subprocess.run([sys.executable, ROOT / "chaos/faults/main.py", "--bin", BIN, "--out", folder, "--nodes", "3", "--seed", "1",
-                              "--minutes", "0.02", "--rate", "100", "--clients", "24", "--faults", "outage", "--trials", "all"],
-                             capture_output=True, text=True, timeout=900, check=False)
+                              "--minutes", "0.02", "--rate", "100", "--clients", "24", "--faults", "outage,dead-versions", "--each",
+                              "--trials", "all"], capture_output=True, text=True, timeout=900, check=False)
     print(run.stdout)
     assert run.returncode == 0, (run.returncode, run.stdout[-1500:], run.stderr[-1000:])
     assert all(f"{title}: held in" in run.stdout for title in promises.PROMISES.values())

@@ -1,6 +1,6 @@
 #include "fsm/rollout/health/monitor_score.h"
 
-#include "fsm/rollout/health/monitor_signal.h"
+#include "fsm/rollout/health/monitor_rule.h"
 
 #define PPM      1000000u /* rates are in millionths */
 #define PARTS    64u      /* of a request: scaling a check down loses nothing that matters */

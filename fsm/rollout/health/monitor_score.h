@@ -37,3 +37,5 @@ bool monitor_score_bad(const struct monitor_score *self);
 bool monitor_score_fine(const struct monitor_score *self);
 /** How many requests of a check count at most. */
 uint64_t monitor_score_full(uint64_t rate_bps);
+/** The rate that the window rule allows, going by the old version's recent past. */
+uint64_t monitor_score_allowed_bps(const struct monitor_score *self, uint64_t rate_bps);

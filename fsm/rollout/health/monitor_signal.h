@@ -45,9 +45,6 @@ enum monitor_decision signals_decide(const struct monitor_signals *self);
  * that a rate could exceed. */
 struct monitor_signal signals_find_error_limit(const struct monitor_signals *self);
 
-/** The rate that the window rule allows, going by the old version's recent past. */
-uint64_t monitor_score_allowed_bps(const struct monitor_score *self, uint64_t rate_bps);
-
 /* As of the last check, by each rule. Before the first check there are none. */
 struct monitor_signals monitor_watch_signals(const struct monitor_watch *watch);
 struct monitor_signals release_score_signals(const struct release_score *score,

@@ -33,7 +33,5 @@ struct monitor_settings release_score_settings(uint64_t prove_seconds);
 /** Like monitor_watch_take(). The watch passes, stops passing, or ends in a rollback. */
 bool release_score_take(struct release_score *self, struct monitor_watch *watch, uint64_t number,
                         uint64_t now_ms, const struct monitor_check *check, struct arena *arena);
-/** NULL: there is no doubt. */
-const char *release_score_say_doubt(const struct release_score *self);
 /** What is known of the new version's requests, as a clause. */
 const char *release_score_say(const struct release_score *self, struct arena *arena);

@@ -56,7 +56,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [HOSTS_UNWELL]          = {"unwell", RANK_HARM, false,
         "{has|have} a worker that is not healthy: {names}", "{why}"},
     [HOSTS_LACKING]         = {"not_running", RANK_HARM, false,
-        "{runs|run} no version of a released artifact: {names}", "{why} To try again: autonomy rollout retry {by}"},
+        "{runs|run} no version of a released artifact: {names}", "{why} `autonomy rollout retry {by}` tries again."},
     [HOSTS_TWINS]           = {"twins", RANK_HARM, false,
         "{shares its|share their} name with another machine: {names}", "One machine is refused. Give the clone its own name and token, then restart both agents."},
 

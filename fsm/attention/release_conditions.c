@@ -413,18 +413,21 @@ static bool add_stranded(void *context, const struct plan_node *node)
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row = host_read_artifact(reader, node->node_id, artifact, &one);
     if (row != NULL && (row->told.failed || host_row_is_removal(row)) &&
-        plan_wanted(reader, node->node_id, artifact, &one, &wish) && wish.is_stranded && self->count++ == 0)
-        release->found.why = arena_printf(release->arena, "%s: %s", node->node_id, wish.why);
+        plan_wanted(reader, node->node_id, artifact, &one, &wish) &&
+        (wish.way_back_has_failed || (wish.has_no_way_back && node->state == NODE_REVERT_OFFERED)) &&
+        self->count++ == 0)
+        release->found.why = arena_printf(release->arena, "%s: %s.", node->node_id, wish.why);
     arena_done(&one);
     return ++self->looks < SAMPLE_MAX;
 }
 
-/* Hosts whose offers the nodes withhold (rule 5 of wanted.h). Such offers were stored below level 5, and may outlast the raise. */
-static uint32_t count_stranded(struct release *self)
+/* Below level 5, a plan doesn't count a host as failed whose destination has failed. It has an offer that the nodes withhold
+ * (rule 5 of wanted.h), or it stays. Both may outlast the raise. */
+static uint32_t count_stranded(struct release *self, enum node_state state)
 {
     struct stranded stranded = {.release = self};
     if (self->plan->level >= LEVEL_3)
-        release_hosts(self->view, self->plan, NODE_REVERT_OFFERED, add_stranded, &stranded);
+        release_hosts(self->view, self->plan, state, add_stranded, &stranded);
     return stranded.count;
 }
 
@@ -443,13 +446,14 @@ static void find_taken_back(struct release *self)
     const uint64_t staying = must_leave ? plan_revert_stay(plan) + (sends ? 0 : plan_exposed(plan)) : 0;
     blame_last_actor(self, RELEASE_REVERTING, plan->ended_ms);
     found->total = failed + leaving + staying + plan_sum(plan, NODE_REVERTED);
-    found->stranded = count_stranded(self);
+    found->stranded = count_stranded(self, NODE_REVERT_OFFERED);
+    const uint64_t stranded = found->stranded + (staying > 0 ? count_stranded(self, NODE_ACTIVATED) : 0);
     if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
         find_at_rest(self);
         find_unconfirmed(self);
-    } else if (failed + found->stranded > 0) {
+    } else if (failed + stranded > 0) {
         found->condition = RELEASE_REVERT_FAILED;
-        found->count = failed + found->stranded;
+        found->count = failed + stranded;
         (void)sample_hosts(self, NODE_REVERT_FAILED, false);
         if (failed > 0)
             found->why = arena_printf(self->arena, "%s Repeat the rollback to try again.", found->why);

@@ -225,6 +225,14 @@ static bool skips_wave(const struct party *self, const struct seat *seat)
             (seat->node.state == NODE_REVERT_FAILED && !seat->node.exposed) || !is_serving(self));
 }
 
+/* A repeated rollback keeps its pace: after an outage, every host may have failed the first one. */
+static bool rejoins_wave(const struct party *self, const struct seat *seat)
+{
+    return self->apply->level >= LEVEL_5 && seat->node.state == NODE_REVERT_FAILED && is_serving(self) &&
+           plan_wave_is_paced(seat->plan, seat->node.stage) && seat->plan->revert.state != REVERT_NO_TARGET &&
+           !seats_offered(&self->seats, &self->wanted);
+}
+
 /* In a rollback stage by stage hosts wait for the wave, unless a newer plan has them. */
 static bool waits_for_wave(const struct party *self)
 {
@@ -233,7 +241,8 @@ static bool waits_for_wave(const struct party *self)
     const struct wanted *wanted = &self->wanted;
     return home != NULL && wanted_taken_back(home) && seat->there &&
            (wanted->why == WANTED_TAKEN_BACK || wanted->by > home) &&
-           !plan_wave_reaches(seat->plan, seat->node.stage) && !skips_wave(self, seat);
+           (rejoins_wave(self, seat) ||
+            (!plan_wave_reaches(seat->plan, seat->node.stage) && !skips_wave(self, seat)));
 }
 
 /* A host that has nothing can't go back to a version by itself: some plan must say where its file is. */

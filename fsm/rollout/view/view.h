@@ -102,11 +102,11 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
 struct plan_wish {
     const char *version; /* NULL: nothing */
     const char *why;
-    bool is_older;    /* its plan is, than that of what the host runs */
-    bool no_rollback; /* the way there crosses such a version */
-    bool leaves_bad;  /* what it runs now was taken back */
-    bool is_rollback; /* the way there is one */
-    bool is_stranded; /* it keeps a version that was taken back, because it has nowhere to go */
+    bool is_older;                             /* its plan is, than that of what the host runs */
+    bool no_rollback;                          /* the way there crosses such a version */
+    bool leaves_bad;                           /* what it runs now was taken back */
+    bool is_rollback;                          /* the way there is one */
+    bool has_no_way_back, way_back_has_failed; /* so it keeps a version that was taken back */
     const char
         *released_by; /* the newest completed plan for the host; NULL: there is none, or it is a removal */
 };

@@ -36,7 +36,7 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
     case WANTED_WAY_BACK_FAILED:
         return arena_printf(
             arena,
-            "it failed to go back to %s, and gets nothing older; to try again: autonomy rollout retry %s",
+            "it failed to go back to %s, and gets nothing older; `autonomy rollout retry %s` tries again",
             wanted->by->version, wanted->by->plan_id);
     case WANTED_PINNED:
         return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
@@ -77,7 +77,8 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
             .version = version == NULL ? NULL : arena_printf(arena, "%s", version),
             .why = say_why(&seats, &wanted, arena),
             .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
-            .is_stranded = wanted.why == WANTED_WAY_BACK_FAILED || wanted.why == WANTED_NO_WAY_BACK,
+            .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
+            .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
             .released_by = find_release(&seats, arena),
             .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
             .no_rollback = seats.is.on != NULL &&

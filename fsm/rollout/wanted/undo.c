@@ -259,6 +259,8 @@ static struct wanted decide(const struct seats *seats)
     const struct seat *seat = seat_of(seats, now.waits_for);
     if (seat == NULL || seat_is_late(seat))
         return now;
+    if (seats->is.has_one_destination && now.version != NULL && now.waits_for->is_on_trial)
+        return now; /* it goes back first, and a release that is still on trial may never reach it */
     seats->plans[seat - seats->all].had_turn = true;
     return wanted_version(seats->plans, seats->count, &seats->is, false);
 }
@@ -294,7 +296,10 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
         if (self->all[i].is_meant)
             undo_take_back(self->all[i].plan, &seats.plans[i]);
     undo_add_move(self, seats.is.on, undo_destination(&seats));
-    self->meets_barrier |= decide(&seats).why == WANTED_NO_ROLLBACK;
+    const struct wanted wanted = decide(&seats);
+    self->meets_barrier |= wanted.why == WANTED_NO_ROLLBACK;
+    if (wanted.why == WANTED_WAY_BACK_FAILED)
+        self->failed_plan = seat_of(&seats, wanted.by)->plan;
     return true;
 }
 

@@ -33,9 +33,10 @@ struct undo {
     struct plan *plans; /* the newest first */
     struct undo_plan *all;
     uint32_t count, looks;
-    bool has_agents;    /* hosts with an agent have to do with the artifact */
-    bool meets_barrier; /* some stay because of no_rollback */
-    bool is_cut;        /* there were more hosts than were looked at */
+    bool has_agents;                /* hosts with an agent have to do with the artifact */
+    bool meets_barrier;             /* some stay because of no_rollback */
+    const struct plan *failed_plan; /* some stay because they failed to go back to its version */
+    bool is_cut;                    /* there were more hosts than were looked at */
 
     const char *version;                /* to be taken back; NULL: none */
     const struct undo_plan *choices[2]; /* the second: of another version that may be meant; NULL: none */

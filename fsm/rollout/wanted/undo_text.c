@@ -148,6 +148,10 @@ const char *undo_refusal(const struct undo *self, const char *asked)
                             "no host can leave %s: the way back crosses a version with no_rollback. Release "
                             "a fix, or see `rollout recover --despite`",
                             self->stays);
+    if (self->stays != NULL && self->failed_plan != NULL)
+        return arena_printf(self->arena,
+                            "hosts failed to go back from %s to %s; `autonomy rollout retry %s` tries again",
+                            self->stays, self->failed_plan->artifact.version, self->failed_plan->plan_id);
     if (self->stays != NULL)
         return arena_printf(self->arena,
                             "no host can leave %s: no plan names a version before it that wasn't taken back",

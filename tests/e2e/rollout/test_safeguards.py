@@ -95,6 +95,7 @@ def test_older_version_that_hosts_run_is_rolled_back(program="autonomyd"):
         for version in "12":
             release(cluster, pack_rules(hosts[0], version))
         release(cluster, pack_rules(hosts[0], "3"), *write_plan(cluster, "guard: {approve_after: [canary]}"), code=11)
+        assert "1 host goes from 2 to 1" in run(cluster, "rollout", "undo", "rules", "--version", "2", "--dry-run")
         run(cluster, "rollout", "undo", "rules", "--version", "2", "--wait")
         assert sorted(versions(hosts)) == ["1", "3"]
 

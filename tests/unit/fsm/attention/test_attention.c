@@ -367,7 +367,7 @@ static void host_without_a_released_artifact_is_a_problem(void **state)
     fleet_settle(&fleet);
     assert_row("hosts/not_running",
                "harm: 1 of 9 hosts runs no version of a released artifact: new | web on new: "
-               "it didn't come up. To try again: autonomy rollout retry p");
+               "it didn't come up. `autonomy rollout retry p` tries again.");
     fleet.broken = NULL;
     act(self, "p", "rollout.recover", RETRY);
     fleet_settle(&fleet);

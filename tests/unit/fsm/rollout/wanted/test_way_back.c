@@ -69,19 +69,62 @@ static void version_that_the_agent_returned_to_is_a_revert(void **state)
     assert_revert_to_3(&fleet);
 }
 
+static void assert_failure_is_shown(struct fixture *fixture)
+{
+    json_t *plan = plan_get(fixture, "p4");
+    struct view *view = view_open(fixture->fsm);
+    attention_describe_plan(view, view_wall_ms(view), plan);
+    view_close(view);
+    assert_string_equal(json_string_value(json_at(plan, "text")), "could not be rolled back on 8 of 8 hosts");
+    assert_non_null(
+        strstr(json_string_value(json_at(plan, "detail")),
+               fixture_describe(fixture).level < LEVEL_5 ? "rollout retry p3" : "Repeat the rollback"));
+    json_decref(plan);
+}
+
+static void failure_of_the_only_destination_is_shown(void **state)
+{
+    struct fleet fleet = {.fixture = *state};
+    for (uint32_t i = 0; i < 8; i++)
+        (void)fleet_add(&fleet, arena_printf(&fleet.fixture->arena, "h%u", i), "");
+    fleet_settle(&fleet);
+    ship(&fleet, "3");
+    ship(&fleet, "4");
+    fleet.broken = "3";
+    roll_back(&fleet, "p4");
+    assert_failure_is_shown(*state);
+}
+
+static void repeated_rollback_keeps_its_pace(void **state)
+{
+    struct fleet fleet;
+    ship_up_to_4(&fleet, *state);
+    publish(*state, "p5", "5", NULL,
+            "[{\"stage_id\": \"all\", \"max_parallel\": 2, \"gates\": [{\"kind\": \"manual\"}]}]");
+    fleet_prove(&fleet);
+    assert_int_equal(fleet_on(&fleet, "5"), 8);
+    fleet.broken = "4";
+    roll_back(&fleet, "p5");
+    fleet.broken = NULL;
+    act(*state, "p5", "rollout.recover", ROLLBACK ", \"pace\": \"staged\"");
+    while (next_deadline(*state) == FSM_DEADLINE_SWEEP)
+        tick(*state);
+    for (uint32_t i = 0; i < fleet.count; i++)
+        (void)fleet_sync(&fleet, &fleet.hosts[i]);
+    assert_int_equal(fleet_on(&fleet, "4"), 2);
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "4"), 8);
+    json_t *plan = plan_get(*state, "p5");
+    assert_int_equal(json_integer_value(json_at(plan, "revert.nodes")), 8);
+    json_decref(plan);
+}
+
 static void failed_destination_is_shown_and_can_be_tried_again(void **state)
 {
     struct fleet fleet;
     fail_the_rollback(&fleet, *state);
-    json_t *plan = plan_get(*state, "p4");
-    struct view *view = view_open(fleet.fixture->fsm);
-    attention_describe_plan(view, view_wall_ms(view), plan);
-    view_close(view);
-    assert_string_equal(json_string_value(json_at(plan, "text")), "could not be rolled back on 8 of 8 hosts");
     const bool is_banned = fixture_describe(*state).level < LEVEL_5;
-    assert_non_null(strstr(json_string_value(json_at(plan, "detail")),
-                           is_banned ? "rollout retry p3" : "Repeat the rollback"));
-    json_decref(plan);
+    assert_failure_is_shown(*state);
     act(*state, is_banned ? "p3" : "p4", "rollout.recover", is_banned ? RETRY : ROLLBACK);
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "3"), 8);
@@ -135,6 +178,8 @@ int main(void)
         AT_LEVEL(4, version_that_the_agent_returned_to_is_a_revert),
         AT_LEVEL(5, version_that_the_agent_returned_to_is_a_revert),
         AT_EACH(failed_destination_is_shown_and_can_be_tried_again),
+        AT_EACH(failure_of_the_only_destination_is_shown),
+        AT_LEVEL(5, repeated_rollback_keeps_its_pace),
         AT_EACH(person_can_choose_the_older_version),
         AT_EACH(fix_reaches_hosts_whose_rollback_failed),
         AT_LEVEL(4, raising_the_level_moves_no_host),

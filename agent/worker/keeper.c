@@ -35,10 +35,7 @@
 
 /* Not fuzzed. Input: a number on its own command line */
 
-#define PAUSE_MIN_MS  1000u /* before a worker is started again; twice as long each time */
-#define PAUSE_MAX_MS  30000u
-#define CALM_MS       60000u /* who ran so long begins at the shortest pause again */
-#define LOOK_MS       20     /* whether after_stop has ended */
+#define LOOK_MS       20 /* whether after_stop has ended */
 #define VARIABLES_MAX 1024u
 #define KEEPER_MEMORY (64u * ARTIFACT_MEMORY)
 #define CHECK_EXIT    1 /* of a check that didn't pass */
@@ -332,7 +329,7 @@ static void start_worker(struct keeper *self)
     if (worker == 0)
         become_worker(self, keeper);
     if (worker < 0) {
-        self->start_at_ms = clock_monotonic_ms() + PAUSE_MAX_MS;
+        self->start_at_ms = clock_monotonic_ms() + KEEPER_PAUSE_MAX_MS;
         return;
     }
     self->alone = false;
@@ -356,11 +353,12 @@ static void plan_restart(struct keeper *self)
 {
     struct keeper_status *status = &self->status;
     const uint64_t now = clock_monotonic_ms(), wall_ms = clock_utc_ms(), ran_ms = now - status->began_ms;
-    if (ran_ms > CALM_MS)
+    if (ran_ms > KEEPER_CALM_MS)
         self->pauses = 0;
     uint32_t random; /* so that a fleet that recovers doesn't hit its dependencies all at once */
     random_bytes(&random, sizeof random);
-    self->start_at_ms = now + backoff_spread(backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->pauses++), random);
+    self->start_at_ms =
+        now + backoff_spread(backoff_ms(KEEPER_PAUSE_MIN_MS, KEEPER_PAUSE_MAX_MS, self->pauses++), random);
     if (++status->exits == 3)
         status->third_exit_ms = wall_ms;
     if (status->restarts == 0 || ran_ms >= KEEPER_QUIET_MS) {
@@ -518,7 +516,7 @@ static void take_time(struct keeper *self)
     if (self->once && !self->stopping)
         snprintf(self->status.last, sizeof self->status.last, "took longer than limits.check_seconds");
     if (!kill_processes(self))
-        self->kill_at_ms = now + PAUSE_MAX_MS;
+        self->kill_at_ms = now + KEEPER_PAUSE_MAX_MS;
 }
 
 static int wait_ms(const struct keeper *self)

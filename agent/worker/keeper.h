@@ -39,6 +39,10 @@
 #define KEEPER_RESTARTS_MIN 3u       /* a worker that has ended so often keeps ending, */
 #define KEEPER_QUIET_MS     3600000u /* until it has run for so long */
 
+#define KEEPER_PAUSE_MIN_MS 1000u /* before a worker is started again; twice as long each time */
+#define KEEPER_PAUSE_MAX_MS 30000u
+#define KEEPER_CALM_MS      60000u /* a worker that ran so long begins at the shortest pause again */
+
 #define KEEPER_STATUS_BYTES 511u /* agents of earlier releases read no more */
 
 /** What a probe has found of the worker that runs. */

@@ -23,7 +23,7 @@ add_executable(sim ${sim_sources} ${CMAKE_SOURCE_DIR}/tests/next/build.c)
 target_link_libraries(sim PRIVATE autonomy_check autonomy_cluster autonomy_fakes autonomy_consensus autonomy_fsm autonomy_base)
 
 # The same frame around whole nodes. Its objects take the place of the libraries' members, and WRAP() replaces single functions.
-file(GLOB whole_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/whole/*.c)
+file(GLOB_RECURSE whole_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/whole/*.c)
 add_executable(sim-whole ${whole_sources} main.c children.c commands.c mutants_table.c trace.c)
 target_link_libraries(sim-whole PRIVATE autonomy_operator autonomy_fakes autonomy_node autonomy_edge_rules)
 foreach(source ${whole_sources})

@@ -1,8 +1,5 @@
 /* What happens to hosts, whatever plans want: people change them by hand, relabel, reinstall or remove them, and some go
  * offline for a while, or for good. */
-#include <stdio.h>
-#include <string.h>
-
 #include "chaos/sim/whole/fleet.h"
 
 #define AWAY_MAX_MS 120000u
@@ -12,27 +9,19 @@ static const char *removal_path(const struct sim_host *host)
     return text_of("/v1/hosts/%s?reason=r", host->name);
 }
 
-/* Another version, or none. Agents of older builds say that the host has given its offer up. */
+/* Another version, or none. */
 static void change_by_hand(struct sim_host *host)
 {
-    struct sim_program *program = &host->programs[PROGRAM_WEB];
-    const uint32_t number = world_draw(0, (uint32_t)fleet.shipped);
-    if (number % 10 == FLEET_BROKEN)
-        return;
-    alarm_clear(&host->decay);
-    *program = (struct sim_program){.gave_up = program->gave_up,
-                                    .by_hand = program->offer_id[0] == '\0' || world_chance(75),
-                                    .failed = program->offer_id[0] != '\0',
-                                    .started_ms = world.now_ms};
-    if (world_chance(85))
-        snprintf(program->version, sizeof program->version, "1.%u", number);
+    const char *version = world_chance(85) ? text_of("1.%u", world_draw(0, (uint32_t)fleet.shipped)) : "";
+    program_command(&host->programs[PROGRAM_WEB],
+                    (struct offer){.release = release_of(version), .remove = version[0] == '\0'});
 }
 
 static void reinstall_host(struct sim_host *host)
 {
-    alarm_clear(&host->decay);
-    memset(host->programs, 0, sizeof host->programs);
-    host->incarnation++;
+    agent_crash(host, 0);
+    EACH_PROGRAM (program, host)
+        program_erase(program);
 }
 
 void fleet_accident(void)
@@ -41,7 +30,7 @@ void fleet_accident(void)
     const uint32_t number = world_draw(0, fleet.count - 1), what = world_draw(0, 11);
     struct sim_host *host = &fleet.hosts[number];
     world_note("accident", WORLD_OUTSIDE, number, what);
-    if (host->gone || (what != 10 && alarm_is_set(&host->switching)))
+    if (host->gone || (what != 10 && program_is_busy(&host->programs[PROGRAM_WEB])))
         return;
     if (what < 3)
         host->site = sites[world_draw(0, 2)];

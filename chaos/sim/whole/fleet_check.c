@@ -108,11 +108,12 @@ static bool takes_turn(struct reader reader, const struct sim_host *host, struct
     struct plan plan;
     struct plan_node node;
     const char *host_id = host->name;
-    if (!alarm_is_set(&host->switching) || host->goes_back || host->program != PROGRAM_WEB ||
+    const struct offer *offer = &host->programs[PROGRAM_WEB].wishes.offer;
+    if (offer->name[0] == '\0' || offer->direction == DIRECTION_ROLLBACK ||
         !host_read(reader, host_id, arena, &known))
         return false;
     const struct host_artifact *row = host_artifact(&known, fleet_program_names[PROGRAM_WEB]);
-    if (row == NULL || row->plan_id == NULL || !version_same(row->offer_id, host->next.offer_id) ||
+    if (row == NULL || row->plan_id == NULL || !version_same(row->offer_id, offer->offer_id) ||
         !plan_read(reader, row->plan_id, arena, &plan) ||
         !plan_node_read(reader, &plan, host_id, arena, &node))
         return false;
@@ -175,16 +176,18 @@ static void check_hand(struct view *view, const struct sim_host *host)
     arena_done(&arena);
 }
 
-void fleet_check_switch(const struct sim_host *host, uint64_t index)
+void fleet_check_offer(const struct sim_host *host, uint64_t index)
 {
+    const struct offer *offer = &host->programs[PROGRAM_WEB].wishes.offer;
     struct view *view = reference_view_at(index);
     check_hand(view, host);
-    if (host->goes_back)
+    if (offer->direction == DIRECTION_ROLLBACK)
         return;
     REQUIRE(index >= host->asked_index, "fleet",
-            "%s gets version %s from a state that is older than its request", host->name, host->next.version);
-    REQUIRE(is_offered(view, host, host->next.version), "fleet",
-            "%s gets version %s, which no plan has for it", host->name, host->next.version);
+            "%s gets version %s from a state that is older than its request", host->name,
+            offer->release.version);
+    REQUIRE(is_offered(view, host, offer->release.version), "fleet",
+            "%s gets version %s, which no plan has for it", host->name, offer->release.version);
     check_turns(view, host);
 }
 
@@ -368,8 +371,8 @@ static bool has_way_back(const struct sim_program *program)
 static void check_stray(const struct sim_host *host)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
-    if (!host->gone && program->activated && !program->failed && is_taken_back(program->version) &&
-        has_way_back(program))
+    if (!host->gone && program->activated && !program->core.report.failed &&
+        is_taken_back(program->version) && has_way_back(program))
         world_fail("fleet", "host %s stays on version %s, which was taken back", host->name,
                    program->version);
 }
@@ -396,14 +399,15 @@ static bool has_work(const struct sim_host *host, struct arena *arena)
     struct error error = {0};
     struct host_report report;
     struct host_orders orders;
-    json_t *said = programs_describe(host);
+    json_t *said = agent_describe(host);
     CHECK(schema_from_json(&host_report_schema, said, arena, &report, &error) == ERROR_OK &&
               view_host_orders(reference_view(), &report, &orders, &error) == ERROR_OK,
           "%s", error.message);
     const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
     host_orders_done(&orders);
     json_decref(said);
-    return has_orders || alarm_is_set(&host->switching) || alarm_is_set(&host->decay) || !host->sync.in_touch;
+    return has_orders || program_is_busy(&host->programs[PROGRAM_WEB]) ||
+           program_is_busy(&host->programs[PROGRAM_APP]) || !host->sync.in_touch;
 }
 
 /* A monitor whose hosts have all gone on to other versions hears nothing, and rightly waits. At level 2, a host that comes

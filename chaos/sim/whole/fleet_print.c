@@ -54,7 +54,7 @@ static void print_host(const struct sim_host *host, struct reader reader, struct
 
     struct host known;
     const char *host_id = host->name;
-    json_t *said = programs_describe(host);
+    json_t *said = agent_describe(host);
     (void)json_dumpf(said, stderr, 0);
     json_decref(said);
     fprintf(stderr, " at n%zu%s\n", host->sync.choice.home, host->is_offline ? ", offline" : "");

@@ -111,15 +111,11 @@ static void compare_with_node(const struct sim_host *host)
 void play_staged_flag(void)
 {
     set_up(3);
-    EACH_HOST (host) {
-        host->programs[PROGRAM_APP] = (struct sim_program){.version = "1.0", .started_ms = world.now_ms};
-        agent_report(host);
-    }
+    EACH_HOST (host)
+        program_preinstall(&host->programs[PROGRAM_APP], "1.0");
     world_run(5 * SECOND_MS);
-    EACH_HOST (host) {
-        host->programs[PROGRAM_APP].unhealthy = true;
-        agent_report(host);
-    }
+    EACH_HOST (host)
+        program_set_unhealthy(&host->programs[PROGRAM_APP], true);
     world_run(5 * SECOND_MS);
     for (uint32_t i = 0; i < fleet.count / 5; i++)
         agent_disconnect(&fleet.hosts[i], FOR_LONG_MS);
@@ -171,7 +167,7 @@ void play_flag_conflicts(void)
 static bool has_met_needs_on(uint32_t hosts)
 {
     EACH_HOST (host)
-        REQUIRE(host->value == 0 || strcmp(host->programs[PROGRAM_WEB].version, "1.1") == 0, "staging",
+        REQUIRE(host->value == 0 || strcmp(host->programs[PROGRAM_WEB].keeper.version, "1.1") == 0, "staging",
                 "%s has the flag on under old code", host->name);
     return count_with(1) == hosts;
 }

@@ -24,10 +24,8 @@ static void get_no_requests(void)
 
 static void set_unhealthy(enum sim_program_kind program, bool unhealthy)
 {
-    EACH_HOST (host) {
-        host->programs[program].unhealthy = unhealthy;
-        agent_report(host);
-    }
+    EACH_HOST (host)
+        program_set_unhealthy(&host->programs[program], unhealthy);
 }
 
 /* A database is down before the release, and for minutes after the canary has switched. */
@@ -45,8 +43,7 @@ static void fail_beforehand(void)
 static void break_other_program(void)
 {
     EACH_HOST (host)
-        host->programs[PROGRAM_APP] = (struct sim_program){.version = "2.0", .started_ms = world.now_ms};
-    set_unhealthy(PROGRAM_APP, false);
+        program_preinstall(&host->programs[PROGRAM_APP], "2.0");
     start_release(1);
     AWAIT(count_tried(1) == 1, MINUTE_MS, "release", "1.1 finds no canary");
     set_unhealthy(PROGRAM_APP, true);
@@ -61,9 +58,7 @@ void play_hardships(void)
     world_run(2 * SECOND_MS);
     hardships[world_draw(0, sizeof hardships / sizeof hardships[0] - 1)]();
     expect_outcome(1, "completed");
-    EACH_HOST (host) {
+    EACH_HOST (host)
         host->is_outside_window = false;
-        agent_report(host);
-    }
     expect_everywhere(1);
 }

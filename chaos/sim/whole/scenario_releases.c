@@ -73,13 +73,13 @@ static void make_one_unhealthy(void)
 {
     struct sim_host *last = fleet.hosts;
     EACH_HOST (host)
-        if (host->newest_tried == 1 && !host->programs[PROGRAM_WEB].unhealthy &&
-            (last->newest_tried != 1 || last->programs[PROGRAM_WEB].unhealthy ||
-             host->programs[PROGRAM_WEB].started_ms > last->programs[PROGRAM_WEB].started_ms))
+        if (host->newest_tried == 1 && !host->programs[PROGRAM_WEB].is_unhealthy &&
+            (last->newest_tried != 1 || last->programs[PROGRAM_WEB].is_unhealthy ||
+             host->programs[PROGRAM_WEB].keeper.status.began_ms >
+                 last->programs[PROGRAM_WEB].keeper.status.began_ms))
             last = host;
 
-    last->programs[PROGRAM_WEB].unhealthy = true;
-    agent_report(last);
+    program_set_unhealthy(&last->programs[PROGRAM_WEB], true);
 }
 
 /* Neither an outage of the cluster nor one failed host rolls a release back. A second failed host does. */
@@ -154,7 +154,7 @@ static bool is_back_at_pace(uint32_t version)
 {
     uint32_t switching = 0;
     EACH_HOST (host)
-        switching += alarm_is_set(&host->switching);
+        switching += program_is_switching(&host->programs[PROGRAM_WEB]);
     REQUIRE(switching <= 1, "release", "%u hosts go back at once", switching);
     return fleet_count_running(name_version(version)) == 0;
 }

@@ -19,12 +19,11 @@ static bool show_flags(struct sim_host *host, enum flags_change change)
     const json_t *file = own != NULL ? own : host->flags.file;
     const int64_t value = json_integer_value(value_of(file, FLEET_STAGED));
     const bool is_killed = json_is_false(value_of(file, FLEET_FLAG));
-    REQUIRE(is_killed || !host->flag_is_killed, "switch", "%s turns a killed flag on again", host->name);
+    REQUIRE(is_killed || !host->flag_is_killed || fleet.resets_switches, "switch",
+            "%s turns a killed flag on again", host->name);
     host->flag_is_killed = is_killed;
     host->value_has_fallen |= value < host->value;
     host->value = value;
-    if (fleet.composes_flags)
-        host->programs[PROGRAM_WEB].unhealthy = value < 0;
     flags_state_note_write(&host->flags, true, world.now_ms);
     json_decref(own);
     return true;
@@ -34,7 +33,7 @@ static void turn(void *context)
 {
     struct sim_host *host = context;
     while (show_flags(host, flags_state_turn(&host->flags, world.now_ms)))
-        continue;
+        program_wake(&host->programs[PROGRAM_WEB]);
     const uint64_t due_ms = flags_state_due_ms(&host->flags);
     if (due_ms != UINT64_MAX)
         alarm_set(&host->flags_turn, due_ms - world.now_ms, turn, host);
@@ -68,10 +67,9 @@ void agent_flags_unheard(struct sim_host *host)
 
 void agent_flags_note_versions(struct sim_host *host)
 {
-    const char *now = host->programs[PROGRAM_WEB].version;
-    const bool switches = alarm_is_set(&host->switching) && host->program == PROGRAM_WEB;
+    const struct unit_report *report = &host->programs[PROGRAM_WEB].core.report;
     (void)show_flags(
-        host, flags_state_note_versions(&host->flags, "web", now, switches ? host->next.version : now));
+        host, flags_state_note_versions(&host->flags, "web", report->now.version, report->next_version));
 }
 
 void agent_flags_report(struct sim_host *host, json_t *body)

@@ -1,0 +1,203 @@
+/* Carries out the core's actions on fake files and processes, in place of agent/install. */
+#include <string.h>
+
+#include "chaos/sim/whole/fleet.h"
+
+struct release release_of(const char *version)
+{
+    struct release release = {0};
+    char padded[DIGEST_BYTES] = "";
+    (void)text_print(padded, sizeof padded, "%s", version);
+    (void)text_print(release.version, sizeof release.version, "%s", version);
+    if (version[0] != '\0')
+        hex_encode((const uint8_t *)padded, sizeof padded, release.sha256);
+    return release;
+}
+
+static void fail_if(bool fails, enum error_code code, const char *why, struct unit_event *result)
+{
+    if (fails)
+        (void)error_set(&result->error, code, "%s", why);
+}
+
+/* --- files --- */
+
+static struct version_traits read_traits(const struct sim_program *self, const struct release *release)
+{
+    if (release->version[0] == '\0' || self->host->has_read_errors)
+        return (struct version_traits){.is_readable = release->version[0] == '\0'};
+    const struct sim_version version = program_version(self, release->version);
+    return (struct version_traits){.is_readable = true,
+                                   .has_worker = true,
+                                   .has_probe = !version.lacks_probe,
+                                   .has_hold = version.has_hold,
+                                   .has_before = version.has_before,
+                                   .has_apply = version.has_apply,
+                                   .no_rollback = version.no_rollback,
+                                   .start_ms = version.start_within_ms != 0
+                                                   ? version.start_within_ms
+                                                   : self->core.settings->limits.start_seconds * SECOND_MS};
+}
+
+static void load_versions(struct sim_program *self, struct unit_event *result)
+{
+    result->loaded = read_traits(self, self->action.release);
+    result->other = read_traits(self, self->action.other);
+    result->has_keeper = self->keeper.version[0] != '\0';
+    result->loaded.is_kept =
+        result->has_keeper && strcmp(self->keeper.version, self->action.release->version) == 0;
+    fail_if(!result->loaded.is_readable, ERROR_IO, "artifact.yaml can't be read", result);
+}
+
+/* A write that fails may have reached the disk. */
+static void write_journal(struct sim_program *self, struct unit_event *result)
+{
+    struct journal stored;
+    struct error error = {0};
+    if (!self->host->is_disk_full || world_chance(10)) {
+        self->journal.length = 0;
+        journal_pack(&self->core.journal, &self->journal);
+    }
+    fail_if(self->host->is_disk_full, ERROR_IO, "the disk is full", result);
+    result->may_be_switching = self->host->is_disk_full &&
+                               journal_unpack(bytes_span(&self->journal), &stored, &error) == ERROR_OK &&
+                               stored.step == STEP_SWITCHING;
+}
+
+static void write_restart(struct sim_program *self, struct unit_event *result)
+{
+    fail_if(self->host->is_disk_full, ERROR_NO_SPACE, "the disk is full", result);
+    if (!self->host->is_disk_full)
+        self->restart = self->core.restart.record;
+}
+
+static bool is_on_disk(const struct sim_program *self)
+{
+    return journal_find(&self->core.journal, self->action.release->version, NULL) != NULL;
+}
+
+static void fetch_version(struct sim_program *self, struct unit_event *result)
+{
+    result->release = release_of(self->action.release->version);
+    result->failure = FAILURE_DOWNLOAD;
+    fail_if(!is_on_disk(self) &&
+                (self->host->is_disk_full || program_version(self, result->release.version).is_lost),
+            ERROR_IO, "the download has failed", result);
+}
+
+static void write_link(struct sim_program *self, struct unit_event *result)
+{
+    (void)result;
+    self->link = *self->action.release;
+    world_note("host-links", WORLD_OUTSIDE, (uint64_t)(self->host - fleet.hosts),
+               fleet_number(self->link.version));
+}
+
+static void read_link(struct sim_program *self, struct unit_event *result)
+{
+    result->release = self->link;
+}
+
+/* --- commands --- */
+
+static void run_check(struct sim_program *self, struct unit_event *result)
+{
+    fail_if(program_version(self, self->action.release->version).flaw == FLAW_CHECK, ERROR_CONFLICT,
+            "its check ended with exit code 1", result);
+}
+
+static void ask_hold(struct sim_program *self, struct unit_event *result)
+{
+    fail_if(self->host->has_jobs, world_chance(70) ? ERROR_BUSY : ERROR_UNAVAILABLE, "a job runs", result);
+}
+
+static struct sim_version find_hook_owner(const struct sim_program *self)
+{
+    const struct unit_action *action = &self->action;
+    const bool is_own = strcmp(action->command.sha256, action->release->sha256) == 0;
+    return program_version(self, (is_own ? action->release : action->other)->version);
+}
+
+static void run_hook(struct sim_program *self, struct unit_event *result)
+{
+    const enum sim_flaw flaw = find_hook_owner(self).flaw;
+    const bool is_before = strcmp(self->action.command.kind, "before") == 0;
+    fail_if(flaw == FLAW_HOOK_HANGS || flaw == (is_before ? FLAW_BEFORE : FLAW_APPLY) ||
+                fleet.outage == OUTAGE_NO_START,
+            ERROR_CONFLICT, "its hook has failed", result);
+    if (result->error.code != ERROR_OK) /* more than a report has room for */
+        memset(result->output, 'x', sizeof result->output - 1);
+}
+
+/* --- the worker --- */
+
+static void end_stop(struct sim_program *self, struct unit_event *result)
+{
+    fail_if(self->keeper.version[0] != '\0', ERROR_TIMEOUT, "a process can't be killed", result);
+}
+
+static void look_at_start(struct sim_program *self, struct unit_event *result)
+{
+    worker_keep(self, self->action.release->version);
+    result->look.worker = worker_status(self);
+    result->probe.passed = worker_serves(self);
+}
+
+void actions_look(struct sim_program *self, struct unit_event *result)
+{
+    const struct journal *journal = &self->core.journal;
+    struct unit_look *look = &result->look;
+    result->loaded = read_traits(self, &journal->now);
+    if (result->loaded.is_readable && journal->owes_apply)
+        return;
+    if (result->loaded.is_readable)
+        worker_keep(self, journal->now.version);
+    look->worker = worker_status(self);
+    look->is_healthy = result->loaded.is_readable && (!result->loaded.has_worker || worker_serves(self));
+    if (!look->is_healthy)
+        (void)text_print(look->why, sizeof look->why, "its probe gets no answer");
+}
+
+/* --- any action --- */
+
+uint64_t actions_begin(struct sim_program *self)
+{
+    switch (self->action.kind) {
+    case ACTION_FETCH:
+        return is_on_disk(self) ? 0 : world_draw(5, 800);
+    case ACTION_CHECK:
+    case ACTION_HOLD:
+        return world_draw(5, 200);
+    case ACTION_HOOK:
+        return find_hook_owner(self).flaw == FLAW_HOOK_HANGS ? self->action.command.seconds * SECOND_MS
+                                                             : find_hook_owner(self).hook_ms;
+    case ACTION_STOP:
+        return self->host->has_stuck_worker ? 10 * SECOND_MS : worker_stop(self);
+    case ACTION_WRITE_JOURNAL:
+    case ACTION_WRITE_RESTART:
+        return world_draw(1, 10);
+    default:
+        return 0;
+    }
+}
+
+void actions_finish(struct sim_program *self, struct unit_event *result)
+{
+    static void (*const actions[UNIT_ACTION_COUNT])(struct sim_program *, struct unit_event *) = {
+        [ACTION_LOOK] = actions_look,
+        [ACTION_WRITE_JOURNAL] = write_journal,
+        [ACTION_WRITE_RESTART] = write_restart,
+        [ACTION_FETCH] = fetch_version,
+        [ACTION_CHECK] = run_check,
+        [ACTION_HOLD] = ask_hold,
+        [ACTION_HOOK] = run_hook,
+        [ACTION_LOAD] = load_versions,
+        [ACTION_CLAIM] = load_versions,
+        [ACTION_STOP] = end_stop,
+        [ACTION_LINK] = write_link,
+        [ACTION_READ_LINK] = read_link,
+        [ACTION_START] = look_at_start,
+    };
+    if (actions[self->action.kind] != NULL)
+        actions[self->action.kind](self, result);
+}

@@ -1,0 +1,234 @@
+/* The agent of a simulated host: drives the real agent/sync/sync_state.h over the simulated network. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "chaos/sim/whole/fakes.h"
+#include "chaos/sim/whole/fleet.h"
+
+#define FIRST_LOOK_MS 5000u /* how long the first report waits for a look at every program */
+
+static void ask_node(void *context);
+
+/* It stands in for agents of earlier releases: it reports no facts, and never pauses at a node. */
+static bool is_older_agent(const struct sim_host *host)
+{
+    return (host - fleet.hosts) % 4 == 3;
+}
+
+static void take_offer(struct sim_program *program, const struct sync_answer *answer)
+{
+    const struct offer *offer = NULL;
+    for (uint32_t i = 0; i < answer->offer_count; i++)
+        if (strcmp(answer->offers[i].name, program->name) == 0)
+            offer = &answer->offers[i];
+    if (offer != NULL)
+        program_open(program);
+    const bool is_new = offer != NULL && strcmp(offer->offer_id, program->wishes.offer.offer_id) != 0;
+    wishes_take_answer(&program->wishes, offer, answer->hold != NULL, program->core.report.offer_id,
+                       world.now_ms);
+    if (!is_new || program->wishes.offer.name[0] == '\0')
+        return;
+    world_note(offer->direction == DIRECTION_ROLLBACK ? "host-reverts" : "host-updates", WORLD_OUTSIDE,
+               (uint64_t)(program->host - fleet.hosts), fleet_number(offer->release.version));
+    if (program == &program->host->programs[PROGRAM_WEB] && fleet.watch_action == NULL)
+        fleet_check_offer(program->host, answer->seen.index);
+}
+
+static void take_restart(struct sim_program *program, const struct sync_answer *answer)
+{
+    program->wishes.restart = (struct restart_order){0};
+    for (uint32_t i = 0; i < answer->restart_count; i++)
+        if (strcmp(answer->restarts[i].name, program->name) == 0)
+            program->wishes.restart = answer->restarts[i].order;
+    program->wishes.is_canary = false;
+    for (size_t i = 0; i < answer->canary_count; i++)
+        program->wishes.is_canary |= strcmp(answer->canary_of[i], program->name) == 0;
+}
+
+static void take_answer(struct sim_host *host, struct span text)
+{
+    struct error error = {0};
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    REQUIRE(sync_read(text, &arena, &host->answer, &error) == ERROR_OK && host->answer.unread[0] == '\0',
+            "http", "%s can't read its answer: %s%s", host->name, error.message, host->answer.unread);
+    const struct sync_verdict verdict = sync_note_answer(&host->sync, &host->answer, host->has_changed);
+    agent_flags_take(host, &verdict);
+    EACH_PROGRAM (program, host) {
+        if (verdict.takes_offers)
+            take_offer(program, &host->answer);
+        if (verdict.takes_restarts)
+            take_restart(program, &host->answer);
+        program_wake(program);
+    }
+    arena_done(&arena);
+}
+
+static void end_pause(void *context)
+{
+    struct sim_host *host = context;
+    sync_end_pause(&host->sync);
+    ask_node(host);
+}
+
+static void begin_pause(struct sim_host *host)
+{
+    const uint64_t ms =
+        sync_begin_pause(&host->sync, is_older_agent(host) ? LEVEL_3 : host->answer.node_level,
+                         (uint32_t)random_next(&world.random), world.now_ms);
+    if (host->has_changed)
+        alarm_set(&host->pause, 0, ask_node, host);
+    else
+        alarm_set(&host->pause, ms, end_pause, host);
+}
+
+static void on_answer(void *context, const struct client_answer *answer)
+{
+    struct sim_host *host = context;
+    host->call = NULL;
+    REQUIRE(answer->status != 400 && answer->status != 422 && answer->status != 500, "http",
+            "%s gets %u: %.*s", host->name, answer->status, (int)answer->body.bytes,
+            (const char *)answer->body.data);
+    sync_end_request(&host->sync, answer->status, &host->answer);
+    if (answer->status == 200) {
+        take_answer(host, answer->body);
+    } else if (sync_note_failure(&host->sync, world.now_ms)) {
+        agent_flags_unheard(host);
+        host->has_changed = false; /* only a later change ends the backoff */
+    }
+    begin_pause(host);
+}
+
+json_t *agent_describe(const struct sim_host *host)
+{
+    json_t *artifacts = json_array();
+    for (uint32_t i = 0; i < SIM_PROGRAMS; i++) {
+        json_t *artifact =
+            program_describe(&host->programs[i], is_older_agent(host) ? LEVEL_4 : host->answer.node_level);
+        if (artifact != NULL)
+            json_array_append_new(artifacts, artifact);
+    }
+    return json_pack("{s:s, s:{s:s*}, s:o}", "host_id", host->name, "labels", "site", host->site, "artifacts",
+                     artifacts);
+}
+
+static json_t *describe_host(struct sim_host *host)
+{
+    const struct seen *seen = &host->sync.seen;
+    agent_flags_note_versions(host);
+    json_t *body = agent_describe(host);
+    agent_flags_report(host, body);
+    json_object_set_new(body, "incarnation", json_sprintf("%" PRIu64, host->incarnation));
+    json_object_set_new(body, "seq", json_integer((json_int_t)++host->seq));
+    if (seen->cluster_id != NULL)
+        json_object_set_new(body, "seen",
+                            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
+                                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    return body;
+}
+
+static void ask_node(void *context)
+{
+    struct sim_host *host = context;
+    char path[96];
+    uint32_t waiting = 0;
+    host->is_offline = false;
+    if (host->is_down)
+        return;
+    EACH_PROGRAM (program, host) {
+        if (program->is_open && !program->core.report.was_looked_at &&
+            world.now_ms < host->started_ms + FIRST_LOOK_MS) {
+            alarm_set(&host->pause, UNIT_POLL_MS, ask_node, host);
+            return;
+        }
+        waiting += sync_count_waiting(&host->answer, &program->core.report);
+    }
+    json_t *body = describe_host(host);
+    const struct sync_timing timing = sync_begin_request(&host->sync, &host->answer, waiting, world.now_ms);
+    snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%ums", host->name, timing.wait_s,
+             timing.pause_ms);
+    host->has_changed = false;
+    host->asked_index = reference_index();
+    host->call = fake_http_send(WORLD_OUTSIDE,
+                                &(struct client_request){.base = world.processes[host->sync.choice.next].url,
+                                                         .path = path,
+                                                         .json = body,
+                                                         .timeout_ms = (uint32_t)timing.timeout_ms,
+                                                         .done = on_answer,
+                                                         .context = host});
+    json_decref(body);
+}
+
+static void ask_again_in(struct sim_host *host, uint64_t ms)
+{
+    client_cancel(host->call);
+    host->call = NULL;
+    alarm_set(&host->pause, ms, ask_node, host);
+}
+
+void agent_report(struct sim_host *host)
+{
+    host->has_changed = true;
+    if (!host->is_offline && (host->call == NULL || sync_may_replace(&host->sync, world.now_ms)))
+        ask_again_in(host, 0);
+}
+
+static void note_absence(struct sim_host *host, uint64_t ms)
+{
+    if (world.now_ms + ms > host->absent_until_ms)
+        host->absent_until_ms = world.now_ms + ms;
+}
+
+void agent_disconnect(struct sim_host *host, uint64_t ms)
+{
+    note_absence(host, ms);
+    host->is_offline = true;
+    sync_end_request(&host->sync, 0, &host->answer);
+    while (!sync_note_failure(&host->sync, world.now_ms)) /* a visit fails first, then the home node */
+        continue;
+    agent_flags_unheard(host);
+    ask_again_in(host, ms);
+}
+
+void agent_reconnect(struct sim_host *host)
+{
+    if (host->is_offline && !host->gone)
+        ask_again_in(host, 0);
+}
+
+/* It has its journals, its flags and `seen` from the disk. */
+static void start_agent(void *context)
+{
+    struct sim_host *host = context;
+    const uint32_t number = (uint32_t)(host - fleet.hosts), home = number % world.count;
+    struct sync_state last = host->sync;
+    host->sync =
+        (struct sync_state){.choice = {.count = world.count, .next = home, .home = home, .visits = number},
+                            .lost_ms = host->is_offline ? world.now_ms : 0};
+    if (last.seen.cluster_id != NULL)
+        (void)sync_note_seen(&host->sync,
+                             &(struct seen){last.cluster_id, last.seen.generation, last.seen.index});
+    host->answer.node_level = host->answer.offer_count = host->answer.restart_count = 0;
+    host->is_down = false;
+    host->started_ms = world.now_ms;
+    host->incarnation++;
+    EACH_PROGRAM (program, host)
+        if (program->journal.length > 0)
+            program_open(program);
+    agent_report(host);
+}
+
+void agent_crash(struct sim_host *host, uint64_t ms)
+{
+    world_note("agent-ends", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts),
+               host->programs[PROGRAM_WEB].core.state);
+    note_absence(host, ms);
+    host->is_down = true;
+    host->sync.in_touch = false;
+    client_cancel(host->call);
+    host->call = NULL;
+    EACH_PROGRAM (program, host)
+        program_close(program);
+    alarm_set(&host->start, ms, start_agent, host);
+}

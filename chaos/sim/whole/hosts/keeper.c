@@ -1,0 +1,150 @@
+/* A fake worker, and a keeper that restarts it with the pauses of agent/worker/keeper.c. */
+#include <string.h>
+
+#include "base/backoff.h"
+#include "chaos/sim/mutants.h"
+#include "chaos/sim/whole/fleet.h"
+
+#define START_MAX_MS  2500u
+#define SLOW_START_MS 200000u
+#define REQUEST_MS    10u /* between two requests to a worker */
+#define FRAIL_EXITS   3u
+
+static bool is_web(const struct sim_program *self)
+{
+    return self == &self->host->programs[PROGRAM_WEB];
+}
+
+struct sim_version program_version(const struct sim_program *self, const char *version)
+{
+    static const enum sim_flaw flaws[10] = {
+        [FLEET_SICK] = FLAW_ERRORS, [FLEET_BROKEN] = FLAW_NO_START, [FLEET_FRAIL] = FLAW_FRAIL};
+    const uint32_t number = is_web(self) ? fleet_number(version) : 0;
+    return fleet.versions != NULL
+               ? fleet.versions[number]
+               : (struct sim_version){.flaw = flaws[number % 10], .start_within_ms = 2 * SLOW_START_MS};
+}
+
+/* --- a worker's life --- */
+
+static void start_worker(void *context);
+
+static void exit_worker(void *context)
+{
+    struct sim_program *self = context;
+    struct sim_keeper *keeper = &self->keeper;
+    struct keeper_status *status = &keeper->status;
+    if (world.now_ms - status->began_ms > KEEPER_CALM_MS)
+        keeper->pauses = 0;
+    keeper->is_up = false;
+    status->worker = 0;
+    status->exits++;
+    if (status->restarts++ == 0)
+        status->restarts_since_ms = WORLD_WALL_MS + world.now_ms;
+    (void)text_print(status->last, sizeof status->last, "exit code 1");
+    const uint64_t pause_ms = backoff_ms(KEEPER_PAUSE_MIN_MS, KEEPER_PAUSE_MAX_MS, keeper->pauses++);
+    if (status->exits <= FRAIL_EXITS || !mutant_is("keeper-gives-up"))
+        alarm_set(&keeper->next, backoff_spread(pause_ms, (uint32_t)random_next(&world.random)), start_worker,
+                  self);
+    program_wake(self);
+}
+
+static void end_startup(void *context)
+{
+    struct sim_program *self = context;
+    struct sim_keeper *keeper = &self->keeper;
+    const struct sim_version version = program_version(self, keeper->version);
+    if (version.flaw == FLAW_NO_START || version.is_outdated || fleet.outage == OUTAGE_NO_START ||
+        fleet.outage == OUTAGE_EXITS) {
+        exit_worker(self);
+        return;
+    }
+    keeper->is_up = version.flaw != FLAW_NEVER_UP;
+    if (fleet.outage == OUTAGE_FLAPS || (version.flaw == FLAW_FRAIL && keeper->status.exits < FRAIL_EXITS))
+        alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, self);
+    program_wake(self);
+}
+
+static void start_worker(void *context)
+{
+    static pid_t last_pid;
+    struct sim_program *self = context;
+    struct sim_keeper *keeper = &self->keeper;
+    const struct sim_version version = program_version(self, keeper->version);
+    keeper->status.worker = ++last_pid;
+    keeper->status.began_ms = world.now_ms;
+    keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
+    const uint32_t start_ms = version.lacks_probe ? 0 : version.start_ms + world_draw(20, START_MAX_MS);
+    alarm_set(&keeper->next, self->host->is_slow ? SLOW_START_MS : start_ms, end_startup, self);
+}
+
+void worker_meet_outage(struct sim_program *self)
+{
+    if (self->keeper.is_up && (fleet.outage == OUTAGE_EXITS || fleet.outage == OUTAGE_FLAPS))
+        alarm_set(&self->keeper.next, world_draw(0, 1000), exit_worker, self);
+    program_wake(self);
+}
+
+/* --- its keeper --- */
+
+void worker_kill(struct sim_program *self)
+{
+    alarm_clear(&self->keeper.next);
+    self->keeper = (struct sim_keeper){0};
+    self->is_unhealthy = false;
+}
+
+void worker_keep(struct sim_program *self, const char *version)
+{
+    if (strcmp(self->keeper.version, version) == 0)
+        return;
+    worker_kill(self);
+    (void)text_print(self->keeper.version, sizeof self->keeper.version, "%s", version);
+    if (version[0] != '\0')
+        start_worker(self);
+}
+
+static void end_stop(void *context)
+{
+    worker_kill(context);
+    program_wake(context);
+}
+
+uint64_t worker_stop(struct sim_program *self)
+{
+    struct sim_keeper *keeper = &self->keeper;
+    if (!keeper->is_stopping)
+        alarm_set(&keeper->next,
+                  keeper->is_up ? program_version(self, keeper->version).stop_ms + world_draw(1, 200) : 0,
+                  end_stop, self);
+    keeper->is_stopping = true;
+    keeper->is_up = false;
+    return keeper->next.at_ms - world.now_ms;
+}
+
+/* --- what can be seen of it --- */
+
+bool worker_serves(const struct sim_program *self)
+{
+    const bool fails_probe =
+        self->is_unhealthy || fleet.outage == OUTAGE_PROBES || (is_web(self) && self->host->value < 0);
+    return self->keeper.is_up && (!fails_probe || program_version(self, self->keeper.version).lacks_probe);
+}
+
+struct keeper_status worker_status(const struct sim_program *self)
+{
+    struct keeper_status status = self->keeper.status;
+    if (status.restarts < KEEPER_RESTARTS_MIN ||
+        (status.worker != 0 && world.now_ms > status.began_ms + KEEPER_QUIET_MS))
+        status.restarts = 0;
+    return status;
+}
+
+struct worker_sample worker_sample(const struct sim_program *self)
+{
+    const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
+    const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
+    const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS;
+    return (struct worker_sample){
+        .counts = true, .counted = {.requests = requests, .errors = is_sick ? requests * 2 / 5 : 0}};
+}

@@ -1,0 +1,116 @@
+/* One artifact on a simulated host: the agent's real core, over fake files and a fake keeper. */
+#pragma once
+
+#include "agent/core/core.h"
+#include "chaos/sim/whole/world.h"
+
+#define SIM_VERSION_BYTES 16u
+
+enum sim_flaw {
+    FLAW_NONE,
+    FLAW_ERRORS,   /* it answers with errors */
+    FLAW_NO_START, /* it exits before it is up */
+    FLAW_FRAIL,    /* it exits after a few seconds, three times */
+    FLAW_NEVER_UP, /* its probe never passes */
+    FLAW_CHECK,    /* these three commands fail */
+    FLAW_BEFORE,
+    FLAW_APPLY,
+    FLAW_HOOK_HANGS,
+    FLAW_COUNT
+};
+
+/** All zero: a quick worker with a probe. */
+struct sim_version {
+    enum sim_flaw flaw;
+    bool has_before, has_apply, has_hold, lacks_probe, no_rollback;
+    bool is_outdated; /* it no longer starts, as after a migration */
+    bool is_lost;     /* its archive is */
+    uint32_t start_ms, stop_ms, hook_ms, start_within_ms;
+};
+
+/** Trouble that no version has caused, such as a database that is down. */
+enum sim_outage {
+    OUTAGE_NONE,
+    OUTAGE_NO_START, /* workers that are up stay up */
+    OUTAGE_EXITS,    /* and those exit too */
+    OUTAGE_FLAPS,    /* workers come up, and exit */
+    OUTAGE_PROBES,   /* workers run, and fail their probes */
+    OUTAGE_COUNT
+};
+
+struct sim_keeper {
+    char version[SIM_VERSION_BYTES]; /* "": there is no keeper */
+    struct keeper_status status;
+    struct alarm next; /* change of its worker */
+    uint32_t pauses;
+    bool is_up, is_stopping;
+};
+
+struct sim_program {
+    struct sim_host *host;
+    const char *name;
+
+    /* What outlives the agent. */
+    struct sim_keeper keeper;
+    struct bytes journal; /* empty: there is none */
+    struct restart_record restart;
+    struct release link;
+    bool is_unhealthy; /* until the next keeper */
+
+    /* The agent's memory. */
+    bool is_open;
+    struct unit_core core;
+    struct unit_wishes wishes;
+    struct unit_action action;
+    struct alarm action_end;
+    bool must_look; /* something has changed since the last rest */
+
+    /* For checks. */
+    char version[SIM_VERSION_BYTES]; /* where the link led when the last switch was over */
+    bool activated;                  /* an offer brought it, and not as a rollback */
+    uint32_t offered;                /* the number of the version that it worked on last */
+    uint64_t gave_up;                /* versions, as bits */
+};
+
+/* --- program.c: drives the core, as agent/install/unit.c does --- */
+
+/** Reads the journal, unless it is open already. */
+void program_open(struct sim_program *self);
+/** Its agent is gone. */
+void program_close(struct sim_program *self);
+/** Call it when a wish, the worker or the surroundings have changed. */
+void program_wake(struct sim_program *self);
+/** As if it had always run there. */
+void program_preinstall(struct sim_program *self, const char *version);
+/** Removes its files and processes. It must be closed. */
+void program_erase(struct sim_program *self);
+/** A command of a person on the host. It is dropped while another one is at work. */
+void program_command(struct sim_program *self, struct offer command);
+void program_set_unhealthy(struct sim_program *self, bool is_unhealthy);
+bool program_is_switching(const struct sim_program *self);
+/** Has its agent or its worker something left to do? */
+bool program_is_busy(const struct sim_program *self);
+/** @return a new reference; NULL: there is nothing to report */
+json_t *program_describe(const struct sim_program *self, uint64_t node_level);
+
+/* --- actions.c --- */
+
+struct release release_of(const char *version);
+/** @return how long the action takes */
+uint64_t actions_begin(struct sim_program *self);
+void actions_finish(struct sim_program *self, struct unit_event *result);
+void actions_look(struct sim_program *self, struct unit_event *result);
+
+/* --- keeper.c --- */
+
+struct sim_version program_version(const struct sim_program *self, const char *version);
+/** Starts a keeper, and ends that of another version. */
+void worker_keep(struct sim_program *self, const char *version);
+/** @return how long that takes */
+uint64_t worker_stop(struct sim_program *self);
+/** Ends the worker and its keeper at once. */
+void worker_kill(struct sim_program *self);
+void worker_meet_outage(struct sim_program *self);
+bool worker_serves(const struct sim_program *self);
+struct keeper_status worker_status(const struct sim_program *self);
+struct worker_sample worker_sample(const struct sim_program *self);

@@ -24,7 +24,7 @@ target_link_libraries(sim PRIVATE autonomy_check autonomy_cluster autonomy_fakes
 
 # The same frame around whole nodes. Its objects take the place of the libraries' members, and WRAP() replaces single functions.
 file(GLOB_RECURSE whole_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/whole/*.c)
-add_executable(sim-whole ${whole_sources} main.c children.c commands.c mutants_table.c trace.c)
+add_executable(sim-whole ${whole_sources} main.c children.c commands.c expected.c mutants_table.c trace.c)
 target_link_libraries(sim-whole PRIVATE autonomy_operator autonomy_fakes autonomy_node autonomy_edge_rules)
 foreach(source ${whole_sources})
   file(STRINGS ${source} wraps REGEX "^WRAP\\(")
@@ -34,3 +34,13 @@ foreach(source ${whole_sources})
     target_link_options(sim-whole PRIVATE ${wraps})
   endif()
 endforeach()
+
+option(AUTONOMY_SIM_COVERAGE "sim-whole counts the lines of agent/core that it executes; needs gcc" OFF)
+if(AUTONOMY_SIM_COVERAGE)
+  file(GLOB core_sources ${CMAKE_SOURCE_DIR}/agent/core/*.c)
+  set_source_files_properties(${core_sources} PROPERTIES COMPILE_OPTIONS "--coverage;-O0;-fno-lto;-U_FORTIFY_SOURCE")
+  set_source_files_properties(children.c PROPERTIES COMPILE_DEFINITIONS SIM_COVERAGE)
+  target_sources(sim-whole PRIVATE ${core_sources})
+  target_link_options(sim-whole PRIVATE --coverage)
+  target_link_options(sim PRIVATE --coverage)
+endif()

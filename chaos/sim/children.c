@@ -8,6 +8,9 @@
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#ifdef SIM_COVERAGE
+#include <gcov.h>
+#endif
 
 /* Processor time that is enough for any seed; what a planted bug does may be to go in circles. */
 #define HANGS_AFTER_S       60u
@@ -54,6 +57,9 @@ void child_exit(const struct sim_report *report)
 {
     const ssize_t written = write(report_to, report, sizeof *report);
     fflush(NULL);
+#ifdef SIM_COVERAGE
+    __gcov_dump();
+#endif
     _exit(written == (ssize_t)sizeof *report ? EXIT_CLEAN : EXIT_ENVIRONMENT);
 }
 

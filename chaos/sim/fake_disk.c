@@ -459,6 +459,30 @@ enum error_code disk_folders_make(const char *path, struct error *error)
     return disk_folder_make(path, error);
 }
 
+void fake_disk_copy(const char *from, const char *to)
+{
+    char path[1024];
+    for (const struct fake_store *store = stores; store; store = store->next) {
+        if (!store->exists || !is_at_or_below(store->path, from))
+            continue;
+        snprintf(path, sizeof path, "%s%s", to, store->path + strlen(from));
+        struct fake_store *copy = fake_store_get(path, true);
+        copy->exists = true;
+        copy->wal = store->wal;
+        fake_table_copy(&copy->durable, &store->durable);
+        reload(path);
+    }
+    for (const struct small_file *file = files; file; file = file->next) {
+        if (!is_at_or_below(file->path, from))
+            continue;
+        snprintf(path, sizeof path, "%s%s", to, file->path + strlen(from));
+        struct small_file *copy = file_get(path, true);
+        copy->reserved = file->reserved;
+        if (file->content.length > 0)
+            bytes_append(&copy->content, file->content.data, file->content.length);
+    }
+}
+
 static void move_path(char **path, const char *from, const char *to)
 {
     char moved[1024];

@@ -48,3 +48,5 @@ bool fake_disk_delete_small(const char *path);
 
 /** disk_move(), which is no part of the library that this one replaces. */
 enum error_code fake_disk_move(const char *from, const char *to, struct error *error) MUST_USE;
+/** Copies what is durable in a folder to one that is empty, as a snapshot of the disk does. */
+void fake_disk_copy(const char *from, const char *to);

@@ -34,6 +34,7 @@ struct totals {
         installs, snapshots;
     double cpu_s;
     uint32_t met[SIM_FAULT_KINDS];
+    uint32_t expected[SIM_EXPECTED_MAX], promise_seeds;
 };
 
 static void help(void)
@@ -57,6 +58,7 @@ static void help(void)
         "rest\n"
         "  --mutant NAME     plant a bug: it must be found\n"
         "  --mutants         each of them (or the one): which check finds it, at which seed\n"
+        "  --enforce CHECK   treat this expected failure as a violation, to get its seeds\n"
         "  --jobs N          processes at a time (1)\n"
         "  --each            a line for each seed that holds, too\n\n"
         "Exit 0: clean; 1: a violation, with its seed; 2: usage; 3: the environment.\n\n"
@@ -160,34 +162,42 @@ static const char *find_scenario(const char *name)
     usage("no scenario is called \"%s\"", name);
 }
 
+static const struct expected_failure *find_expected(const char *check)
+{
+    if (expected_find(check) == NULL)
+        usage("no expected failure is called \"%s\"", check);
+    return expected_find(check);
+}
+
 static const struct option known[] = {
     {"seed", 1, NULL, 's'},    {"seeds", 1, NULL, 'S'}, {"minutes", 1, NULL, 'm'},  {"nodes", 1, NULL, 'n'},
     {"faults", 1, NULL, 'f'},  {"trace", 0, NULL, 't'}, {"shrink", 0, NULL, 'k'},   {"mutant", 1, NULL, 'u'},
     {"jobs", 1, NULL, 'j'},    {"fresh", 1, NULL, 'F'}, {"each", 0, NULL, 'e'},     {"help", 0, NULL, 'h'},
-    {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},  {"scenario", 1, NULL, 'c'}, {NULL, 0, NULL, 0}};
+    {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},  {"scenario", 1, NULL, 'c'}, {"enforce", 1, NULL, 'E'},
+    {NULL, 0, NULL, 0}};
 
 static void parse(int argc, char **argv, struct arguments *out)
 {
     bool seeded = false;
-
     *out = (struct arguments){.options = {.minutes = 3, .faults = UINT32_MAX, .mutant = ""}, .jobs = 1};
     for (int letter; (letter = getopt_long(argc, argv, "h", known, NULL)) != -1;) {
+        seeded |= strchr("sSFM", letter) != NULL;
         switch (letter) {
         case 's':
             out->first = out->last = number(optarg, 0, UINT64_MAX);
-            seeded = true;
             break;
         case 'S':
             seed_range(optarg, out);
-            seeded = true;
             break;
         case 'F':
             out->first = (uint64_t)time(NULL) * 10000;
             out->last = out->first + number(optarg, 1, 1000000) - 1;
-            seeded = true;
             break;
         case 'c':
             out->options.scenario = find_scenario(optarg);
+            break;
+        case 'E':
+            out->options.enforced = find_expected(optarg);
             break;
         case 'e':
             out->each = true;
@@ -216,7 +226,6 @@ static void parse(int argc, char **argv, struct arguments *out)
             break;
         case 'M':
             out->mutants = true;
-            seeded = true;
             break;
         case 'j':
             out->jobs = (uint32_t)number(optarg, 1, JOBS_MAX);
@@ -253,6 +262,9 @@ static void add(struct totals *totals, const struct sim_report *report)
     totals->snapshots += report->snapshots;
     for (uint32_t i = 0; i < SIM_FAULT_KINDS; i++)
         totals->met[i] += report->met[i];
+    totals->promise_seeds += report->checks_promises && !report->violated;
+    for (uint32_t i = 0; i < SIM_EXPECTED_MAX; i++)
+        totals->expected[i] += report->expected >> i & 1;
 }
 
 static double children_cpu_s(void)
@@ -365,6 +377,7 @@ static int play_one(const struct arguments *arguments)
     totals.cpu_s = children_cpu_s();
     add(&totals, &report);
     print_totals(&totals);
+    (void)expected_print(totals.expected, totals.promise_seeds);
     if (!held)
         printf("not ok - seed %" PRIu64 ": %s\n", report.seed, report.violation);
     fflush(stdout);
@@ -421,10 +434,11 @@ static int play_many(const struct arguments *arguments)
     }
     totals.cpu_s = children_cpu_s();
     print_totals(&totals);
+    const bool is_as_expected = expected_print(totals.expected, totals.promise_seeds);
     printf("%s - %" PRIu64 " of the %" PRIu64 " seeds %" PRIu64 "..%" PRIu64 " hold\n",
            totals.violations == 0 ? "ok" : "not ok", totals.seeds - totals.violations, totals.seeds,
            arguments->first, arguments->last);
-    return totals.violations == 0 ? EXIT_CLEAN : EXIT_VIOLATION;
+    return totals.violations == 0 && is_as_expected ? EXIT_CLEAN : EXIT_VIOLATION;
 }
 
 int main(int argc, char **argv)

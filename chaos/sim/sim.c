@@ -15,6 +15,7 @@
 #define REST_MS           60000u
 #define EVENTS_PER_MS_MAX 20000u /* more is going in circles */
 
+const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {{0}};
 const char sim_program[] = "sim";
 const char sim_summary[] = "the real consensus and state machine in one thread and virtual time";
 

@@ -8,6 +8,7 @@
 
 #include "base/hash.h"
 #include "chaos/sim/cluster.h"
+#include "chaos/sim/expected.h"
 #include "chaos/sim/random.h"
 
 #define SIM_CLIENTS_MAX  8u
@@ -28,6 +29,7 @@ struct sim_options {
     bool trace;           /* print every event */
     const uint32_t *only; /* the faults to play, by their numbers in the schedule; NULL: all */
     uint32_t only_count;
+    const struct expected_failure *enforced; /* counts as a violation; NULL: none does */
 };
 
 /* What one seed draws for itself: the swarm. */
@@ -54,6 +56,8 @@ struct sim_report { /* what a run leaves behind: plain data, sent to the parent 
     bool violated, hashed; /* the hash is that of the whole trace */
     uint32_t fault_count;  /* in the schedule */
     uint32_t met[SIM_FAULT_KINDS];
+    bool checks_promises;
+    uint32_t expected;   /* failures that it has met, as bits */
     char violation[512]; /* "<check>: <what>" */
 };
 

@@ -21,22 +21,25 @@ uint32_t fleet_count_running(const char *version)
     return count;
 }
 
+void fleet_add_host(void)
+{
+    struct sim_host *host = &fleet.hosts[fleet.count];
+    host->site = world_chance(40) ? "lab" : NULL;
+    (void)text_print(host->name, sizeof host->name, "w%u", fleet.count++);
+    agent_flags_init(host);
+    EACH_PROGRAM (program, host) {
+        *program = (struct sim_program){.host = host, .name = fleet_program_names[program - host->programs]};
+        bytes_init(&program->journal, 0);
+    }
+    if (!fleet.starts_empty)
+        program_preinstall(&host->programs[PROGRAM_WEB], "1.0");
+    agent_crash(host, world_draw(0, 1000));
+}
+
 void fleet_open(uint32_t count)
 {
-    for (; fleet.count < count; fleet.count++) {
-        struct sim_host *host = &fleet.hosts[fleet.count];
-        host->site = world_chance(40) ? "lab" : NULL;
-        (void)text_print(host->name, sizeof host->name, "w%u", fleet.count);
-        agent_flags_init(host);
-        EACH_PROGRAM (program, host) {
-            *program =
-                (struct sim_program){.host = host, .name = fleet_program_names[program - host->programs]};
-            bytes_init(&program->journal, 0);
-        }
-        if (!fleet.starts_empty)
-            program_preinstall(&host->programs[PROGRAM_WEB], "1.0");
-        agent_crash(host, world_draw(0, 1000));
-    }
+    while (fleet.count < count)
+        fleet_add_host();
     AWAIT(json_array_size(json_object_get(world_do("GET", "/v1/hosts", NULL), "items")) == count, MINUTE_MS,
           "fleet", "a host isn't on record");
 }

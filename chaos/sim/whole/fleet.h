@@ -54,12 +54,12 @@ struct fleet {
     uint32_t count;
     uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
     bool starts_empty; /* new hosts run nothing */
-    bool composes_flags;
     bool resets_switches;
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
     enum sim_outage outage;
-    void (*watch_action)(const struct sim_program *program); /* before it begins; NULL: nobody does */
-    uint64_t files_built;                                    /* of flags, by all nodes */
+    void (*watch_action)(
+        const struct sim_program *program); /* in place of fleet_check_offer(); may be NULL */
+    uint64_t files_built;                   /* of flags, by all nodes */
 };
 extern struct fleet fleet;
 
@@ -74,10 +74,13 @@ extern struct fleet fleet;
 /* fleet.c */
 /** Starts hosts that run web 1.0, and waits until all are on record. */
 void fleet_open(uint32_t count);
+void fleet_add_host(void);
 uint32_t fleet_number(const char *version);
 uint32_t fleet_count_running(const char *version);
 
 /* hosts/agent.c */
+/** Every fourth stands in for agents of earlier releases: it reports no facts, and never pauses at a node. */
+bool agent_is_older(const struct sim_host *host);
 /** Ends the agent, and starts another after this time. Workers keep running. */
 void agent_crash(struct sim_host *host, uint64_t ms);
 /** The labels and artifacts that the host reports: a new reference. */
@@ -104,6 +107,8 @@ void fleet_remove_gone(void);
 bool fleet_plan(struct view *view, uint64_t number, struct arena *arena, struct plan *out);
 /** The host has a new offer of PROGRAM_WEB, from an answer with this index. */
 void fleet_check_offer(const struct sim_host *host, uint64_t index);
+/** What the host would be told now. Free it with host_orders_done(). */
+void fleet_read_orders(const struct sim_host *host, struct arena *arena, struct host_orders *out);
 /** Waits until no host has anything left to do, and checks what each runs. */
 void fleet_check_at_rest(void);
 

@@ -183,9 +183,6 @@ void fleet_check_offer(const struct sim_host *host, uint64_t index)
     check_hand(view, host);
     if (offer->direction == DIRECTION_ROLLBACK)
         return;
-    REQUIRE(index >= host->asked_index, "fleet",
-            "%s gets version %s from a state that is older than its request", host->name,
-            offer->release.version);
     REQUIRE(is_offered(view, host, offer->release.version), "fleet",
             "%s gets version %s, which no plan has for it", host->name, offer->release.version);
     check_turns(view, host);
@@ -394,18 +391,23 @@ static void check_gates(uint64_t number, struct arena *arena)
 
 /* --- coming to rest --- */
 
-static bool has_work(const struct sim_host *host, struct arena *arena)
+void fleet_read_orders(const struct sim_host *host, struct arena *arena, struct host_orders *out)
 {
     struct error error = {0};
     struct host_report report;
-    struct host_orders orders;
     json_t *said = agent_describe(host);
     CHECK(schema_from_json(&host_report_schema, said, arena, &report, &error) == ERROR_OK &&
-              view_host_orders(reference_view(), &report, &orders, &error) == ERROR_OK,
+              view_host_orders(reference_view(), &report, out, &error) == ERROR_OK,
           "%s", error.message);
+    json_decref(said);
+}
+
+static bool has_work(const struct sim_host *host, struct arena *arena)
+{
+    struct host_orders orders;
+    fleet_read_orders(host, arena, &orders);
     const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
     host_orders_done(&orders);
-    json_decref(said);
     return has_orders || program_is_busy(&host->programs[PROGRAM_WEB]) ||
            program_is_busy(&host->programs[PROGRAM_APP]) || !host->sync.in_touch;
 }

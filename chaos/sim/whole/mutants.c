@@ -73,7 +73,7 @@ const struct mutant sim_mutants[] = {
     HOOK("outage-blamed", "an outage of the cluster counts as the canary's silence",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "later-trouble", .nodes = 1),
     HOOK("canary-forgotten", "the canary isn't watched after its stage",
-         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "late-silence", .nodes = 1),
+         .caught_by = "release|refused", .seeds = 30, .faults = "handover", .scenario = "late-silence", .nodes = 1),
     HOOK("window-awaited", "a host outside its window keeps its turn",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
     HOOK("slow-switch-blamed", "a switch counts as time without health",
@@ -118,6 +118,24 @@ const struct mutant sim_mutants[] = {
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "flag-conflicts", .nodes = 1),
     HOOK("needs-ignored", "any version meets a need",
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "flag-needs", .nodes = 1),
+    HOOK("rollback-cascades", "a rollback moves on when its destination fails, and uninstalls in the end",
+         .caught_by = "destination/cascade|comes-back/uninstalled", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("rollback-on-trial", "a rollback is sent as an update, and its agent puts the destination on trial",
+         .caught_by = "destination/left-again", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("patience-renewed", "each change on a host gives its node new time to answer",
+         .caught_by = "stop/patience", .seeds = 400, .scenario = "bad-day", .nodes = 3),
+    HOOK("keeper-gives-up", "a keeper stops restarting its worker",
+         .caught_by = "comes-back/serves", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("budget-ignored", "a release stops any number of serving hosts",
+         .caught_by = "stays-up/release", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("agent-crosses-back", "an agent returns from a version with no_rollback",
+         .caught_by = "destination/no-rollback", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("agent-dozes", "an agent sleeps for seconds after each answer",
+         .caught_by = "stop/switch|stop/rollback", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("seen-forgotten", "an agent takes the position of a node that is behind it",
+         .caught_by = "recovery/behind", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+    HOOK("sickness-untold", "an agent reports any installed version as healthy",
+         .caught_by = "green/status|green/release", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("agents-stay", "agents stay at a stale node",
          .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
     RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
@@ -167,6 +185,7 @@ WRAP(wanted_version, struct wanted, const struct wanted_plan *plans, size_t plan
         spoilt[i] = plans[reversed ? plan_count - 1 - i : i];
         spoil_plan(&spoilt[i]);
     }
+    is.has_one_destination &= !mutant_is("rollback-cascades");
     if (mutant_is("ran-forgotten"))
         is.ran_count = 0;
     if (mutant_is("hand-forgotten"))
@@ -180,7 +199,8 @@ WRAP(wanted_version, struct wanted, const struct wanted_plan *plans, size_t plan
 
 WRAP(plan_room, uint64_t, const struct plan *plan, uint64_t stage)
 {
-    return mutant_is("room-for-all") ? UINT64_MAX : REAL(plan_room)(plan, stage);
+    return mutant_is("room-for-all") || mutant_is("budget-ignored") ? UINT64_MAX
+                                                                    : REAL(plan_room)(plan, stage);
 }
 
 WRAP(plan_round_begin, void, struct apply *apply, const char *artifact)

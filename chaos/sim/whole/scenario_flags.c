@@ -39,7 +39,6 @@ static void define_flag(const char *more)
 static void set_up(uint32_t nodes)
 {
     world_form(world.options.nodes != 0 ? world.options.nodes : nodes);
-    fleet.composes_flags = true;
     fleet_open(world_draw(5, 10));
     define_flag("");
     expect_value(1);

@@ -38,3 +38,6 @@ void play_forced_fork(void);
 void play_healthy_drills(void);
 void play_drills_among_faults(void);
 void play_second_failure(void);
+
+/* bad_day/scenario.c */
+void play_bad_day(void);

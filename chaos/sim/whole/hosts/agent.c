@@ -10,8 +10,7 @@
 
 static void ask_node(void *context);
 
-/* It stands in for agents of earlier releases: it reports no facts, and never pauses at a node. */
-static bool is_older_agent(const struct sim_host *host)
+bool agent_is_older(const struct sim_host *host)
 {
     return (host - fleet.hosts) % 4 == 3;
 }
@@ -24,6 +23,11 @@ static void take_offer(struct sim_program *program, const struct sync_answer *an
             offer = &answer->offers[i];
     if (offer != NULL)
         program_open(program);
+    if (offer != NULL && offer->direction != DIRECTION_ROLLBACK &&
+        !report_is_waiting(&program->core.report, offer) && fleet.watch_action == NULL)
+        REQUIRE(answer->seen.index >= program->host->asked_index, "fleet",
+                "%s gets version %s from a state that is older than its request", program->host->name,
+                offer->release.version);
     const bool is_new = offer != NULL && strcmp(offer->offer_id, program->wishes.offer.offer_id) != 0;
     wishes_take_answer(&program->wishes, offer, answer->hold != NULL, program->core.report.offer_id,
                        world.now_ms);
@@ -75,7 +79,7 @@ static void end_pause(void *context)
 static void begin_pause(struct sim_host *host)
 {
     const uint64_t ms =
-        sync_begin_pause(&host->sync, is_older_agent(host) ? LEVEL_3 : host->answer.node_level,
+        sync_begin_pause(&host->sync, agent_is_older(host) ? LEVEL_3 : host->answer.node_level,
                          (uint32_t)random_next(&world.random), world.now_ms);
     if (host->has_changed)
         alarm_set(&host->pause, 0, ask_node, host);
@@ -105,12 +109,14 @@ json_t *agent_describe(const struct sim_host *host)
     json_t *artifacts = json_array();
     for (uint32_t i = 0; i < SIM_PROGRAMS; i++) {
         json_t *artifact =
-            program_describe(&host->programs[i], is_older_agent(host) ? LEVEL_4 : host->answer.node_level);
+            program_describe(&host->programs[i], agent_is_older(host) ? LEVEL_4 : host->answer.node_level);
         if (artifact != NULL)
             json_array_append_new(artifacts, artifact);
     }
-    return json_pack("{s:s, s:{s:s*}, s:o}", "host_id", host->name, "labels", "site", host->site, "artifacts",
-                     artifacts);
+    /* Not this build's version, or each release would change every trace. */
+    const char *version = agent_is_older(host) ? "0.4.0" : "0.5.0";
+    return json_pack("{s:s, s:s, s:{s:s*}, s:o}", "host_id", host->name, "agent_version", version, "labels",
+                     "site", host->site, "artifacts", artifacts);
 }
 
 static json_t *describe_host(struct sim_host *host)

@@ -77,9 +77,8 @@ void agent_flags_report(struct sim_host *host, json_t *body)
     const json_t *staged = host->flags.host.staged;
     json_object_update_new(body,
                            json_pack("{s:s, s:s}", "flags", host->flags.tag, "flags_seen", host->flags.seen));
-    if (!fleet.composes_flags)
-        return;
-    json_object_update_new(body, json_pack("{s:s, s:b}", "agent_version", "0.4.0", "takes_staged", 1));
+    if (host->answer.node_level >= LEVEL_4)
+        json_object_set_new(body, "takes_staged", json_true());
     for (size_t i = 0; i < json_array_size(staged); i++)
         json_array_append_new(json_object_get(body, "artifacts"),
                               flag_staged_report(json_array_get(staged, i), true, true));

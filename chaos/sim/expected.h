@@ -1,0 +1,22 @@
+/* Checks that the product is known to fail. They are counted and printed, and a run fails if one of them stops failing. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SIM_EXPECTED_MAX 32u
+
+struct expected_failure {
+    const char *check;
+    uint32_t seeds; /* among so many, one must fail it; choose enough for about ten failures */
+    const char *how;
+};
+
+/** Each of the two programs has its own list, which ends with a row without a check. */
+extern const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX];
+
+/** NULL: this check must hold. */
+const struct expected_failure *expected_find(const char *check);
+/** @param failures  seeds, for each row  @param seeds  that ran the checks
+ * @return false: one has passed unexpectedly */
+bool expected_print(const uint32_t failures[SIM_EXPECTED_MAX], uint32_t seeds);

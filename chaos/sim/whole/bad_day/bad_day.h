@@ -1,0 +1,48 @@
+/* The scenario `bad-day`: a random operator meets random trouble, and the six promises are checked against what hosts really run.
+ * Plan hN ships web 1.N, so one number names both. */
+#pragma once
+
+#include "chaos/sim/whole/fleet.h"
+
+#define DAY_VERSIONS_MAX 40u
+
+struct bad_day {
+    struct sim_version versions[DAY_VERSIONS_MAX];
+    uint32_t max_parallel;           /* of every release and restart */
+    uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
+    uint64_t sick_ms, sick_until_ms; /* the newest fault of a node */
+};
+extern struct bad_day day;
+
+/* trouble.c */
+void trouble_begin(void);
+/** Heals what passes by itself. Outdated versions and lost archives stay so. */
+void trouble_end(void);
+/** Often, something breaks soon after this moment. */
+void trouble_invite(void);
+
+/* people.c */
+void people_release(struct sim_version version, bool is_guarded);
+void people_act(void);
+
+/* promises.c: 1, 2, 3 and 6 */
+void promises_watch_action(const struct sim_program *program);
+/** Asks the cluster, so a little time passes. */
+void promises_check_views(void);
+bool promises_are_all_served(void);
+/** Call it when the trouble has been over for long enough. */
+void promises_check_comeback(void);
+
+/* promise_stop.c: 4 */
+void stop_watch_begin(void);
+void stop_watch_end(void);
+
+/* promise_recovery.c: 5 */
+void recovery_save_disks(void);
+/** All nodes return to the saved disks. Nothing can follow this, since the history has forked. */
+void recovery_check_revert(void);
+
+/* expected.c */
+/** As world_fail(), but a check that is expected to fail is only counted. */
+void promise_break(const char *check, const char *text);
+#define PROMISE(condition, check, ...) ((condition) ? (void)0 : promise_break(check, text_of(__VA_ARGS__)))

@@ -1,0 +1,31 @@
+/* The parts of the promises that the product doesn't keep yet. Whoever fixes one removes its row, and its check is enforced. */
+#include "chaos/sim/whole/bad_day/bad_day.h"
+
+/* clang-format off */
+const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
+    {"comes-back/empty-host", 400, "a host whose first start failed stays empty"},
+    {"comes-back/forgotten", 4000, "a rollback uninstalls after the host's good version, from no plan or an undone one, is forgotten"},
+    {"comes-back/borrowed-hook", 600, "the broken `apply` of a bad version keeps the good one down"},
+    {"stays-up/rollback", 200, "a rollback stops more hosts while earlier ones are still down"},
+    {"stays-up/shared", 200, "plans, restarts and late hosts share no budget"},
+    {"destination/dead-host", 200, "a host that wasn't serving returns to the withdrawn version"},
+    {"destination/unproven", 4000, "a rollback moves on to an older version if its destination hadn't completed, or served there"},
+    {"destination/late-barrier", 2000, "a rollback crosses no_rollback on a host that has yet to report that version"},
+    {"stop/switch-past-fault", 300, "with a faulty node, a kill switch takes over 2 s"},
+    {"stop/rollback-past-fault", 600, "with a faulty node, notice of a rollback takes over 2 s"},
+    {"recovery/caught-up", 200, "hosts follow reverted disks once the log is as long as before"},
+    {"green/status-in-switch", 10000, "`status` sees no problem while all hosts are down in a long switch"},
+    {"green/status-at-level-4", 10000, "without stored facts, `status` misses a worker that is down after a failed offer"},
+    {"green/overtaken", 2000, "a completed plan doesn't name a host that it took down, and that a newer plan has"},
+    {"green/own-return", 200, "a plan counts as rolled back while a host that went back by itself is down"},
+    {"green/rollback", 400, "a plan counts as rolled back before a host that it sent back serves"},
+};
+/* clang-format on */
+
+void promise_break(const char *check, const char *text)
+{
+    const struct expected_failure *row = expected_find(check);
+    if (row == NULL || row == world.options.enforced)
+        world_fail(check, "%s", text);
+    world.report.expected |= 1u << (row - sim_expected_failures);
+}

@@ -1,0 +1,60 @@
+/* Plants the bugs against the promises that ../mutants.c lists. */
+#include "chaos/sim/mutants.h"
+
+#include "agent/sync/artifact_report.h"
+#include "chaos/sim/whole/fleet.h"
+#include "chaos/sim/whole/wrap.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+WRAP(wanted_is_rollback, bool, const struct wanted_plan *plans, size_t plan_count,
+     const struct wanted_host *host, const struct wanted *wanted)
+{
+    if (mutant_is("return-offered-as-new"))
+        return false;
+    return mutant_is("rollback-on-trial") ? wanted->why == WANTED_TAKEN_BACK
+                                          : REAL(wanted_is_rollback)(plans, plan_count, host, wanted);
+}
+
+WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_event *event)
+{
+    const bool was_starting = self->state == STATE_STARTING;
+    const struct unit_action action = REAL(unit_step)(self, event);
+    if (was_starting && self->state == STATE_RECORDING && mutant_is("rollback-on-trial"))
+        self->journal.on_trial = !self->journal.next_is_back;
+    self->journal.is_one_way &= !mutant_is("agent-crosses-back");
+    return action;
+}
+
+WRAP(patience_note_request, void, struct patience *self, uint64_t now_ms)
+{
+    if (mutant_is("patience-renewed"))
+        patience_note_end(self);
+    REAL(patience_note_request)(self, now_ms);
+}
+
+WRAP(sync_begin_pause, uint64_t, struct sync_state *self, uint64_t node_level, uint32_t random,
+     uint64_t now_ms)
+{
+
+    return REAL(sync_begin_pause)(self, node_level, random, now_ms) +
+           (mutant_is("agent-dozes") ? 5 * SECOND_MS : 0);
+}
+
+WRAP(artifact_report, json_t *, const struct unit_report *report, uint64_t node_level,
+     bool flags_are_outdated, uint64_t now_ms)
+{
+    struct unit_report told = *report;
+    if (mutant_is("sickness-untold") && told.doing == UNIT_RESTING && told.now.version[0] != '\0') {
+        told.well = true;
+        told.worker.restarts = 0;
+    }
+    return REAL(artifact_report)(&told, node_level, flags_are_outdated, now_ms);
+}
+
+WRAP(sync_note_answer, struct sync_verdict, struct sync_state *self, const struct sync_answer *answer,
+     bool has_changed)
+{
+    if (answer->hold != NULL && mutant_is("seen-forgotten"))
+        (void)sync_note_seen(self, &answer->seen);
+    return REAL(sync_note_answer)(self, answer, has_changed);
+}

@@ -1,0 +1,162 @@
+/* A random operator, and people who log in to hosts. The cluster may refuse whatever they ask. */
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/bad_day.h"
+
+#define REASON "{'reason': 'r'}"
+
+static struct {
+    const char *method;
+    char path[128], json[512];
+} last;
+
+static bool repeat_command(void)
+{
+    return last.method != NULL &&
+           world_insist((struct question){.method = last.method, .path = last.path, .json = last.json})
+                       .status /
+                   100 ==
+               2;
+}
+
+static bool send_command(const char *method, const char *path, const char *json)
+{
+    last.method = method;
+    (void)text_print(last.path, sizeof last.path, "%s", path);
+    (void)text_print(last.json, sizeof last.json, "%s", json);
+    return repeat_command();
+}
+
+/* --- releases --- */
+
+static struct sim_version draw_version(void)
+{
+    struct sim_version version = {.flaw = world_chance(40) ? world_draw(1, FLAW_COUNT - 1) : FLAW_NONE};
+    version.has_before = world_chance(25) || version.flaw == FLAW_BEFORE || version.flaw == FLAW_HOOK_HANGS;
+    version.has_apply = world_chance(25) || version.flaw == FLAW_APPLY;
+    version.has_hold = world_chance(30);
+    version.lacks_probe = world_chance(10) && version.flaw != FLAW_NEVER_UP;
+    version.no_rollback = world_chance(10);
+    version.start_ms = world_chance(15) ? world_draw(5000, 40000) : 0;
+    version.stop_ms = world_chance(15) ? world_draw(5000, 30000) : 0;
+    version.hook_ms = world_draw(10, 5000);
+    return version;
+}
+
+void people_release(struct sim_version version, bool is_guarded)
+{
+    if (fleet.shipped + 1 == DAY_VERSIONS_MAX)
+        return;
+    const uint32_t number = (uint32_t)++fleet.shipped;
+    const char *pace =
+        is_guarded
+            ? text_of("'stages': [{}], 'guard': {'prove_seconds': 5, 'max_parallel': %u}", day.max_parallel)
+            : text_of("'stages': [{'max_parallel': %u, 'healthy_seconds': 3, 'gates': [{'kind': 'health'}]}]",
+                      day.max_parallel);
+    day.versions[number] = version;
+    world_note("release", WORLD_OUTSIDE, number, version.flaw);
+    (void)send_command("POST", "/v1/rollouts",
+                       text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "
+                               "'no_rollback': %s}, 'publish': true, %s}",
+                               number, number, version.no_rollback ? "true" : "false", pace));
+}
+
+static void release_next(void)
+{
+    const bool is_guarded = world_chance(80);
+    people_release(draw_version(), is_guarded);
+    trouble_invite();
+}
+
+/* As `autonomy rollout undo` does. */
+static void undo_release(void)
+{
+    const json_t *preview = world_insist((struct question){.path = "/v1/artifacts/web/undo"}).json;
+    const char *plan_id = json_string_value(json_array_get(json_object_get(preview, "plans"), 0));
+    if (plan_id == NULL || *member_text(preview, "refused") != '\0')
+        return;
+    world_note("undo", WORLD_OUTSIDE, fleet_number(member_text(preview, "version")), 0);
+    (void)send_command("POST", text_of("/v1/rollouts/%s/recover", plan_id),
+                       text_of("{'strategy': 'rollback', 'pace': '%s', 'reason': 'r'}",
+                               world_chance(80) ? "staged" : "immediate"));
+    trouble_invite();
+}
+
+static void steer_plan(void)
+{
+    static const char *const verbs[] = {"pause", "resume", "recover"};
+    const uint32_t verb = strstr(last.path, "/pause") != NULL ? 1 : world_draw(0, 2);
+    (void)send_command("POST", text_of("/v1/rollouts/h%u/%s", (uint32_t)fleet.shipped, verbs[verb]),
+                       verb == 2 ? "{'strategy': 'retry', 'reason': 'r'}" : REASON);
+}
+
+/* --- other commands --- */
+
+static void pin_host(void)
+{
+    const char *method = world_chance(50) ? "PUT" : "DELETE";
+    (void)send_command(method, text_of("/v1/hosts/w%u/pins/web", world_draw(0, fleet.count - 1)), REASON);
+}
+
+static bool set_switch(const char *name, bool is_on)
+{
+    return send_command("POST", text_of("/v1/kill-switches/%s/%s", name, is_on ? "activate" : "reset"),
+                        is_on ? REASON
+                              : "{'reason': 'r', 'approver': 'second@example.com', 'root_cause': 'c'}");
+}
+
+static void freeze_releases(void)
+{
+    static bool is_frozen;
+    is_frozen = !is_frozen && world_chance(50);
+    (void)set_switch("freeze", is_frozen);
+}
+
+static void toggle_kill_switch(void)
+{
+    const bool activates = day.killed_ms == 0;
+    if (!activates && world.now_ms < day.killed_ms + MINUTE_MS && world_chance(80))
+        return;
+    day.killed_ms = 0;
+    if (set_switch("stop", activates) && activates)
+        day.killed_ms = world.now_ms;
+}
+
+static void restart_workers(void)
+{
+    (void)send_command(
+        "POST", "/v1/restarts/web",
+        text_of("{'reason': 'r', 'max_parallel': %u, 'healthy_seconds': 5}", day.max_parallel));
+}
+
+static void repeat_or_raise(void)
+{
+    if (world_chance(85))
+        (void)repeat_command();
+    else
+        world_command("level.raise", text_of("{'level': %u, 'reason': 'r'}", FSM_LEVEL));
+}
+
+static void command_on_host(void)
+{
+    struct sim_program *program = &fleet.hosts[world_draw(0, fleet.count - 1)].programs[PROGRAM_WEB];
+    const uint32_t what = world_draw(0, 3);
+    const struct release *kept = &program->core.journal.kept[what == 3];
+    if (kept->version[0] != '\0')
+        program_command(program,
+                        (struct offer){.release = *kept,
+                                       .restart = what == 0,
+                                       .unlock_seconds = what == 1 ? 60 : 0,
+                                       .direction = what == 3 ? DIRECTION_ROLLBACK : DIRECTION_FORWARD});
+}
+
+void people_act(void)
+{
+    static void (*const acts[])(void) = {
+        release_next,       release_next,       release_next,    release_next,    undo_release,
+        undo_release,       undo_release,       steer_plan,      pin_host,        freeze_releases,
+        toggle_kill_switch, toggle_kill_switch, restart_workers, repeat_or_raise, command_on_host};
+    if (fleet.outage != OUTAGE_NONE && day.killed_ms == 0 && world_chance(50))
+        toggle_kill_switch();
+    acts[world_draw(0, sizeof acts / sizeof acts[0] - 1)]();
+}

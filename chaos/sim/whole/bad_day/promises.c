@@ -1,0 +1,321 @@
+/* It comes back, it stays up, it goes where it said, and green is true. What hosts do comes from their links and workers. The
+ * cluster's state only tells what was ordered: which plan has completed, which was rolled back, and at which pace. */
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/bad_day.h"
+
+#define NOTICE_MS  (100 * SECOND_MS) /* in which `status` must learn that the service is down */
+#define STARTED_MS (4 * MINUTE_MS)   /* in which a keeper gets a sound version to serve */
+#define NAMES_MAX  3u                /* that a wait lists */
+
+enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
+
+static struct history {
+    enum move move;    /* its newest switch; none: a person's */
+    uint32_t from, to; /* of that */
+    enum move out_for; /* we stopped a worker that served, and none has since */
+    uint64_t moved_ms, out_ms, served_ms;
+    bool was_serving;      /* when the switch began */
+    bool owes_service;     /* it has stopped a worker for that switch, and hasn't served since */
+    bool has_arrived;      /* `to` has come up */
+    uint64_t served;       /* versions, as bits */
+    uint32_t barrier;      /* the newest version with no_rollback that it has started */
+    bool has_told_barrier; /* a node has heard since that it serves, and had no offer */
+} histories[FLEET_HOSTS_MAX];
+
+static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */
+
+static struct history *history_of(const struct sim_host *host)
+{
+    return &histories[host - fleet.hosts];
+}
+
+struct order {
+    bool is_active, is_completed, is_withdrawn, is_immediate;
+};
+
+static struct order read_order(uint32_t number)
+{
+    struct order order = {0};
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    if (fleet_plan(reference_view(), number, &arena, &plan))
+        order =
+            (struct order){.is_active = plan.phase == PLAN_ACTIVE,
+                           .is_completed = plan.phase == PLAN_COMPLETED,
+                           .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
+                           .is_immediate = plan.revert.pace == REVERT_IMMEDIATE};
+    arena_done(&arena);
+    completed |= (uint64_t)order.is_completed << number;
+    return order;
+}
+
+static void note_service(void)
+{
+    EACH_HOST (host) {
+        struct history *history = history_of(host);
+        if (!worker_serves(&host->programs[PROGRAM_WEB]))
+            continue;
+        history->out_for = MOVE_NONE;
+        history->owes_service = false;
+        history->served_ms = world.now_ms;
+        history->served |= 1ull << fleet_number(host->programs[PROGRAM_WEB].keeper.version);
+    }
+}
+
+/* --- it stays up --- */
+
+static bool is_still_offered(const struct sim_program *program)
+{
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(reference_view()), program->host->name, program->name, &arena);
+    const bool is =
+        row != NULL && row->offer_id != NULL && strcmp(row->offer_id, program->core.journal.next_offer) == 0;
+    arena_done(&arena);
+    return is;
+}
+
+/* Is the other host in the middle of the same operation, with an offer that stands and an agent that has been there all along? */
+static bool shares_operation(const struct history *mine, const struct sim_host *other)
+{
+    const struct history *theirs = history_of(other);
+    const struct sim_program *program = &other->programs[PROGRAM_WEB];
+    return theirs->out_for == mine->out_for && program->core.report.doing == UNIT_SWITCHING &&
+           is_still_offered(program) && other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
+}
+
+static void check_budget(const struct sim_program *program, enum move move)
+{
+    struct history *history = history_of(program->host);
+    uint32_t out = 0, together = 0;
+    if (move == MOVE_NONE || !worker_serves(program) ||
+        (move == MOVE_ROLLBACK && read_order(history->from).is_immediate))
+        return;
+    history->out_for = move;
+    history->out_ms = world.now_ms;
+    EACH_HOST (host) {
+        out += history_of(host)->out_for != MOVE_NONE;
+        together += shares_operation(history, host);
+    }
+    const bool is_one_plan = together > day.max_parallel && move == MOVE_RELEASE &&
+                             history->to == fleet.shipped && read_order(history->to).is_active;
+    PROMISE(out <= day.max_parallel,
+            is_one_plan             ? "stays-up/release"
+            : move == MOVE_ROLLBACK ? "stays-up/rollback"
+                                    : "stays-up/shared",
+            "with %s, we have taken down %u hosts, and %u may be", program->host->name, out,
+            day.max_parallel);
+}
+
+/* --- it goes where it said --- */
+
+static bool has_standing_release(const struct history *history)
+{
+    for (uint32_t number = 1; number <= fleet.shipped; number++)
+        if ((history->served >> number & 1) && read_order(number).is_completed)
+            return true;
+    return false;
+}
+
+static void check_switch(const struct sim_program *program)
+{
+    const struct journal *journal = &program->core.journal;
+    const char *name = program->host->name;
+    struct history *history = history_of(program->host);
+    const uint32_t from = fleet_number(program->link.version), to = fleet_number(journal->next.version);
+    const enum move move = journal->next_offer[0] == '\0'               ? MOVE_NONE
+                           : to < from && read_order(from).is_withdrawn ? MOVE_ROLLBACK
+                                                                        : MOVE_RELEASE;
+    PROMISE(journal->next.version[0] != '\0' || (history->served & completed) == 0,
+            has_standing_release(history) ? "comes-back/uninstalled" : "comes-back/forgotten",
+            "%s has served a good version, and is told to uninstall", name);
+    if (move == MOVE_ROLLBACK && history->move == MOVE_ROLLBACK && history->from == from && to < history->to)
+        PROMISE(read_order(history->to).is_withdrawn,
+                (completed & history->served) >> history->to & 1 ? "destination/cascade"
+                                                                 : "destination/unproven",
+                "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name, from, history->to, to);
+    history->move = move;
+    history->moved_ms = world.now_ms;
+    history->from = from;
+    history->to = to;
+    history->was_serving = worker_serves(program);
+    history->has_arrived = history->owes_service = false;
+    history->barrier = move == MOVE_NONE ? 0 : history->barrier;
+}
+
+static void check_link(const struct sim_program *program)
+{
+    struct history *history = history_of(program->host);
+    const char *name = program->host->name;
+    const uint32_t from = fleet_number(program->link.version),
+                   to = fleet_number(program->action.release->version);
+    PROMISE(to >= history->barrier,
+            program->core.state == STATE_LINKING && !history->has_told_barrier ? "destination/late-barrier"
+                                                                               : "destination/no-rollback",
+            "%s goes back to 1.%u, although 1.%u has no_rollback", name, to, history->barrier);
+    history->barrier = to < history->barrier ? 0 : history->barrier;
+    if (history->move != MOVE_ROLLBACK || from != history->to || to != history->from)
+        return;
+    PROMISE(!history->has_arrived, "destination/left-again",
+            "%s was back on 1.%u, and returns to the withdrawn 1.%u", name, from, to);
+    PROMISE(history->was_serving, "destination/dead-host",
+            "%s returns to the withdrawn 1.%u, which didn't serve either", name, to);
+}
+
+void promises_watch_action(const struct sim_program *program)
+{
+    const struct unit_core *core = &program->core;
+    struct history *history = history_of(program->host);
+    const uint32_t linked = fleet_number(program->link.version);
+    note_service();
+    if (core->state == STATE_BEGINNING && core->journal.tries == 1)
+        check_switch(program);
+    if (program->action.kind == ACTION_LINK)
+        check_link(program);
+    if (core->state == STATE_STOPPING) {
+        check_budget(program, history->move);
+        history->owes_service = true;
+    }
+    if (core->state == STATE_RESTART_STOPPING && !core->is_offer_dealt)
+        check_budget(program, MOVE_RESTART);
+    if (core->state == STATE_STARTING && history->move != MOVE_NONE && day.versions[linked].no_rollback) {
+        history->barrier = linked;
+        history->has_told_barrier = false;
+    }
+    history->has_told_barrier |= core->state == STATE_RESTING && core->is_idle && core->report.well &&
+                                 linked == history->barrier &&
+                                 program->wishes.heard_ms > core->up_ms + SECOND_MS;
+    history->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == history->to;
+}
+
+/* --- it comes back --- */
+
+static bool is_sound(uint32_t number)
+{
+    return day.versions[number].flaw == FLAW_NONE && !day.versions[number].is_outdated;
+}
+
+static bool must_serve(const struct sim_program *program)
+{
+    return program->link.version[0] != '\0' && is_sound(fleet_number(program->link.version));
+}
+
+bool promises_are_all_served(void)
+{
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (!host->sync.in_touch || program_is_switching(program) ||
+            (must_serve(program) && !worker_serves(program)))
+            return false;
+    }
+    return true;
+}
+
+void promises_check_comeback(void)
+{
+    uint32_t released = (uint32_t)fleet.shipped;
+    while (released > 0 && !read_order(released).is_completed)
+        released--;
+    note_service();
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        const struct journal *journal = &program->core.journal;
+        const bool borrows =
+            journal->owes_apply && !program_version(program, program->link.version).has_apply;
+        PROMISE(!must_serve(program) || world.now_ms < history_of(host)->served_ms + STARTED_MS ||
+                    world.now_ms < history_of(host)->moved_ms + STARTED_MS,
+                borrows ? "comes-back/borrowed-hook" : "comes-back/serves",
+                "%s has the sound version %s, and doesn't serve", host->name, program->link.version);
+        if (program->link.version[0] == '\0' && released > 0 && (program->gave_up >> released & 1))
+            PROMISE(!is_sound(released) || day.versions[released].is_lost, "comes-back/empty-host",
+                    "%s runs nothing, although 1.%u has completed", host->name, released);
+    }
+}
+
+/* --- green is true --- */
+
+static const json_t *ask_leader(const char *path)
+{
+    const struct process *leader = world_leader();
+    const struct reply reply =
+        leader != NULL ? world_ask(leader, (struct question){.path = path}) : (struct reply){0};
+    note_service();
+    return reply.status == 200 ? reply.json : NULL;
+}
+
+static bool is_named(const char *list, const struct sim_host *host)
+{
+    uint32_t named = 0;
+    EACH_HOST (other)
+        named += strstr(list, other->name) != NULL;
+    return named >= NAMES_MAX || strstr(list, host->name) != NULL;
+}
+
+/* `--wait` ends with a plan's first outcome. @return whether it has one */
+static bool check_wait(uint32_t number)
+{
+    const uint64_t asked_ms = world.now_ms;
+    const json_t *plan = ask_leader(text_of("/v1/rollouts/h%u?nodes=false", number));
+    const char *outcome = member_text(plan, "outcome");
+    EACH_HOST (host) {
+        const struct history *history = history_of(host);
+        if (!history->owes_service || history->moved_ms >= asked_ms ||
+            is_named(member_text(plan, "awaited"), host))
+            continue;
+        const bool went_forward = history->move == MOVE_RELEASE && history->to == number;
+        PROMISE(strcmp(outcome, "completed") != 0 || !went_forward,
+                number < fleet.shipped ? "green/overtaken" : "green/release",
+                "h%u has completed, and %s has yet to serve", number, host->name);
+        if (strcmp(outcome, "rolled_back") == 0 &&
+            (went_forward || (history->move == MOVE_ROLLBACK && history->from == number)))
+            promise_break(went_forward ? "green/own-return" : "green/rollback",
+                          text_of("h%u counts as rolled back, and %s has yet to serve", number, host->name));
+    }
+    return outcome[0] != '\0';
+}
+
+static bool is_service_down(void)
+{
+    bool was_up = false;
+    EACH_HOST (host) {
+        const struct history *history = history_of(host);
+        if (world.now_ms < history->served_ms + NOTICE_MS || world.now_ms < host->absent_until_ms + NOTICE_MS)
+            return false;
+        was_up |= (history->served & completed) != 0;
+    }
+    return was_up;
+}
+
+static void check_status(void)
+{
+    static uint64_t next_ms;
+    const char *check = "green/status";
+    if (world.now_ms < next_ms || !is_service_down())
+        return;
+    next_ms = world.now_ms + 10 * SECOND_MS;
+    const char *verdict = member_text(ask_leader("/v1/attention"), "verdict");
+    EACH_HOST (host) {
+        const struct unit_report *report = &host->programs[PROGRAM_WEB].core.report;
+        if (world.now_ms < history_of(host)->moved_ms + NOTICE_MS || report->doing != UNIT_RESTING)
+            check = "green/status-in-switch";
+        else if (report->failed && world.first_level == LEVEL_4)
+            check = "green/status-at-level-4";
+    }
+    PROMISE(strncmp(verdict, "No ", 3) != 0 || !is_service_down(), check,
+            "no host serves, and the verdict is \"%s\"", verdict);
+}
+
+void promises_check_views(void)
+{
+    static bool has_ended[DAY_VERSIONS_MAX][2]; /* the wait for its release, and for its rollback */
+    note_service();
+    for (uint32_t number = 1; number <= fleet.shipped; number++) {
+        const struct order order = has_ended[number][1] ? (struct order){0} : read_order(number);
+        if ((order.is_completed || order.is_withdrawn) && !has_ended[number][order.is_withdrawn])
+            has_ended[number][order.is_withdrawn] = check_wait(number);
+    }
+    check_status();
+}

@@ -1,0 +1,65 @@
+#include "chaos/sim/whole/bad_day/bad_day.h"
+#include "chaos/sim/whole/releases.h"
+#include "chaos/sim/whole/scenarios.h"
+
+#define STEP_MAX_S  25u
+#define COMEBACK_MS (5 * MINUTE_MS)
+#define CALM_MS     (20 * SECOND_MS)
+
+struct bad_day day;
+
+static void pass_second(void)
+{
+    world_run(SECOND_MS);
+    promises_check_views();
+}
+
+static void open_day(void)
+{
+    world.report.checks_promises = true;
+    world.first_level = world_chance(35) ? LEVEL_4 : 0;
+    world_form(world.options.nodes != 0 ? world.options.nodes : world_chance(25) ? 3 : 1);
+    (void)world_do("PUT", "/v1/flags/" FLEET_FLAG "/definition",
+                   "{'type': 'bool', 'default': true, 'safe': false}");
+    (void)world_do("PUT", "/v1/kill-switches/stop", "{'flags': ['" FLEET_FLAG "']}");
+    (void)world_do("PUT", "/v1/kill-switches/freeze", "{'artifacts': ['web']}");
+    fleet.versions = day.versions;
+    fleet.watch_action = promises_watch_action;
+    fleet.resets_switches = true;
+    fleet.starts_empty = world_chance(50);
+    fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
+    day.max_parallel = world_draw(1, 1 + fleet.count / 4);
+    for (uint32_t releases = world_draw(0, 2); releases > 0; releases--) {
+        people_release((struct sim_version){.has_hold = world_chance(30)}, true);
+        AWAIT(has_ended(fleet.shipped), END_MS, "release", "a release doesn't end on a calm day");
+    }
+}
+
+static void await_comeback(void)
+{
+    const uint64_t end_ms = world.now_ms + COMEBACK_MS;
+    for (uint64_t down_ms = world.now_ms; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms;
+         pass_second())
+        down_ms = promises_are_all_served() ? down_ms : world.now_ms;
+    promises_check_comeback();
+}
+
+/* The day is twice as long as the minutes of the run, since trials and outages take minutes. */
+void play_bad_day(void)
+{
+    open_day();
+    recovery_save_disks();
+    stop_watch_begin();
+    trouble_begin();
+    for (const uint64_t end_ms = world.now_ms + 2 * world.options.minutes * MINUTE_MS;
+         world.now_ms < end_ms;) {
+        people_act();
+        for (uint32_t seconds = world_draw(0, STEP_MAX_S); seconds > 0; seconds--)
+            pass_second();
+    }
+    trouble_end();
+    await_comeback();
+    stop_watch_end();
+    if (world_chance(25))
+        recovery_check_revert();
+}

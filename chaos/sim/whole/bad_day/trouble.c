@@ -1,0 +1,189 @@
+/* What breaks on a bad day: the surroundings, the way back, hosts, and one node at a time. */
+#include "chaos/sim/whole/bad_day/bad_day.h"
+
+#define BUFFERED_MS  (30 * SECOND_MS) /* a node that is frozen for longer loses what its peers send */
+#define NODE_REST_MS (20 * SECOND_MS) /* between two faults of nodes */
+
+static struct alarm next_trouble, next_outage, outage_end, node_end, host_ends[FLEET_HOSTS_MAX];
+
+static void trouble_node(void);
+
+static uint32_t draw_duration_ms(void)
+{
+    return world_draw(5000, world_chance(75) ? 60000 : 10 * MINUTE_MS);
+}
+
+/* --- the surroundings, and the way back --- */
+
+static void set_outage(enum sim_outage outage)
+{
+    world_note("outage", WORLD_OUTSIDE, outage, 0);
+    fleet.outage = outage;
+    EACH_HOST (host)
+        worker_meet_outage(&host->programs[PROGRAM_WEB]);
+}
+
+static void end_outage(void *context)
+{
+    (void)context;
+    set_outage(OUTAGE_NONE);
+}
+
+static void begin_outage(void *context)
+{
+    if (fleet.outage != OUTAGE_NONE)
+        return;
+    set_outage(world_draw(1, OUTAGE_COUNT - 1));
+    alarm_set(&outage_end, draw_duration_ms(), end_outage, context);
+    if (world_chance(50))
+        trouble_node();
+    if (fleet.count < FLEET_HOSTS_MAX && world_chance(20)) { /* an autoscaler answers the errors */
+        fleet.starts_empty = true;
+        fleet_add_host();
+    }
+}
+
+static void spoil_old_version(void)
+{
+    const uint32_t age = world_draw(1, 2);
+    if (age > fleet.shipped)
+        return;
+    struct sim_version *version = &day.versions[fleet.shipped - age];
+    *(world_chance(70) ? &version->is_outdated : &version->is_lost) = true;
+    world_note("version-spoilt", WORLD_OUTSIDE, fleet.shipped - age, version->is_outdated);
+}
+
+/* --- hosts --- */
+
+enum host_trouble {
+    FULL_DISK,
+    READ_ERRORS,
+    STUCK_WORKER,
+    JOBS,
+    CLOSED_WINDOW,
+    AGENT_CRASHES,
+    AGENT_STOPS,
+    REBOOT,
+    OFFLINE,
+    HOST_TROUBLES
+};
+
+static void set_host_trouble(struct sim_host *host, enum host_trouble trouble)
+{
+    struct sim_program *program = &host->programs[PROGRAM_WEB];
+    world_note("host-trouble", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), trouble);
+    host->is_disk_full = trouble == FULL_DISK;
+    host->has_read_errors = trouble == READ_ERRORS;
+    host->has_stuck_worker = trouble == STUCK_WORKER;
+    host->has_jobs = trouble == JOBS;
+    host->is_outside_window = trouble == CLOSED_WINDOW;
+    host->crash_percent = trouble == AGENT_CRASHES ? world_draw(5, 30) : 0;
+    program->wishes.is_stopping |= trouble == AGENT_STOPS && program->is_open;
+    if (trouble == REBOOT) {
+        agent_crash(host, world_draw(5000, 40000));
+        worker_kill(program);
+    }
+    if (trouble == OFFLINE)
+        agent_disconnect(host, draw_duration_ms());
+    program_wake(program);
+}
+
+static void heal_host(void *context)
+{
+    set_host_trouble(context, HOST_TROUBLES);
+}
+
+/* It prefers a host in the middle of a switch. A window or a job often holds several. */
+static void trouble_hosts(void)
+{
+    const enum host_trouble trouble = world_draw(0, HOST_TROUBLES - 1);
+    const uint32_t lasts_ms = draw_duration_ms();
+    const struct sim_host *chosen = &fleet.hosts[world_draw(0, fleet.count - 1)];
+    EACH_HOST (host)
+        chosen = program_is_switching(&host->programs[PROGRAM_WEB]) && world_chance(70) ? host : chosen;
+    EACH_HOST (host)
+        if (host == chosen || ((trouble == JOBS || trouble == CLOSED_WINDOW) && world_chance(50))) {
+            set_host_trouble(host, trouble);
+            alarm_set(&host_ends[host - fleet.hosts], lasts_ms, heal_host, host);
+        }
+}
+
+/* --- nodes --- */
+
+static void heal_node(void *context)
+{
+    struct process *node = context;
+    world_note("node-healed", node->number, 0, 0);
+    day.sick_until_ms = world.now_ms;
+    node->is_frozen = node->disk_hangs = false;
+    world_isolate(node->number, false);
+    if (node->node == NULL)
+        process_start(node);
+}
+
+static void trouble_node(void)
+{
+    if (world.count < 3 || world.now_ms < day.sick_until_ms + NODE_REST_MS)
+        return;
+    struct process *node = &world.processes[fleet.hosts[world_draw(0, fleet.count - 1)].sync.choice.home];
+    const uint32_t what = world_draw(0, 5), lasts_ms = world_draw(10000, 4 * MINUTE_MS);
+    world_note("node-trouble", node->number, what, lasts_ms);
+    day.sick_ms = world.now_ms;
+    day.sick_until_ms = world.now_ms + lasts_ms;
+    node->is_frozen = what < 3;
+    node->disk_hangs = what == 3;
+    world_isolate(node->number, what == 4 || (node->is_frozen && lasts_ms > BUFFERED_MS));
+    if (what == 5)
+        process_crash(node);
+    alarm_set(&node_end, lasts_ms, heal_node, node);
+}
+
+/* --- the schedule --- */
+
+static void cause_trouble(void *context)
+{
+    const uint32_t what = world_draw(0, 99);
+    world.report.faults++;
+    if (what < 10)
+        begin_outage(context);
+    else if (what < 18)
+        spoil_old_version();
+    else if (what < 70)
+        trouble_hosts();
+    else
+        trouble_node();
+    trouble_begin();
+}
+
+void trouble_begin(void)
+{
+    alarm_set(&next_trouble, world_draw(0, 30000), cause_trouble, NULL);
+}
+
+void trouble_invite(void)
+{
+    if (world_chance(30))
+        trouble_node();
+    if (world_chance(25))
+        alarm_set(&next_outage, world_draw(0, 15000), begin_outage, NULL);
+    else if (world_chance(40))
+        alarm_set(&next_trouble, world_draw(0, 3000), cause_trouble, NULL);
+}
+
+static void ring_now(struct alarm *alarm)
+{
+    if (alarm_is_set(alarm))
+        alarm_set(alarm, 0, alarm->ring, alarm->context);
+}
+
+void trouble_end(void)
+{
+    alarm_clear(&next_trouble);
+    alarm_clear(&next_outage);
+    ring_now(&outage_end);
+    ring_now(&node_end);
+    EACH_HOST (host) {
+        ring_now(&host_ends[host - fleet.hosts]);
+        agent_reconnect(host);
+    }
+}

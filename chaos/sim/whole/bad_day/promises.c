@@ -15,11 +15,11 @@ static struct history {
     uint32_t from, to; /* of that */
     enum move out_for; /* we stopped a worker that served, and none has since */
     uint64_t moved_ms, out_ms, served_ms;
+    uint64_t served;       /* versions, as bits */
+    uint32_t barrier;      /* the newest version with no_rollback that it has started */
     bool was_serving;      /* when the switch began */
     bool owes_service;     /* it has stopped a worker for that switch, and hasn't served since */
     bool has_arrived;      /* `to` has come up */
-    uint64_t served;       /* versions, as bits */
-    uint32_t barrier;      /* the newest version with no_rollback that it has started */
     bool has_told_barrier; /* a node has heard since that it serves, and had no offer */
 } histories[FLEET_HOSTS_MAX];
 
@@ -240,8 +240,9 @@ void promises_check_comeback(void)
 static const json_t *ask_leader(const char *path)
 {
     const struct process *leader = world_leader();
-    const struct reply reply =
-        leader != NULL ? world_ask(leader, (struct question){.path = path}) : (struct reply){0};
+    if (leader == NULL)
+        return NULL;
+    const struct reply reply = world_ask(leader, (struct question){.path = path});
     note_service();
     return reply.status == 200 ? reply.json : NULL;
 }
@@ -313,7 +314,9 @@ void promises_check_views(void)
     static bool has_ended[DAY_VERSIONS_MAX][2]; /* the wait for its release, and for its rollback */
     note_service();
     for (uint32_t number = 1; number <= fleet.shipped; number++) {
-        const struct order order = has_ended[number][1] ? (struct order){0} : read_order(number);
+        if (has_ended[number][1])
+            continue;
+        const struct order order = read_order(number);
         if ((order.is_completed || order.is_withdrawn) && !has_ended[number][order.is_withdrawn])
             has_ended[number][order.is_withdrawn] = check_wait(number);
     }

@@ -11,8 +11,9 @@ WRAP(wanted_is_rollback, bool, const struct wanted_plan *plans, size_t plan_coun
 {
     if (mutant_is("return-offered-as-new"))
         return false;
-    return mutant_is("rollback-on-trial") ? wanted->why == WANTED_TAKEN_BACK
-                                          : REAL(wanted_is_rollback)(plans, plan_count, host, wanted);
+    return mutant_is("rollback-on-trial") || mutant_is("rollback-cascades")
+               ? wanted->why == WANTED_TAKEN_BACK
+               : REAL(wanted_is_rollback)(plans, plan_count, host, wanted);
 }
 
 WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_event *event)

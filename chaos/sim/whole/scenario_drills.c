@@ -147,11 +147,12 @@ static const json_t *await_end(void)
 /* Each planted fault must fail the drill for its own reason. */
 static const char *name_failure(const char *detail)
 {
-    return strstr(detail, "were lost") != NULL       ? "drill-lost"
-           : strstr(detail, "applied twice") != NULL ? "drill-doubled"
-           : strstr(detail, "were stale") != NULL    ? "drill-stale"
-           : strstr(detail, "reach host") != NULL    ? "drill-switch"
-                                                     : "drill";
+    return strstr(detail, "were lost") != NULL          ? "drill-lost"
+           : strstr(detail, "applied twice") != NULL    ? "drill-doubled"
+           : strstr(detail, "were stale") != NULL       ? "drill-stale"
+           : strstr(detail, "not linearizable") != NULL ? "drill-stale"
+           : strstr(detail, "reach host") != NULL       ? "drill-switch"
+                                                        : "drill";
 }
 
 void play_healthy_drills(void)

@@ -63,7 +63,7 @@ static struct safeguard_verdict check_way_back(struct reader reader, struct aren
         return (struct safeguard_verdict){0};
     return ask_for_override(arena_printf(
         arena,
-        "withdrawing %s %s would move no host, and hosts that run %s could no longer go back to it. "
+        "withdrawing %s %s would take no host back, and hosts that run %s could no longer go back to it. "
         "To go back to %s, name the bad version: `autonomy rollout undo %s --version %s`. "
         "To withdraw %s anyway, add --despite way_back to `rollout undo` or `rollout recover`",
         name, version, running, version, name, running, version));

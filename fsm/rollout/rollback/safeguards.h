@@ -1,6 +1,6 @@
 /* Checks that keep a command from doing the opposite of what its sender meant, and the overrides that it carries.
  *
- *   way_back    A version isn't withdrawn if that moves no host, and hosts need it for their own rollback.
+ *   way_back    A version isn't withdrawn if that takes no host back, and hosts need it for their own rollback.
  *   safe_value  An undo doesn't take a flag off the safe value that its last change has set.
  *   approval    Only someone who may approve a stage can skip it while it lacks its approval.
  *

@@ -27,6 +27,8 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .is_superseded = plan->superseded_by != NULL,
         .is_on_trial = plan_is_guarded(plan) && plan->phase != PLAN_COMPLETED,
         .uninstalls = plan_is_guarded(plan) && !plan->guard.has_completed,
+        .may_be_innocent =
+            plan->current > 0 && (plan->last_actor == NULL || strcmp(plan->last_actor, "system") == 0),
         .no_rollback = plan->artifact.no_rollback,
         .despite_no_rollback = plan->despite_no_rollback,
         .checks_previous = plan->rules >= LEVEL_4,

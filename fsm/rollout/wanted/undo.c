@@ -248,7 +248,7 @@ void undo_take_back(const struct plan *plan, struct wanted_plan *seen)
         seen->ended_ms = UINT64_MAX;
     if (plan->phase != PLAN_CANCELLED)
         seen->phase = PLAN_ROLLED_BACK;
-    seen->keeps = seen->is_superseded = false;
+    seen->keeps = seen->is_superseded = seen->may_be_innocent = false;
     seen->repeated_ms = UINT64_MAX;
 }
 
@@ -369,6 +369,20 @@ static void sample_hosts(struct undo *self, struct undo_plan *plan, uint32_t sta
     visit_state(self, plan, state, find_dependent);
 }
 
+/* Hosts that a newer plan has left out would only go forward, as they will anyway. */
+static bool sends_any_back(const struct undo *self, const struct undo_plan *from,
+                           const struct undo_move *moves)
+{
+    for (const struct undo_move *move = moves; move != NULL; move = move->next) {
+        const struct undo_plan *newer = self->all;
+        while (newer < from && !version_same(newer->version, move->to))
+            newer++;
+        if (newer == from)
+            return true;
+    }
+    return false;
+}
+
 /* `undo` rolls back all plans of a version, one by one. If that is a real rollback for one of them, it is for all. */
 static bool is_real_rollback(const struct undo *self, const struct undo_plan *sibling,
                              const struct plan *meant)
@@ -387,8 +401,8 @@ static bool is_real_rollback(const struct undo *self, const struct undo_plan *si
         return false;
     const struct destinations where =
         destinations_find(self->reader, plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_STUCK, self->arena);
-    return where.leaving > 0 ||
-           where.staying < sibling->hosts; /* a host whose worker is down is in neither */
+    return sends_any_back(self, sibling, where.moves) ||
+           where.leaving + where.staying < sibling->hosts; /* a host whose worker is down is in neither */
 }
 
 const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena)

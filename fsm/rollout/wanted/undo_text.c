@@ -118,8 +118,11 @@ static const char *say_stranded(const struct undo *self)
         return arena_printf(self->arena,
                             "%" PRIu64 " %s answered that rollback; `--version %s` shows its progress. ",
                             late, late == 1 ? "host hasn't" : "hosts haven't", self->last->version);
-    if (!plan->artifact.no_rollback || hosts == 0)
+    if (hosts == 0)
         return "";
+    if (!plan->artifact.no_rollback)
+        return arena_printf(self->arena, "%s is still on %" PRIu64 " host%s; `autonomy status` says why. ",
+                            self->last->version, hosts, hosts == 1 ? "" : "s");
     return arena_printf(self->arena,
                         "%s stays on %" PRIu64 " host%s because of no_rollback: release a fix, or see "
                         "`rollout recover --despite`. ",

@@ -154,7 +154,12 @@ static bool brings_back(const struct question *all, const struct wanted_plan *pl
 
 static bool may_uninstall(const struct question *all, const struct wanted_plan *leaves)
 {
-    for (size_t i = 0; all->host->has_one_destination && i < all->plan_count; i++) {
+    const struct wanted_host *host = all->host;
+    if (!host->has_one_destination)
+        return leaves->uninstalls;
+    if (leaves->may_be_innocent || host->ran_count > (was_healthy(host, leaves->version) ? 1u : 0u))
+        return false;
+    for (size_t i = 0; i < all->plan_count; i++) {
         const struct wanted_plan *plan = &all->plans[i];
         if ((plan->may_have && has_completed(plan)) || (plan->ran && !plan->uninstalls))
             return false;

@@ -9,7 +9,7 @@
  *   (3) A host keeps what was changed on it by hand, and isn't offered what it gave up, until a newer plan, a retry
  *       or a rollback.
  *   (4) A pinned host moves only in a rollback, and no rollback crosses a version with no_rollback. Since level 4.
- *   (5) A rollback doesn't move on when its destination fails, and doesn't uninstall what has had a completed release: the
+ *   (5) A rollback doesn't move on when its destination fails, and uninstalls only a host's first, unproven version: the
  *       cause may be an outage that fails every version. Since level 5. Views apply it at every level, so that nodes
  *       withhold the offers which older levels store.
  *
@@ -33,6 +33,7 @@ struct wanted_plan {
     bool is_superseded; /* it counts as such a plan, too */
     bool is_on_trial;   /* guarded and not completed: only hosts with a turn may run it */
     bool uninstalls;    /* guarded and never completed: a host with nothing to return to loses the artifact */
+    bool may_be_innocent; /* it had passed a stage, and no person has rolled it back */
     bool no_rollback, despite_no_rollback;
     bool checks_previous; /* it was created at level 4 */
     uint64_t started_ms;  /* its first stage opened */

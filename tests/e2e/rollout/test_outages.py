@@ -111,9 +111,21 @@ def check_withdrawn_release_is_not_uninstalled(release_of):
         shop.wait_running("2")
 
 
+def check_outage_keeps_a_proven_first_release(release_of):
+    with open_shop(release_of, crash_seconds=1) as shop:
+        shop.hold_in_last_stage("1")
+        shop.outage.touch()
+        assert cli(cli_env(shop.cluster), "wait", "plan", "shop-1", check=False, timeout_s=420).returncode == 9
+        shop.outage.unlink()
+        shop.wait_running("1")
+        run(shop.cluster, "rollout", "recover", "shop-1", "rollback", "--yes")
+        wait_for("the uninstall that a person has asked for", lambda: not any(host.processes() for host in shop.hosts))
+
+
 def test_rollbacks_do_no_harm(release_of=""):
     check_outage_during_a_release(release_of)
     check_outage_after_an_undo(release_of)
+    check_outage_keeps_a_proven_first_release(release_of)
     check_withdrawn_release_is_not_uninstalled(release_of)
 
 

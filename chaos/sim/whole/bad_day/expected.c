@@ -1,4 +1,4 @@
-/* The parts of the promises that the product doesn't keep yet. Whoever fixes one removes its row, and its check is enforced. */
+/* The parts of the promises that the product doesn't keep yet. Removing a row enforces its check. */
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
 /* clang-format off */

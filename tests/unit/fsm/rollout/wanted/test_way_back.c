@@ -146,6 +146,16 @@ static void fix_reaches_hosts_whose_rollback_failed(void **state)
     assert_int_equal(fleet_on(&fleet, "5"), 8);
 }
 
+static void offline_host_does_not_unprotect_the_way_back(void **state)
+{
+    struct fleet fleet;
+    ship_up_to_4(&fleet, *state);
+    fleet.hosts[0].silent = true;
+    ship(&fleet, "5");
+    assert_result(run(*state, "rollout.recover", "{\"plan_id\": \"p4\", \"reason\": \"r\"" ROLLBACK "}"),
+                  RESULT_NEEDS_OVERRIDE);
+}
+
 static void raising_the_level_moves_no_host(void **state)
 {
     struct fleet fleet;
@@ -180,6 +190,7 @@ int main(void)
         AT_EACH(failed_destination_is_shown_and_can_be_tried_again),
         AT_EACH(failure_of_the_only_destination_is_shown),
         AT_LEVEL(5, repeated_rollback_keeps_its_pace),
+        AT_LEVEL(5, offline_host_does_not_unprotect_the_way_back),
         AT_EACH(person_can_choose_the_older_version),
         AT_EACH(fix_reaches_hosts_whose_rollback_failed),
         AT_LEVEL(4, raising_the_level_moves_no_host),

@@ -72,3 +72,7 @@ struct json_t *flag_changes_json(const struct flag *flags, size_t count);
 /** Adds a member to the answer that a handler has given. */
 void apply_answer_add(struct apply *apply, const char *name, const char *text);
 bool flag_definitions_differ_in_mark_only(struct span a, struct span b);
+
+struct json_t;
+/** @return a new value; null if there is none */
+struct json_t *flag_value_json(struct span value);

@@ -13,7 +13,7 @@
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
-static json_t *flag_value_json(struct span value)
+json_t *flag_value_json(struct span value)
 {
     json_t *json;
     if (value.bytes == 0 || value_to_json(value, &json, NULL) != ERROR_OK)

@@ -6,6 +6,7 @@
 #include "fsm/answers.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
+#include "fsm/flags/turned_off_view.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/flag_release.h"
@@ -104,40 +105,52 @@ size_t flag_undo_find_keys(struct reader reader, const char *key, struct arena *
     return step.key_count;
 }
 
+static struct span plain_value(const struct flag *flag)
+{
+    return flag->value.bytes > 0 ? flag->value : flag->fallback;
+}
+
 static const char *say_value(const struct flag *flag, struct arena *arena)
 {
-    const struct span value = flag->value.bytes > 0 ? flag->value : flag->fallback;
+    const struct span value = plain_value(flag);
     if (flag->off)
         return "disabled";
     return arena_printf(arena, "%s%s", flag_value_say(arena, value),
                         flag_has_only_value(flag, value) ? "" : " with targeting");
 }
 
+static const char *say_change(const struct flag *from, const struct flag *to, struct arena *arena)
+{
+    const char *was = say_value(from, arena), *will_be = say_value(to, arena);
+    const bool is_redefined = !span_equal(from->definition, to->definition);
+    const char *under = is_redefined ? ", under its earlier definition" : "";
+    if (strcmp(was, will_be) != 0)
+        return arena_printf(arena, "goes from %s to %s%s", was, will_be, under);
+    if (!to->off && !span_equal(plain_value(from), plain_value(to)))
+        return arena_printf(arena, "gets its earlier value, which also begins with %s%s", will_be, under);
+    if (!to->off && is_redefined && !flag_has_only_value(to, plain_value(to)))
+        return "gets its earlier definition, whose targeting may give users other values";
+    return arena_printf(arena, "stays %s%s", was, under);
+}
+
 static void add_values(struct flag_undo_forecast *self, const struct flag *from, const struct flag *to,
                        struct arena *arena)
 {
-    const char *was = say_value(from, arena), *will_be = say_value(to, arena);
-    self->values =
-        arena_printf(arena, "%s%s%s goes from %s to %s%s.", self->values != NULL ? self->values : "",
-                     self->values != NULL ? " " : "", from->key, was, will_be,
-                     span_equal(from->definition, to->definition) ? "" : ", under its earlier definition");
+    self->values = arena_printf(arena, "%s%s%s %s.", self->values != NULL ? self->values : "",
+                                self->values != NULL ? " " : "", from->key, say_change(from, to, arena));
 }
 
-static bool is_safe(const struct flag *flag)
-{
-    return !flag->off && flag->safe.bytes > 0 && flag_has_only_value(flag, flag->safe);
-}
-
-/* A change that has redefined the safe value may be the bad one itself. */
 static const char *find_danger(const struct flag *now, const struct flag *before, struct arena *arena)
 {
     char when[TIME_TEXT_BYTES];
-    if (!is_safe(now) || is_safe(before) || !span_equal(now->safe, before->safe))
+    const char *deed = flag_say_turned_off(before, now, arena);
+    if (deed == NULL)
         return NULL;
     time_format(now->updated_ms, when);
-    return arena_printf(
-        arena, "%s set %s to its safe value, %s, at %.8s UTC on %.10s; an undo would change it back to %s",
-        now->actor, now->key, say_value(now, arena), when + 11, when, say_value(before, arena));
+    return arena_printf(arena, "%s %s at %.8s UTC on %.10s; an undo would change it back to %s", now->actor,
+                        deed, when + 11, when,
+                        flag_has_only_value(before, plain_value(before)) ? say_value(before, arena)
+                                                                         : "its earlier targeting");
 }
 
 struct flag_undo_forecast flag_undo_foresee(struct reader reader, const char *key, struct arena *arena)

@@ -262,6 +262,40 @@ def test_official_client_gets_the_staged_value():
                 assert programs.do("get", "server", "string", "mode", "", {"targetingKey": "u"})["value"] == value
 
 
+def test_undo_keeps_a_flag_off_however_it_was_turned_off():
+    def split(share):
+        return {"fractional": [["on", share], ["off", 100 - share]]}
+
+    def rule(targeting):
+        return {**off, **safe, "targeting": targeting}
+
+    def change(key, *definitions):
+        for definition in definitions:
+            run(cluster, "flags", "import", write_flags(cluster, **{key: {"variants": {"on": True, "off": False}, **definition}}))
+
+    on, off, safe, staff = {"defaultVariant": "on"}, {"defaultVariant": "off"}, {"safe": "off"}, {"var": "staff"}
+    texts, disabled = {"variants": {"on": "new", "off": "old"}}, {"state": "DISABLED"}
+    with fleet(1, nodes=1) as (cluster, _):
+        for key, lit, dark in (("disabled", on | safe, off | safe | disabled), ("only-disabled", on, on | disabled),
+                               ("made-safe", on, off | safe), ("no-safe", on, off), ("text", texts | on, texts | off | safe),
+                               ("zero", rule(split(50)), rule(split(0))),
+                               ("branch", rule({"if": [staff, "on"]}), rule({"if": [staff, "off"]})),
+                               ("staff", rule({"if": [staff, "on", split(10)]}), rule({"if": [staff, "on", split(0)]}))):
+            change(key, lit, dark)
+            kept = stored(cluster, key)["version"]
+            assert "--despite safe_value" in run(cluster, "flags", "undo", key, code=1), key
+            assert stored(cluster, key)["version"] == kept
+            change(key, lit)
+            assert "Undone" in run(cluster, "flags", "undo", key), key
+        for key, good, bad, said in (("raised", rule(split(10)), rule(split(100)), "gets its earlier definition"),
+                                     ("kept-on", off, on | {"safe": "on"}, "goes from true to false"),
+                                     ("default", texts | off, texts | on, 'goes from "new" to "old"'),
+                                     ("was-safe", off | safe, off | safe | disabled, "goes from disabled to false"),
+                                     ("described", on, on | {"description": "new"}, "stays true")):
+            change(key, good, bad)
+            assert f"{key} {said}" in run(cluster, "flags", "undo", key), key
+
+
 def test_fleet_with_older_agents():
     with fleet(1, nodes=1) as (cluster, (new,)):
         older = [Host([cluster.nodes[0].url], name=f"v{release}", **enrol(cluster, f"v{release}")) for release in ("0.2.0", "0.3.0")]

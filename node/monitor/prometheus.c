@@ -19,6 +19,7 @@
 #define HOUR_MS      3600000u
 #define BUSY_HOUR    120u /* requests before the plan, after which the new version must get one */
 #define BUSY_WINDOW  20u  /* requests that the same hour predicts for a window, which then must have one */
+#define ERRORS_LATE  "the samples of `errors` are over two minutes old for some hosts"
 
 struct query {
     char plan_id[NAME_BYTES_MAX + 1];
@@ -148,11 +149,26 @@ struct summing {
     const struct monitor_task *task;
     const struct query *query;
     json_t *ambiguous;
+    json_t *late;     /* {host whose errors are stale: true} */
     json_t *measured; /* {fresh host on the new version: whether its window began after its switch} */
     const char *why;  /* a host is unmeasured */
+    bool is_late;     /* a host on the new version is in `late` */
     struct monitor_counts now;
     struct monitor_check *out;
 };
+
+static json_t *find_late(const struct query *query, struct view *view)
+{
+    char host[NAME_BYTES_MAX + 1];
+    const char *label;
+    json_t *late = json_object(), *newest;
+    json_object_foreach(query->newest.by_label, label, newest)
+    {
+        if (json_integer_value(newest) == PROMETHEUS_ERRORS_LATE && find_host(view, label, host))
+            json_object_set_new(late, host, json_true());
+    }
+    return late;
+}
 
 static void add_host(void *context, const struct prometheus_host *found)
 {
@@ -160,6 +176,7 @@ static void add_host(void *context, const struct prometheus_host *found)
     char host[NAME_BYTES_MAX + 1];
     if (!found->is_fresh || json_object_get(self->query->newest.by_label, found->name) == NULL ||
         !find_host(self->view, found->name, host) || json_object_get(self->ambiguous, host) != NULL ||
+        json_object_get(self->late, host) != NULL ||
         !view_monitor_has_host(self->view, self->task->plan_id, host))
         return;
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(self->view)),
@@ -186,6 +203,7 @@ static bool count_expected(void *context, const char *host)
         self->why = ambiguous != NULL  ? json_string_value(ambiguous)
                     : measured != NULL ? "it has too few samples from after the switch"
                                        : "it has no fresh series for some hosts";
+    self->is_late |= json_object_get(self->late, host) != NULL;
     self->out->counting = ++self->out->hosts;
     return self->out->hosts < MONITOR_GUARDED_HOSTS_MAX;
 }
@@ -205,6 +223,7 @@ static void sum_answer(struct query *query, struct summing *summing, struct aren
     const char *host_label = summing->task->prometheus.host_label;
     *out = (struct monitor_check){.worst = arena_new(arena, sizeof *out->worst)};
     summing->measured = json_object();
+    summing->late = find_late(query, summing->view);
     summing->ambiguous = find_ambiguous(summing->view, bytes_span(&query->answer), host_label, &query->error);
     if (query->error.code == ERROR_OK)
         (void)!prometheus_query_read(bytes_span(&query->answer), host_label, add_host, summing,
@@ -218,11 +237,14 @@ static void sum_answer(struct query *query, struct summing *summing, struct aren
     out->requests = summing->now.requests;
     if (out->unmeasured > 0) {
         char *why = arena_printf(arena, "Prometheus: %.160s",
-                                 query->error.code != ERROR_OK ? query->error.message : summing->why);
+                                 summing->is_late                ? ERRORS_LATE
+                                 : query->error.code != ERROR_OK ? query->error.message
+                                                                 : summing->why);
         utf8_mend(why);
         out->worst[out->worst_count++] = why;
     }
     json_decref(summing->measured);
+    json_decref(summing->late);
     json_decref(summing->ambiguous);
 }
 
@@ -238,8 +260,8 @@ static uint64_t find_end_ms(const struct query *query, struct view *view)
     json_object_foreach(query->newest.by_label, label, newest)
     {
         const uint64_t newest_ms = (uint64_t)json_integer_value(newest);
-        if ((end_ms == 0 || newest_ms < end_ms) && find_host(view, label, host) &&
-            view_monitor_host_since(view, query->plan_id, host) != 0)
+        if (newest_ms != PROMETHEUS_ERRORS_LATE && (end_ms == 0 || newest_ms < end_ms) &&
+            find_host(view, label, host) && view_monitor_host_since(view, query->plan_id, host) != 0)
             end_ms = newest_ms;
     }
     return end_ms;

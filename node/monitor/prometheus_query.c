@@ -70,7 +70,7 @@ void prometheus_newest_write(const struct plan_prometheus *counters, struct byte
 {
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
-    const char *const parts[][2] = {{TIME "errors", say_newest(counters->errors, &arena)},
+    const char *const parts[][2] = {{TIME "errors", arena_printf(&arena, "timestamp(%s)", counters->errors)},
                                     {TIME "requests", say_newest(counters->requests, &arena)},
                                     {TIME "query", "vector(time())"}};
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
@@ -166,15 +166,19 @@ enum error_code prometheus_newest_read(struct span answer, const char *host_labe
     json_t *json = json_loadb(answer.data, answer.bytes, 0, NULL), *parts = json_object(), *newest;
     const enum error_code code = sort_answer(json, host_label, TIME "requests", parts, error);
     json_t *hosts = json_object_get(parts, TIME "requests");
+    const uint64_t now_ms = find_value(parts, TIME "query", "");
     const char *host;
     json_object_foreach(hosts, host, newest)
     {
         const json_int_t errors_ms = (json_int_t)find_value(parts, TIME "errors", host);
-        if (errors_ms != 0 && errors_ms < json_integer_value(newest)) /* errors may arrive later still */
+        /* A series that has ended looks late too, but only until Prometheus stops returning it. */
+        if (errors_ms != 0 && (uint64_t)errors_ms + PROMETHEUS_FRESH_MS <= now_ms)
+            json_integer_set(newest, PROMETHEUS_ERRORS_LATE);
+        else if (errors_ms != 0 && errors_ms < json_integer_value(newest)) /* errors may arrive later still */
             json_integer_set(newest, errors_ms);
     }
     if (code == ERROR_OK)
-        *out = (struct prometheus_newest){json_incref(hosts), find_value(parts, TIME "query", "")};
+        *out = (struct prometheus_newest){json_incref(hosts), now_ms};
     json_decref(parts);
     json_decref(json);
     return code;

@@ -5,7 +5,8 @@
 
 #include "fsm/rollout/record/plan.h"
 
-#define PROMETHEUS_FRESH_MS 120000u /* a series without a sample in this time is stale */
+#define PROMETHEUS_FRESH_MS    120000u /* a series without a sample in this time is stale */
+#define PROMETHEUS_ERRORS_LATE 0       /* in `by_label`: the requests are fresh, but the errors are stale */
 
 struct json_t;
 

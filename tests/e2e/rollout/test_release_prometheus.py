@@ -41,12 +41,13 @@ class Shop(http.server.BaseHTTPRequestHandler):
         self.send_header("Content-Type", "text/plain")
         self.end_headers()
         self.wfile.write([page for at, page in pages if at <= now - self.server.lag_s][-1].encode())
+        self.wfile.write(self.server.more().encode())
 
 
 @contextlib.contextmanager
-def prometheus(folder, port, host, lag_s=0, names=("web-0.example.com:9100",), interval="500ms", **settings):
+def prometheus(folder, port, host, lag_s=0, names=("web-0.example.com:9100",), interval="500ms", more=str, **settings):
     with http.server.HTTPServer(("127.0.0.1", 0), Shop) as shop:
-        shop.host, shop.counts, shop.pages, shop.lag_s = host, {200: 0, 500: 0}, [(0, "")], lag_s
+        shop.host, shop.counts, shop.pages, shop.lag_s, shop.more = host, {200: 0, 500: 0}, [(0, "")], lag_s, more
         threading.Thread(target=shop.serve_forever, daemon=True).start()
         targets = [{"targets": [f"127.0.0.1:{shop.server_port}"], "labels": {"instance": name}} for name in names]
         (folder / "prometheus.yml").write_text(json.dumps({**settings, "scrape_configs": [
@@ -127,6 +128,20 @@ def test_late_samples_count_for_the_version_that_made_them():
         release(cluster, pack_rules(host, "broken"))
         assert "it fails 0.0% of its requests" in judge(cluster, host, "fixed"), "the old version's errors were still arriving"
         expect_unmeasured(cluster, host, "frozen", PLAN, "no new sample")
+
+
+def test_late_errors_never_pass_and_ended_ones_do():
+    def logged():
+        """The series that has ended leaves Prometheus' lookback of five minutes soon after the start."""
+        return "".join(f'logged_total{{kind="{kind}"}} 0 {int(at * 1000)}\n' for kind, at in (("ended", began - 288), ("late", time.time() - 130)))
+
+    plan = "guard: {prometheus: {errors: 'logged_total{kind=\"%s\"}', requests: http_requests_total, host_label: instance}}"
+    with judged_host() as (cluster, host, start):
+        began = time.time()
+        with start(more=logged):
+            await_baseline(cluster, host)
+            assert "it fails 0.0% of its requests" in judge(cluster, host, "good", plan % "ended")
+            expect_unmeasured(cluster, host, "bad", plan % "late", "over two minutes old")
 
 
 def test_no_requests_wait_only_after_a_busy_hour():

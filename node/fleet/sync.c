@@ -252,8 +252,8 @@ static const char *out_of_step(const struct host_sync *self, uint64_t index, boo
 static bool lacks_killed(const struct host_sync *self)
 {
     const char *seen = self->flags_seen != NULL ? self->flags_seen : "";
-    const bool is_tested =
-        self->killed->test_switch != 0 && self->flags_seen != NULL && self->flags[0] != '\0';
+    const bool is_tested = self->killed->test_switch != 0 && self->flags_seen != NULL &&
+                           self->flags != NULL && self->flags[0] != '\0';
     return strcmp(self->killed->tag, seen) != 0 && (seen[0] != '\0' || !self->killed->is_empty || is_tested);
 }
 

@@ -50,7 +50,7 @@ def hand_over(version, step):
         steps = text_of(data / "steps").split()
         assert text_of(data / "serving").strip() == runs and steps.index(f"apply-{runs}") < steps.index(f"start-{runs}"), (step, steps)
         assert f"before-{version}" not in steps[steps.index("stop-old"):] and steps.count(f"start-{runs}") == 1, (step, steps)
-        assert len(host.processes("keeper")) == 1
+        wait_for("one keeper, between two probes", lambda: len(host.processes("keeper")) == 1)  # it forks for each
 
 
 def test_switch_is_finished():

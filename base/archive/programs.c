@@ -9,8 +9,6 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
-/* Fuzzed by: archive */
-
 #define LINKS_MAX  40u  /* that Linux follows in one path */
 #define HEAD_BYTES 256u /* of a script that Linux reads */
 

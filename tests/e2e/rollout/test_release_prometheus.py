@@ -133,7 +133,8 @@ def test_late_samples_count_for_the_version_that_made_them():
 def test_late_errors_never_pass_and_ended_ones_do():
     def logged():
         """The series that has ended leaves Prometheus' lookback of five minutes soon after the start."""
-        return "".join(f'logged_total{{kind="{kind}"}} 0 {int(at * 1000)}\n' for kind, at in (("ended", began - 288), ("late", time.time() - 130)))
+        times = {"ended": began - 288, "late": time.time() - 130}
+        return "".join(f'logged_total{{kind="{kind}"}} 0 {int(at * 1000)}\n' for kind, at in times.items())
 
     plan = "guard: {prometheus: {errors: 'logged_total{kind=\"%s\"}', requests: http_requests_total, host_label: instance}}"
     with judged_host() as (cluster, host, start):

@@ -354,7 +354,8 @@ static void fail_writes(const struct test_node *node)
 
 /* Goal: a failed disk ends the process with the status that a supervisor restarts, answers "unknown" instead
  * of nothing, and loses nothing that was acknowledged. Method: a write that is acknowledged, then a limit of
- * 0 bytes on every file, then another write. */
+ * 0 bytes on every file, then another write. The node also writes on its own. If it meets the limit first, it
+ * refuses our write, which then must not happen. */
 static void failed_disk_ends_with_70_and_loses_nothing(void **state)
 {
     struct fixture *fixture = *state;
@@ -366,9 +367,11 @@ static void failed_disk_ends_with_70_and_loses_nothing(void **state)
     fail_writes(node);
     unsigned status = create_plan(node, "p2", "k2", &json);
     if (status != 0) { /* the answer got out before the exit */
-        assert_int_equal(status, 504);
-        assert_string_equal(json_string_value(json_object_get(json, "code")), "unknown");
-        assert_string_equal(json_string_value(json_object_get(json, "request_id")), "k2");
+        assert_in_range(status, 503, 504);
+        assert_string_equal(json_string_value(json_object_get(json, "code")),
+                            status == 503 ? "unavailable" : "unknown");
+        if (status == 504)
+            assert_string_equal(json_string_value(json_object_get(json, "request_id")), "k2");
     }
     json_decref(json);
     assert_int_equal(test_node_wait(node), EXIT_FATAL);
@@ -376,6 +379,8 @@ static void failed_disk_ends_with_70_and_loses_nothing(void **state)
     test_node_start(node);
     test_await(node->url, "/v1/ha/status", test_is_leader, NULL);
     assert_int_equal(test_request("GET", node->url, "/v1/rollouts/p1", NULL, NULL, NULL), 200);
+    if (status == 503)
+        assert_int_equal(test_request("GET", node->url, "/v1/rollouts/p2", NULL, NULL, NULL), 404);
     assert_int_equal(create_plan(node, "p2", "k2", NULL), 201); /* the retry under the same id */
 }
 

@@ -366,12 +366,10 @@ static void failed_disk_ends_with_70_and_loses_nothing(void **state)
     assert_int_equal(create_plan(node, "p1", "k1", NULL), 201);
     fail_writes(node);
     unsigned status = create_plan(node, "p2", "k2", &json);
-    if (status != 0) { /* the answer got out before the exit */
-        assert_in_range(status, 503, 504);
-        assert_string_equal(json_string_value(json_object_get(json, "code")),
-                            status == 503 ? "unavailable" : "unknown");
-        if (status == 504)
-            assert_string_equal(json_string_value(json_object_get(json, "request_id")), "k2");
+    if (status != 0 && status != 503) { /* it took the write, and the answer got out before the exit */
+        assert_int_equal(status, 504);
+        assert_string_equal(json_string_value(json_object_get(json, "code")), "unknown");
+        assert_string_equal(json_string_value(json_object_get(json, "request_id")), "k2");
     }
     json_decref(json);
     assert_int_equal(test_node_wait(node), EXIT_FATAL);

@@ -224,7 +224,7 @@ def test_fleet_is_restarted_once_through_failures() -> None:
         first, second, third = hosts = [Host(urls, name=f"web-{i}", limits={"crash_seconds": 1}, **enrol(cluster, f"web-{i}")) for i in range(3)]
 
         def autonomy(*arguments: str, code: int = 0) -> str:
-            run = cli(cli_env(cluster), "fleet", *arguments, check=code == 0)
+            run = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "fleet", *arguments, check=code == 0)
             assert run.returncode == code, run
             return str(run.stdout + run.stderr)
 

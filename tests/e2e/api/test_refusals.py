@@ -91,7 +91,7 @@ def check_too_old(cluster):
     answer = set_flag(node, "late", {"Idempotency-Key": old})
     check_unknown(answer)
     assert answer.json()["code"] == "request_too_old", answer
-    run = cli(cli_env(cluster), "flags", "set", "PROMPT_MODE=late", "--reason", "test", "--request-id", old, check=False)
+    run = cli(cli_env(cluster), "flags", "set", "PROMPT_MODE=late", "--reason", "test", "--request-id", old, "--timeout", "30s", check=False)
     assert run.returncode == 5 and "too old" in run.stderr, run
     assert flag_value(node) == "fresh"
 

@@ -314,7 +314,7 @@ def test_fleet_with_older_agents():
             run(cluster, "flags", "undo", "mode")
             define(cluster, needs={"shop": ">=1"})
             wait_for("the safe value on older agents", lambda: values(hosts) == ["new", "off", "off"])
-            assert "older than 0.4.0" in cli(cli_env(cluster), "attention", check=False).stdout
+            assert "older than 0.4.0" in cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "attention", check=False).stdout
             run(cluster, "kill-switch", "activate", "DISABLE_NEW")
             expect(hosts, "off", "off", "off", key="other")
 

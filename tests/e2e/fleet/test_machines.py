@@ -9,7 +9,7 @@ from rollout.test_release import pack_rules, release, run, versions
 
 
 def attention(cluster):
-    return cli(cli_env(cluster), "attention", check=False).stdout
+    return cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "attention", check=False).stdout
 
 
 def test_pinned_host_misses_releases_but_not_rollbacks():

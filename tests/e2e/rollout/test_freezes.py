@@ -16,7 +16,7 @@ def test_freeze_holds_releases_but_not_rollbacks_or_new_hosts():
         run(cluster, "kill-switch", "activate", "sale", "--until", "1h")
         run(cluster, "rollout", "gate", "approve", "rules-2", "canary")
         assert "frozen" in release(cluster, two, code=11)
-        assert "freezes releases of" in cli(cli_env(cluster), "attention", check=False).stdout
+        assert "freezes releases of" in cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "attention", check=False).stdout
         for words in (), ("--dry-run",), ("--start-at", "30m"):
             assert 'activated sale: "test"' in release(cluster, fix, *words, code=1)
         assert "frozen until 20" in run(cluster, "rollout", "plan", "create", "--artifact-file", fix.path, "--publish", code=1)

@@ -17,7 +17,7 @@ def pack_rules(host, version, content=b"good"):
 
 
 def run(cluster, *words, code=0):
-    done = cli(cli_env(cluster), *map(str, words), "--reason", "test", check=False, timeout_s=180)
+    done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), *map(str, words), "--reason", "test", check=False, timeout_s=180)
     assert done.returncode == code, (done.returncode, done.stdout, done.stderr)
     return done.stdout + done.stderr
 

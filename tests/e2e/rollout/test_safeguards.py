@@ -142,7 +142,7 @@ def test_undo_keeps_a_safe_value(program="autonomyd"):
 def test_only_an_approver_skips_an_approval(program="autonomyd"):
     with fleet_founded_by(program, 2, nodes=1, secure=True) as (cluster, hosts):
         run(cluster, "access", "assign", CI, "--role", "operator", "--only", "rollout:rules")
-        job = cli_env(cluster, AUTONOMY_OPERATOR=CI, AUTONOMY_TOKEN=cluster.security.issue(cluster.nodes[0], CI))
+        job = cli_env(cluster, AUTONOMY_OPERATOR=CI, AUTONOMY_TOKEN=cluster.security.issue(cluster.nodes[0], CI), AUTONOMY_TIMEOUT="30s")
 
         def expect_refusals():
             for words in ("rollout recover rules-2 skip_failed",

@@ -58,10 +58,12 @@ struct keeper {
     int lock, signal_fd, output, output_end; /* the pipe's: read here, written by the worker */
     uint64_t pauses;                         /* since it last ran for long */
     uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
+    uint64_t limit_seconds;                  /* of a command that runs once */
     bool once, stopping, over;
-    const char *kind;   /* as on its command line */
-    char *const *about; /* of a hook: from, to and direction; else NULL */
-    bool alone;         /* nothing descends from this process */
+    bool rest_unsignalled; /* only the main process has been asked to exit */
+    const char *kind;      /* as on its command line */
+    char *const *about;    /* of a hook: from, to and direction; else NULL */
+    bool alone;            /* nothing descends from this process */
     int result;
 };
 
@@ -270,6 +272,9 @@ _Noreturn static void become_worker(struct keeper *self, pid_t keeper)
         dprintf(STDERR_FILENO, "edged: %s\n", self->deaf.message);
         _exit(127);
     }
+    if (artifact->worker.stop_signal_number !=
+        0) /* nohup, or a shell's `&`, may have made the agent ignore it */
+        (void)signal(artifact->worker.stop_signal_number, SIG_DFL);
     sockets_place(&self->sockets);
     execute_command(self, artifact->worker.command, artifact->worker.command_count);
 }
@@ -451,7 +456,12 @@ static void run_after_stop(struct keeper *self)
 static void ask_to_end(struct keeper *self)
 {
     self->kill_at_ms = clock_monotonic_ms() + (self->once ? 1 : self->artifact.worker.stop_after_ms);
-    (void)processes_signal(self->run, getpid(), SIGTERM);
+    const int stop_signal = self->once ? 0 : self->artifact.worker.stop_signal_number;
+    /* The main process is a child that hasn't been reaped, so its pid can't belong to another process. */
+    self->rest_unsignalled =
+        stop_signal != 0 && self->status.worker > 0 && kill(self->status.worker, stop_signal) == 0;
+    if (!self->rest_unsignalled)
+        (void)processes_signal(self->run, getpid(), SIGTERM);
 }
 
 static void stop(struct keeper *self)
@@ -476,6 +486,9 @@ static void look_at_rest(struct keeper *self)
         self->over = self->stopping;
     } else if (self->kill_at_ms == 0) {
         ask_to_end(self);
+    } else if (self->rest_unsignalled) {
+        self->rest_unsignalled = false;
+        (void)processes_signal(self->run, getpid(), SIGTERM);
     }
 }
 
@@ -502,6 +515,17 @@ static uint64_t memory_due_ms(const struct keeper *self)
     return self->status.worker > 0 ? self->memory.look_at_ms : 0;
 }
 
+static void describe_timeout(struct keeper *self)
+{
+    const bool has_own_limit =
+        self->about && (self->artifact.hooks_within_ms > 0 || strcmp(self->kind, "drain") == 0);
+    if (has_own_limit)
+        snprintf(self->status.last, sizeof self->status.last, "took longer than %" PRIu64 " s",
+                 self->limit_seconds);
+    else
+        snprintf(self->status.last, sizeof self->status.last, "took longer than limits.check_seconds");
+}
+
 static void take_time(struct keeper *self)
 {
     const uint64_t now = clock_monotonic_ms();
@@ -514,7 +538,7 @@ static void take_time(struct keeper *self)
     if (self->kill_at_ms == 0 || now < self->kill_at_ms)
         return;
     if (self->once && !self->stopping)
-        snprintf(self->status.last, sizeof self->status.last, "took longer than limits.check_seconds");
+        describe_timeout(self);
     if (!kill_processes(self))
         self->kill_at_ms = now + KEEPER_PAUSE_MAX_MS;
 }
@@ -601,7 +625,9 @@ static bool choose_command(struct artifact *artifact, const char *kind)
     } commands[] = {{"check", artifact->check, artifact->check_count},
                     {"hold", artifact->hold, artifact->hold_count},
                     {"before", artifact->before, artifact->before_count},
-                    {"apply", artifact->apply, artifact->apply_count}};
+                    {"apply", artifact->apply, artifact->apply_count},
+                    {"drain", artifact->drain, artifact->drain_count},
+                    {"undrain", artifact->undrain, artifact->undrain_count}};
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++)
         if (strcmp(commands[i].kind, kind) == 0) {
             artifact->check = commands[i].words;
@@ -640,6 +666,7 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
                                         .context = self,
                                         .result = &self->status.probe,
                                         .fd = -1};
+    self->limit_seconds = seconds;
     self->kill_at_ms = seconds > 0 ? clock_monotonic_ms() + seconds * 1000 : 0;
     run(self);
     return self->result;

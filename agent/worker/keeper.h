@@ -2,7 +2,7 @@
  *
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
  * and what it said. It lives on while the agent is restarted or upgraded. KIND is `worker`, or a command that runs once:
- * check, hold, before or apply.
+ * check, hold, before, apply, drain or undrain.
  * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker
@@ -12,6 +12,7 @@
  *   (1) One keeper for each run folder: it holds the lock on `lock` as long as it lives.
  *   (2) A worker starts when no process of an earlier one is left.
  *   (3) Each of its processes has `stop_after` from SIGTERM to SIGKILL, also when the first one has ended before.
+ *       With `stop_signal`, that time begins with the main process's signal; the others get SIGTERM when it has exited.
  *   (4) A worker doesn't outlive its keeper: the kernel kills it, and the next keeper kills what it had forked.
  *   (5) Between a worker's last process and the next worker, its `after_stop` runs (after_stop.h).
  *

@@ -94,16 +94,23 @@ static int belongs(const void *context, pid_t pid)
            (group_has(&self->group, pid) || descends(pid, self->keeper) || has_mark(pid, self->run));
 }
 
+/** Lists all processes before it visits one: a child that is started in response to a signal must not get that signal. */
 static void each(const struct search *self, void (*visit)(void *context, pid_t pid), void *context)
 {
+    struct bytes found;
+    uint64_t pid;
+    bytes_init(&found, 0);
     DIR *all = opendir("/proc");
-    for (const struct dirent *entry; all && (entry = readdir(all));) {
-        uint64_t pid;
+    for (const struct dirent *entry; all && (entry = readdir(all));)
         if (parse_u64(entry->d_name, INT32_MAX, &pid) && belongs(self, (pid_t)pid))
-            visit(context, (pid_t)pid);
-    }
+            bytes_append(&found, &pid, sizeof pid);
     if (all)
         closedir(all);
+    for (size_t at = 0; at < found.length; at += sizeof pid) {
+        memcpy(&pid, found.data + at, sizeof pid);
+        visit(context, (pid_t)pid);
+    }
+    bytes_done(&found);
 }
 
 static struct search search_for(const char *run, pid_t keeper)

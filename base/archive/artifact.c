@@ -2,9 +2,11 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/archive/selector.h"
@@ -76,6 +78,8 @@ static const struct field worker_fields[] = {
     ROW(artifact_worker, start_within, FIELD_TEXT, .max = 16,
         .help = "how long it may take until its probe passes: 10m"),
     ROW(artifact_worker, stop_after, FIELD_TEXT, .max = 16, .help = "from SIGTERM to SIGKILL: 15s"),
+    ROW(artifact_worker, stop_signal, FIELD_TEXT, .max = 16,
+        .help = "stops the worker, and goes to its main process only: TERM"),
     ROW(artifact_worker, after_stop, FIELD_TEXTS,
         .count_offset = offsetof(struct artifact_worker, after_stop_count), .max = WORDS_MAX,
         .help = "program and arguments; runs once the worker has ended, whatever ended it"),
@@ -120,9 +124,15 @@ static const struct field artifact_fields[] = {
         .help = "without a worker: the artifacts whose workers read these files; all when absent"),
     ROW(artifact, before, FIELD_TEXTS, .count_offset = offsetof(struct artifact, before_count),
         .max = WORDS_MAX,
-        .help = "program and arguments; drains or backs up before the switch to this version"),
+        .help = "program and arguments; backs up or migrates before the switch to this version"),
     ROW(artifact, apply, FIELD_TEXTS, .count_offset = offsetof(struct artifact, apply_count),
         .max = WORDS_MAX, .help = "program and arguments; reloads the service after each switch"),
+    ROW(artifact, drain, FIELD_TEXTS, .count_offset = offsetof(struct artifact, drain_count),
+        .max = WORDS_MAX,
+        .help = "program and arguments; takes the host out of service before each planned stop"),
+    ROW(artifact, undrain, FIELD_TEXTS, .count_offset = offsetof(struct artifact, undrain_count),
+        .max = WORDS_MAX, .help = "program and arguments; puts the host back once the probe has passed"),
+    ROW(artifact, hooks_within, FIELD_TEXT, .max = 16, .help = "how long each hook may take: 10m"),
     ROW(artifact, no_rollback, FIELD_BOOL, .help = "no rollback goes to a version before this one"),
     ROW(artifact, probe, FIELD_STRUCT, .schema = &probe_schema,
         .help = "without a worker: of a service that the host runs itself"),
@@ -378,6 +388,37 @@ static enum error_code add_stand_in(const char *path, struct arena *arena, struc
     return ERROR_OK;
 }
 
+static enum error_code check_stop_signal(const char *path, struct artifact_worker *worker,
+                                         struct error *error)
+{
+    static const struct {
+        const char *name;
+        int number;
+    } signals[] = {{"TERM", SIGTERM}, {"INT", SIGINT},   {"QUIT", SIGQUIT},  {"HUP", SIGHUP},
+                   {"USR1", SIGUSR1}, {"USR2", SIGUSR2}, {"WINCH", SIGWINCH}};
+    const char *name = worker->stop_signal;
+    if (!name)
+        return ERROR_OK;
+    if (strncasecmp(name, "SIG", 3) == 0)
+        name += 3;
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+        if (strcasecmp(name, signals[i].name) == 0) {
+            worker->stop_signal_number = signals[i].number;
+            return ERROR_OK;
+        }
+    return error_set(error, ERROR_INVALID,
+                     "%s: worker.stop_signal: \"%.20s\" isn't TERM, INT, QUIT, HUP, USR1, USR2 or WINCH",
+                     path, worker->stop_signal);
+}
+
+static enum error_code check_hooks(const char *path, struct artifact *out, struct error *error)
+{
+    if (period(path, "hooks_within", out->hooks_within, 0, &out->hooks_within_ms, error) != ERROR_OK)
+        return error->code;
+    out->hooks_within_ms = (out->hooks_within_ms + 999) / 1000 * 1000;
+    return ERROR_OK;
+}
+
 static enum error_code check_all(const char *path, struct arena *arena, struct artifact *out,
                                  struct error *error)
 {
@@ -387,6 +428,7 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
                          out->version);
     if (add_stand_in(path, arena, out, error) != ERROR_OK ||
         check_links(path, arena, out, error) != ERROR_OK ||
+        check_stop_signal(path, worker, error) != ERROR_OK || check_hooks(path, out, error) != ERROR_OK ||
         check_environment(path, worker, error) != ERROR_OK ||
         check_metrics(path, &worker->metrics, error) != ERROR_OK ||
         check_probe(path, &worker->probe, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
@@ -506,7 +548,9 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
                  {self->check, self->check_count},
                  {self->hold, self->hold_count},
                  {self->before, self->before_count},
-                 {self->apply, self->apply_count}};
+                 {self->apply, self->apply_count},
+                 {self->drain, self->drain_count},
+                 {self->undrain, self->undrain_count}};
     for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++)
         for (size_t i = 0; code == ERROR_OK && i < lists[list].count; i++)
             code = fill_text(&lists[list].words[i], arena, error);

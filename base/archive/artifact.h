@@ -69,9 +69,10 @@ struct artifact_worker {
     struct artifact_limits limits;
     const char **after_stop; /* runs once the worker has ended, whatever ended it */
     size_t after_stop_count;
-    const char *start_within, *stop_after;
+    const char *start_within, *stop_after, *stop_signal;
+    int stop_signal_number;         /* for the main process only; 0: all processes get SIGTERM */
     uint64_t start_within_ms;       /* until its probe passes; 0: as the host's settings say */
-    uint64_t stop_after_ms;         /* from SIGTERM to SIGKILL; after_stop has as long */
+    uint64_t stop_after_ms;         /* from the first signal to SIGKILL; after_stop has as long */
     struct field_pair *environment; /* variables of the worker and of `check` */
     size_t environment_count;
     const char *environment_file; /* on the host, with more of them, which count first; NULL: none */
@@ -100,7 +101,13 @@ struct artifact {
     size_t reader_count;
     const char **before, **apply; /* hooks around a switch; see agent/core/switch.c */
     size_t before_count, apply_count;
-    bool no_rollback; /* it changes data so that earlier versions can't run any more */
+    const char **drain,
+        **undrain; /* hooks before a planned stop, and after the next worker's probe has passed */
+    size_t drain_count, undrain_count;
+    const char *hooks_within;
+    uint64_t
+        hooks_within_ms; /* for each of these four hooks, in whole seconds; 0: the host's limits.check_seconds */
+    bool no_rollback;    /* it changes data so that earlier versions can't run any more */
     /* A service under the host's own manager has these two instead of a worker. Parsing moves them to a stand-in worker that only
  * sleeps, so that they work as for any other. */
     struct artifact_probe probe;

@@ -350,6 +350,12 @@ static void manifest_says_what_is_wrong_with_it(void **state)
         {"name: a\nversion: 1\nworker: {}", "command"},
         {"name: a\nversion: 1\nworker: {command: [x], probe: {http: 'ftp://a'}}", "http://"},
         {"name: a\nversion: 1\nworker: {command: [x], stop_after: soon}", "stop_after"},
+        {"name: a\nversion: 1\nworker: {command: [x], stop_signal: QUIT}", NULL},
+        {"name: a\nversion: 1\nworker: {command: [x], stop_signal: sigterm}", NULL},
+        {"name: a\nversion: 1\nworker: {command: [x], stop_signal: KILL}", "\"KILL\" isn't TERM"},
+        {"name: a\nversion: 1\nworker: {command: [x], stop_signal: SIG}", "worker.stop_signal"},
+        {"name: a\nversion: 1\ndrain: [lb, out]\nundrain: [lb, in]\nhooks_within: 10m", NULL},
+        {"name: a\nversion: 1\nhooks_within: 2h", "hooks_within"},
         {"name: a\nversion: 1\nworker: {command: [x], listen: [\"80\", \"1.2.3.4:80\", \"[::1]:80\", "
          "\"${PORT}\"]}",
          NULL},

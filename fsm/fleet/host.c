@@ -48,6 +48,12 @@ static const struct field facts_fields[] = {
     ROW(host_facts, activity, FIELD_ENUM, .names = artifact_activity_names, .names_count = ACTIVITY_COUNT),
     ROW(host_facts, failure, FIELD_ENUM, .names = artifact_failure_names, .names_count = FAILURE_COUNT,
         .help = "where the offer in `offer_id` failed"),
+    ROW(host_facts, borrowed_hook_failed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "on the way back, the `apply` hook of the version that it left has failed"),
+    ROW(host_facts, owes_undrain, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "its worker is up, but its `undrain` hook fails"),
+    ROW(host_facts, wants_retry, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "nothing serves, so the agent asks for the version that it gave up"),
 };
 static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 

@@ -67,6 +67,8 @@ struct host_worker {
 struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
+    bool borrowed_hook_failed, owes_undrain;
+    bool wants_retry; /* never in a record */
 };
 
 /** What a host says of one artifact. */

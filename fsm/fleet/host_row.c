@@ -81,7 +81,8 @@ bool host_activity_is_switch(enum artifact_activity activity)
 bool host_has_facts(const struct host_told *told)
 {
     const struct host_facts *facts = &told->facts;
-    return facts->installed != NULL || (facts->health | facts->activity | facts->failure) != 0;
+    return facts->installed != NULL || (facts->health | facts->activity | facts->failure) != 0 ||
+           facts->borrowed_hook_failed || facts->owes_undrain;
 }
 
 bool host_told_is_plain(const struct host_told *told)
@@ -92,11 +93,12 @@ bool host_told_is_plain(const struct host_told *told)
 void host_trim_facts(struct host_told *told)
 {
     struct host_facts *facts = &told->facts;
+    facts->wants_retry = false;
     if (facts->activity >= ACTIVITY_SWITCHING)
         return;
     facts->activity = ACTIVITY_IDLE;
     facts->next = NULL;
-    if (host_told_is_plain(told) && facts->health != ARTIFACT_CRASHING)
+    if (host_told_is_plain(told) && facts->health != ARTIFACT_CRASHING && !facts->borrowed_hook_failed)
         *facts = (struct host_facts){0};
 }
 
@@ -107,5 +109,6 @@ bool host_facts_same(const struct host_facts *a, const struct host_facts *b)
         return a->failure == b->failure && (same_versions || (host_text_same(a->installed, b->next) &&
                                                               host_text_same(a->next, b->installed)));
     return same_versions && a->activity == b->activity && a->failure == b->failure &&
+           a->borrowed_hook_failed == b->borrowed_hook_failed && a->owes_undrain == b->owes_undrain &&
            (a->health == ARTIFACT_CRASHING) == (b->health == ARTIFACT_CRASHING);
 }

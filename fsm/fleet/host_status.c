@@ -53,6 +53,8 @@ struct host_status host_last_status(const struct host_artifact *row)
                                 .health = find_health(row, &facts, activity),
                                 .activity = activity,
                                 .failure = facts.failure,
+                                .borrowed_hook_failed = facts.borrowed_hook_failed,
+                                .owes_undrain = facts.owes_undrain,
                                 .origin = find_origin(row, facts.installed)};
 }
 
@@ -91,6 +93,34 @@ bool host_row_is_interrupted(const struct host_artifact *row)
 {
     return host_activity_is_switch(host_last_status(row).activity) && row->offer_id != NULL &&
            !host_row_has_offer(row) && !host_row_is_by_hand(row);
+}
+
+enum host_arrival host_arrival(const struct host_artifact *row)
+{
+    const struct host_status status = host_last_status(row);
+    const enum host_end end = row != NULL ? host_end_of(row, &row->told) : HOST_UNDECIDED;
+    if (end == HOST_UNDECIDED || host_activity_is_switch(status.activity))
+        return ARRIVAL_PENDING;
+    if (end == HOST_GAVE_UP && !host_text_same(status.version, row->version))
+        return status.failure >= FAILURE_HOOK ? ARRIVAL_RETURNED : ARRIVAL_REFUSED;
+    if (status.owes_undrain)
+        return ARRIVAL_OWES_UNDRAIN;
+    if (end != HOST_UNWELL)
+        return end == HOST_DONE ? ARRIVAL_ARRIVED : ARRIVAL_NOT_STARTING;
+    return status.borrowed_hook_failed ? ARRIVAL_HOOK_FAILED : ARRIVAL_UNHEALTHY;
+}
+
+bool host_row_has_nothing(const struct host_artifact *row)
+{
+    const char *version = host_last_status(row).version;
+    return row == NULL || version == NULL ||
+           (!host_version_is_known(version) && row->evidence.ran_count == 0 && !row->evidence.has_worker);
+}
+
+bool host_row_is_dead(const struct host_artifact *row)
+{
+    return host_row_has_nothing(row) ||
+           (!text_given(row->told.version) && row->told.restarts > 0 && !row->told.facts.owes_undrain);
 }
 
 /* --- the whole host --- */

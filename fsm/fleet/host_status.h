@@ -20,7 +20,27 @@ struct host_status {
     enum artifact_activity activity;
     enum artifact_failure failure; /* of the last offer that the agent has finished */
     enum artifact_origin origin;   /* of `version` */
+    bool
+        borrowed_hook_failed; /* the `apply` of the version that it went back from; it may serve all the same */
+    bool owes_undrain;        /* its worker is up, but it counts as unhealthy until `undrain` succeeds */
 };
+
+/** How far a host has come with its newest offer, if that is a rollback. */
+enum host_arrival {
+    ARRIVAL_PENDING,  /* it has no offer, hasn't begun, or is switching */
+    ARRIVAL_ARRIVED,  /* the destination serves, or the artifact is uninstalled */
+    ARRIVAL_REFUSED,  /* it couldn't get the destination, and has stopped nothing */
+    ARRIVAL_RETURNED, /* the destination didn't come up, and the host is back on the version that it left */
+    ARRIVAL_NOT_STARTING, /* it stays on the destination, which has yet to come up */
+    ARRIVAL_HOOK_FAILED, /* it is on the destination, and doesn't serve after a borrowed `apply` has failed */
+    ARRIVAL_OWES_UNDRAIN,
+    ARRIVAL_UNHEALTHY /* the destination came up, and doesn't serve now */
+};
+enum host_arrival host_arrival(const struct host_artifact *row);
+/** Has it no live worker to lose? A worker that only fails its probe is alive. */
+bool host_row_is_dead(const struct host_artifact *row);
+/** Is nothing installed, as far as its reports tell? @param row  may be NULL */
+bool host_row_has_nothing(const struct host_artifact *row);
 
 /** A silent host's health is unknown. @param row  NULL: the host has nothing of the artifact */
 struct host_status host_status(const struct host *host, const struct host_artifact *row);

@@ -102,15 +102,22 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
 struct plan_wish {
     const char *version; /* NULL: nothing */
     const char *why;
-    bool is_older;                             /* its plan is, than that of what the host runs */
-    bool no_rollback;                          /* the way there crosses such a version */
-    bool leaves_bad;                           /* what it runs now was taken back */
-    bool is_rollback;                          /* the way there is one */
+    bool is_older;     /* its plan is, than that of what the host runs */
+    bool no_rollback;  /* the way there crosses such a version */
+    bool leaves_bad;   /* what it runs now was taken back */
+    bool is_rollback;  /* the way there is one */
+    bool is_immediate; /* and its pace is */
+    bool must_abort;   /* the version that the host is switching to was taken back */
+    bool retry_is_one_way;
+    const char *retry; /* the version that it may try again while nothing serves; NULL: none */
     bool has_no_way_back, way_back_has_failed; /* so it keeps a version that was taken back */
     const char
         *released_by; /* the newest completed plan for the host; NULL: there is none, or it is a removal */
 };
 
+/** As plan_wanted(). @param coming  the version that the host says it is switching to; NULL: none */
+bool plan_wanted_in_switch(struct reader reader, const char *host_id, const char *artifact,
+                           const char *coming, struct arena *arena, struct plan_wish *out);
 /** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out);

@@ -38,6 +38,9 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
             arena,
             "it failed to go back to %s, and gets nothing older; `autonomy rollout retry %s` tries again",
             wanted->by->version, wanted->by->plan_id);
+    case WANTED_KEEPS_TRYING:
+        return arena_printf(arena, "%s has failed here; the host keeps trying it, and gets nothing older",
+                            wanted->by->version);
     case WANTED_PINNED:
         return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
     case WANTED_NO_PLAN:

@@ -64,6 +64,7 @@ struct wanted_host {
     const char *on; /* the version that it runs, well or not; NULL: none */
     bool is_pinned;
     bool has_agent;
+    bool has_nothing;         /* installed, though `on` may be "unknown" */
     bool has_one_destination; /* rule (5) applies */
     const char *const *ran;   /* versions that were healthy on it, newest first; none: unknown */
     size_t ran_count;
@@ -82,6 +83,7 @@ enum wanted_why {
     WANTED_NO_ROLLBACK, /* what it has was taken back, but the way back would cross `by` */
     WANTED_PINNED,
     WANTED_WAY_BACK_FAILED, /* what it has was taken back, and it gave up the version of `by` on the way back */
+    WANTED_KEEPS_TRYING,    /* it has nothing, and the completed version of `by` has failed there */
     WANTED_WHY_COUNT
 };
 
@@ -105,6 +107,9 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 /** Is the move a rollback? Then the host gets no trial, and a failure isn't held against the destination. */
 bool wanted_is_rollback(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
                         const struct wanted *wanted);
+/** The plan whose version a host may try again while nothing serves there. NULL: none */
+const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
+                                            const struct wanted_host *host);
 /** Does the host run nothing, or what was taken back; and was that not done by hand since? */
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
 /** The plan that decides about a version on this host. NULL: none does. */

@@ -7,6 +7,9 @@
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
+#include "fsm/flags/staging.h"
+
+#define STAGED_MEMORY_BYTES (64u * 1024u * 1024u)
 
 const char *const flag_import_names[FLAG_IMPORT_COUNT] = {"created", "changed", "unchanged"};
 
@@ -15,8 +18,8 @@ static bool same_text(const char *a, const char *b)
     return strcmp(a != NULL ? a : "", b != NULL ? b : "") == 0;
 }
 
-enum flag_imported flag_import_compare(struct reader reader, const struct flag_define *request,
-                                       struct arena *arena, uint64_t *version)
+static enum flag_imported compare_with_stored(struct reader reader, const struct flag_define *request,
+                                              struct arena *arena, uint64_t *version)
 {
     struct flag flag;
     *version = 0;
@@ -30,6 +33,44 @@ enum flag_imported flag_import_compare(struct reader reader, const struct flag_d
                       span_equal(flag.safe, safe) && span_equal(flag.definition, request->definition) &&
                       same_text(flag.description, request->description);
     return same ? FLAG_IMPORT_SAME : FLAG_IMPORT_CHANGES;
+}
+
+/* A staged value doesn't count, because an import leaves values alone. */
+static bool has_other_staged_definition(struct reader reader, const struct flag_define *request)
+{
+    struct arena arena; /* the entry's own has no room for a large change once for each of its flags */
+    bool differs = false;
+    if (reader_meta(reader)->level < LEVEL_5)
+        return false;
+    arena_init(&arena, STAGED_MEMORY_BYTES);
+    const struct staging staging = staging_read(reader, &arena);
+    const struct staged_change *change = staging_find_flag(&staging, request->key);
+    const struct staged_flags staged =
+        change != NULL ? staging_read_flags(reader, change->plan_id, &arena) : (struct staged_flags){0};
+    for (size_t i = 0; i < staged.count; i++)
+        if (strcmp(staged.flags[i].key, request->key) == 0)
+            differs = !span_equal(staged.flags[i].definition, request->definition);
+    arena_done(&arena);
+    return differs;
+}
+
+enum flag_imported flag_import_compare(struct reader reader, const struct flag_define *request,
+                                       struct arena *arena, uint64_t *version)
+{
+    const enum flag_imported what = compare_with_stored(reader, request, arena, version);
+    return what == FLAG_IMPORT_SAME && has_other_staged_definition(reader, request) ? FLAG_IMPORT_CHANGES
+                                                                                    : what;
+}
+
+/* The stored flag is right already. A later `flags undo` means the staged change, so it must not undo the one before that.
+ * @return whether there was such a change */
+static bool end_staged_definition(struct apply *apply, const struct flag_define *request)
+{
+    if (!has_other_staged_definition(apply_reader(apply), request))
+        return false;
+    staging_supersede(apply, request->key, STAGING_DIRECT);
+    flag_undo_hide(apply, request->key);
+    return true;
 }
 
 static bool named_before(struct apply *apply, const struct flags_import *request, size_t position)
@@ -64,12 +105,14 @@ static void import_flags(struct apply *apply, const void *body)
         struct flag flag;
         uint64_t version;
         keys[i] = one->key;
-        const enum flag_imported what = flag_import_compare(apply_reader(apply), one, apply->arena, &version);
+        const enum flag_imported what = compare_with_stored(apply_reader(apply), one, apply->arena, &version);
         if (named_before(apply, request, i) ||
             (what != FLAG_IMPORT_SAME && !flag_define_one(apply, one, request->reason, &flag)))
             break;
         created += what == FLAG_IMPORT_CREATES;
-        answer_one(&flags, one->key, what, what == FLAG_IMPORT_SAME ? version : flag.version);
+        const bool ends_change = what == FLAG_IMPORT_SAME && end_staged_definition(apply, one);
+        answer_one(&flags, one->key, ends_change ? FLAG_IMPORT_CHANGES : what,
+                   what == FLAG_IMPORT_SAME ? version : flag.version);
     }
     if (!apply_refused(apply)) {
         flag_undo_group(apply, keys, request->flag_count, NULL);

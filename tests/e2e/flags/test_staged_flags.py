@@ -118,6 +118,21 @@ def test_other_changes_win_and_a_lone_canary_drops_its_change():
         assert "hides flag" in run(cluster, "flags", "release", "mode=new", "--despite", "DISABLE_NEW", code=1)
 
 
+def test_import_of_the_old_definition_ends_a_staged_one():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        define(cluster, defaultVariant="bad")
+        define(cluster, staged_only=True)
+        install(cluster)
+        plan = begin(cluster, "-f", write_flags(cluster, mode={**MODE, "defaultVariant": "new", "staged_only": True}))
+        expect(hosts, "new")
+        assert f"ended plan {plan}" in define(cluster, staged_only=True)
+        expect(hosts, "old")
+        assert "Nothing was changed" in run(cluster, "flags", "undo", "mode"), "a second responder doesn't undo the change before"
+        plan = begin(cluster, "mode=new")
+        assert "2 flags unchanged" in define(cluster, staged_only=True)
+        assert stored(cluster)["staged_by"] == plan, "an import leaves values alone"
+
+
 def test_undo_and_staged_only():
     with Cluster(1) as cluster:
         define(cluster)

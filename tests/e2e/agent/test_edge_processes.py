@@ -131,6 +131,39 @@ def test_program_after_a_shell_ends_in_its_own_time() -> None:
         assert not host.processes()
 
 
+def test_stop_signal_reaches_only_the_main_process() -> None:
+    """Its child gets SIGTERM afterwards. That holds for an agent that ignores the signal, its successor, and a killed keeper's successor."""
+    loop = "while :; do sleep 0.1; done"
+    script = f"""cd $EDGED_DATA; trap 'sleep 0.5; echo main >>stops; exit' HUP
+                 (trap 'echo child >>stops; exit' HUP TERM; touch up-$$; {loop}) & {loop}"""
+    about = {**manifest("web", "1"), "worker": {"command": ["/bin/bash", "-c", script], "stop_signal": "HUP", "stop_after": "30s"}}
+
+    def wait_for_traps(earlier: int = 0) -> int:
+        return int(wait_for("a worker with its traps", lambda: (pid := (host.about("web").get("worker") or {}).get("pid")) != earlier
+                            and (host.artifact("web") / f"data/up-{pid}").exists() and pid))
+    with Host([]) as host:
+        host.stop()
+        host.start(through=("nohup",))
+        edgectl(host, "activate", str(Archive(host.folder, about).path))
+        first = wait_for_traps()
+        host.kill()
+        host.start()
+        edgectl(host, "restart", "web")
+        second = wait_for_traps(first)
+        os.kill(host.processes("keeper")[0], signal.SIGKILL)
+        wait_for_traps(second)
+        edgectl(host, "uninstall", "web")
+        assert (host.artifact("web") / "data/stops").read_text().split() == ["main", "child"] * 2 and not host.processes()
+
+
+def test_worker_that_ignores_its_stop_signal_is_killed() -> None:
+    worker = {"command": ["/bin/sh", "-c", "sleep 1000 & wait"], "stop_signal": "WINCH", "stop_after": "300ms"}
+    with Host([]) as host:
+        edgectl(host, "activate", str(Archive(host.folder, {**manifest("web", "1"), "worker": worker}).path))
+        edgectl(host, "uninstall", "web")
+        assert not host.processes()
+
+
 def test_worker_of_many_processes_ends_in_good_order() -> None:
     """They are more than the files that the agent may open."""
     many = "trap 'echo $EDGED_VERSION >>$EDGED_DATA/saved; exit' TERM; for i in {1..1100}; do sleep 1000 & done; wait"

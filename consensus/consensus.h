@@ -66,6 +66,7 @@ struct consensus_member {
     uint64_t leader_priority;
     bool stale;   /* see freshness.h */
     bool current; /* it has a leader, and isn't stale */
+    bool crowded; /* see consensus_set_crowded() */
     char zone[NAME_BYTES_MAX + 1];
 };
 
@@ -300,6 +301,9 @@ enum error_code consensus_member_assign(struct consensus *self, uint64_t node_id
 enum error_code consensus_member_remove(struct consensus *self, uint64_t node_id, consensus_done_fn *done,
                                         void *context, struct error *error) MUST_USE;
 
+/** Says whether this node is running out of connections for hosts. It only shows in the status.
+ * @param tell_others  false while a member may run a build that can't read this in a pulse */
+void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_others);
 void consensus_status(const struct consensus *self, struct consensus_status *out);
 
 /** What this node can tell against others; ids that were removed are left out. */

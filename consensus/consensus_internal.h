@@ -176,7 +176,8 @@ struct consensus {
     struct confirm confirm;
     struct contact contact;
     struct pulse pulse; /* this node's own */
-    uint64_t pulse_ms;  /* when the next is due */
+    bool tells_crowded;
+    uint64_t pulse_ms; /* when the next is due */
     struct engine_timing timing;
     struct freshness freshness;
     struct placement placement;

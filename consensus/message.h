@@ -42,6 +42,7 @@ struct pulse {
     uint64_t commit_ms; /* how long a change would take if it led; valid with reaches_majority */
     uint64_t lag_ms, leader_priority;
     bool reaches_majority, has_leader, stale;
+    bool crowded; /* see consensus_set_crowded() */
     char zone[NAME_BYTES_MAX + 1];
 };
 

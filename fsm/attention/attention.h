@@ -28,7 +28,7 @@ struct attention_time {
 struct attention_node {
     const char *name;
     bool votes, reachable;
-    bool is_stale;
+    bool is_stale, is_crowded;
     uint64_t sync_ms, commit_ms; /* of a write to its log; of a change, if it led */
     uint64_t away_ms;            /* since when it isn't reachable, at the latest */
 };

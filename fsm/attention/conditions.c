@@ -69,6 +69,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "doesn't answer", "The others continue without it. {why}"},
     [NODE_IS_STALE]         = {"node_stale", RANK_WAITS, false,
         "is stale: it lacks recent changes", "{why} Its hosts move to other nodes."},
+    [NODE_IS_CROWDED]       = {"node_crowded", RANK_WAITS, false,
+        "is running out of connections for hosts", "At the limit it refuses further hosts. Raise api.connections, and check its open-file limit."},
     [LEADER_IS_SLOW]        = {"leader_slow", RANK_WAITS, false,
         "slows down every change", "{why} If this lasts, it hands over leadership."},
     [CLUSTER_IS_COPY]       = {"copy", RANK_WAITS, false,

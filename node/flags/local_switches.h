@@ -1,11 +1,11 @@
 /* Kill switches that somebody activated at this node while there was no quorum, or without waiting for one.
  *
- * Each activation is a file of its own, synced before it counts, and holds here from then on. It can only turn a
+ * Each activation holds here at once, and is then stored in a file of its own. It can only turn a
  * switch on. The node tells the others of it, and takes it out once it is on record (node/local_acts.h).
  *
  * A node that is behind also adopts the switches that other nodes report (node/second_opinion.h). Those are in memory only.
  *
- * Threads: any. Adding and removing an activation wait for the disk; nothing else does. */
+ * Threads: any. Storing and removing an activation wait for the disk; nothing else does. */
 #pragma once
 
 #include <stdint.h>
@@ -22,11 +22,19 @@ enum error_code local_switches_open(const char *folder, struct local_switches **
                                     struct error *error) MUST_USE;
 void local_switches_close(
     struct local_switches *self); /* NULL is fine, here and below: then there are none */
-/** Holds when it returns ERROR_OK; a known id changes nothing. Whoever repeats himself, with the same reason, has one
- * activation, the latest: a script that tries again and again takes no more room.
- * @return ERROR_BUSY at LOCAL_ACTS_MAX, ERROR_NO_SPACE, ERROR_IO */
+/** The activation is in force when this returns ERROR_OK, and not stored yet. A known id changes nothing. A repeat by the same
+ * person with the same reason replaces the earlier one, so a script that keeps trying takes no more room.
+ * @return ERROR_BUSY at LOCAL_ACTS_MAX */
 enum error_code local_switches_add(struct local_switches *self, const struct switch_local *act,
                                    struct error *error) MUST_USE;
+/** Writes each activation that isn't stored yet. One that fails stays in force. */
+void local_switches_store(struct local_switches *self);
+/** Has the last attempt to write some activation failed? */
+bool local_switches_has_failed(struct local_switches *self);
+/** Waits until the activation, or a repeat that replaced it, is stored.
+ * @return ERROR_TIMEOUT after `wait_ms`, or the disk's error */
+enum error_code local_switches_await_stored(struct local_switches *self, const struct switch_local *act,
+                                            uint64_t wait_ms, struct error *error) MUST_USE;
 void local_switches_remove(struct local_switches *self, const char *act_id);
 /** Another one after each change; 0: there has been none since the start, and nothing holds. */
 uint64_t local_switches_version(const struct local_switches *self);

@@ -1,6 +1,4 @@
-/* A slow lane: one thread for reads that look at much. There are six: audit queries don't queue behind a walk
- * over the whole chain, and the preview of a rollback queues behind neither. Reads of the status wait for the loop in the fourth,
- * and chunks of archives for the disk in the fifth. Uploads have the last, because they may wait for the fifth of another node.
+/* A slow lane: one thread for work that looks at much, or waits. Each kind has its own, so that none queues behind another.
  *
  * Why it exists: each connection belongs to one of libmicrohttpd's few threads; a read of seconds there would
  * hold up all the others of that thread, health checks among them. Here such reads queue behind each other
@@ -18,7 +16,17 @@
 #define LANE_JOBS_MAX 64u
 
 struct lane;
-enum lane_kind { LANE_SCAN, LANE_WALK, LANE_PREVIEW, LANE_STATUS, LANE_FILES, LANE_UPLOADS, LANE_COUNT };
+enum lane_kind {
+    LANE_SCAN,
+    LANE_WALK,
+    LANE_PREVIEW,
+    LANE_STATUS,       /* waits for the loop */
+    LANE_FILES,        /* waits for the disk */
+    LANE_UPLOADS,      /* may wait for another node's LANE_FILES */
+    LANE_SWITCH_STORE, /* writes local activations of kill switches */
+    LANE_SWITCH_WAIT,  /* waits for those writes, with a deadline */
+    LANE_COUNT
+};
 typedef void lane_job_fn(void *context);
 
 struct lane *lane_new(void) __attribute__((returns_nonnull));

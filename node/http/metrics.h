@@ -58,6 +58,7 @@ struct metrics_http {
     uint32_t route_count;
     struct histogram duration_us[KIND_COUNT];
     uint64_t in_flight, cut, refused, displaced;
+    uint64_t of_hosts, of_hosts_max, hosts_refused, streams_yielded; /* connections */
 };
 
 /** Everything that the text is made of. */

@@ -45,6 +45,11 @@ struct route {
     const struct schema *body; /* of an act, and of a read that is a POST; a change's is its command's, unless
                                   `prepare` makes that of something else */
 
+    bool for_hosts; /* its connections count in the hosts' share (admission.h), whoever asks */
+    /** Marks the route of second streams, and ends the wait of one whose connection was shut down to make room. It runs on any
+     * thread, at any point of the request's life, and must not block. */
+    void (*yield)(struct request *request);
+
     /* For GET /openapi.json, beside what stands above. */
     const char *id;                                  /* operationId: "halt_rollout" */
     const char *about;                               /* one sentence */
@@ -60,6 +65,7 @@ struct route {
     /* It may answer 201, with this path as Location: "/v1/flags/{key}", of path parameters and of what was
      * answered. */
     const char *location;
+    bool stores;            /* of ROUTE_LOCAL: it waits for the disk, and may answer 504 */
     bool not_yet;           /* 503 has its answer, too: a probe */
     const char *permission; /* NULL: by its kind, see route_permission(); "": none */
     bool open;              /* asked by whoever comes, also where others must prove who they are */

@@ -36,7 +36,7 @@ struct http_options {
         *own_tls; /* with a certificate of the operator's own, at own_listen_address; NULL: no such place */
     const char *own_listen_address;
     uint32_t threads;                     /* 0: 2 */
-    uint32_t connections_max;             /* 4,096 */
+    uint32_t connections_max;             /* 16,384 */
     uint32_t connections_per_address_max; /* 1,024 */
     uint32_t body_bytes_max;              /* 1 MiB */
     uint32_t header_bytes_max; /* 32 KiB: each connection's buffer, which the headers must fit in */
@@ -60,6 +60,8 @@ void http_server_freeze(struct http_server *self, uint64_t until_ms);
 /** Requests under way: begun and not yet answered whole. A stopping node waits for 0 with a bound of its own.
  */
 uint32_t http_server_busy(const struct http_server *self);
+/** Are hosts about to use up their share of the connections? */
+bool http_server_is_crowded(const struct http_server *self);
 /** Ends the threads and cuts what is left. Waits for the `done` of every call that the service accepted: have
  * the service answer or refuse all of them first, and never call this on the thread that runs them. NULL is
  * fine. */

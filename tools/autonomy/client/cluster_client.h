@@ -15,7 +15,10 @@
  * A read is asked of one other node only, whatever that one says, and no node is asked twice. A change, or a read that
  * is repeated for hours (--watch), goes on, since those meet a node's end by chance;
  *   - anything else is the answer. But after an attempt with an unknown outcome, a refusal that is about the caller, the node or a
- * proxy leaves the outcome unknown. */
+ * proxy leaves the outcome unknown.
+ *
+ * A client that hurries gives out no shares. Each node gets all the time that is left, and the next one is asked too after a short
+ * silence. A sole URL may be a load balancer, so it is then asked on a second connection. */
 #pragma once
 
 #include <stdbool.h>
@@ -40,10 +43,12 @@
 #define CLUSTER_CLIENT_ANSWER_BYTES_MAX (32ul << 20)
 
 #define CODE_REQUEST_TOO_OLD "request_too_old" /* the one 504 that is final */
+#define CODE_NOT_STORED      "not_stored"      /* a 504: the kill switch is in force, but only in memory */
 
 struct cluster_url {
     const char *url;         /* "http://127.0.0.1:7101", no slash at its end */
     bool remembered;         /* a member seen earlier: asked only when it still belongs to `cluster_id` */
+    bool is_second;          /* the first URL again, asked only while that is silent */
     bool refused;            /* it isn't asked again during this request */
     bool busy;               /* ... unless nobody else answers: its handshake took too long */
     uint64_t avoid_until_ms; /* it left a request without an answer: it is asked last */
@@ -61,6 +66,7 @@ struct cluster_client {
     uint64_t timeout_ms;
     uint64_t give_up_ms;     /* "nothing happened" is asked again no longer than this; 0: until the timeout */
     const char *unknown_why; /* an earlier call left the outcome of this change unknown; NULL: none did */
+    bool hurries;            /* for kill switches */
     bool watches;            /* asks again and again */
     uint32_t closed;         /* connections without an answer, of all reads of the command or of one change */
     uint64_t token_ends_ms;  /* a node has said that it does so soon; 0: none has */

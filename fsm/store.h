@@ -47,6 +47,7 @@
  *   'j' kind(1) ...                      incidents, their notes, and which are open: incident/incident.h
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
+ *   'm' "down/", "list/", "busy/", "group/"  the budget's indexes: rollout/storage/slot_store.h
  *   'm' "freezes"                        struct freezes
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
  *   'm' "undo/" key                      struct flag_undo

@@ -131,6 +131,8 @@ static const struct field artifact_fields[] = {
     ARTIFACT_TEXT(host_artifact, restart_id, .max = HOST_OFFER_BYTES, .level = LEVEL_3),
     ROW(host_artifact, evidence, FIELD_STRUCT, .schema = &evidence_schema, .level = LEVEL_4),
     ARTIFACT_TEXT(host_artifact, pin, .max = HOST_PIN_BYTES_MAX, .level = LEVEL_4),
+    ROW(host_artifact, holds_offer, FIELD_BOOL, .level = LEVEL_5),
+    ROW(host_artifact, holds_restart, FIELD_BOOL, .level = LEVEL_5),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);

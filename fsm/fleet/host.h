@@ -187,6 +187,8 @@ struct host_artifact {
     const char *restart_id;   /* in which it is the host's turn; NULL: none */
     struct evidence evidence; /* since level 4 */
     const char *pin;          /* who has pinned it, and why; NULL: nobody. Since level 4 */
+    /* The host has no slot for this order, so it gets the order only while it waits with it. Since level 5 */
+    bool holds_offer, holds_restart;
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

@@ -13,72 +13,6 @@
 
 /* Fuzzed by: route */
 
-#define WHY_BYTES_MAX                                                                                        \
-    (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)
-
-const char *const restart_phase_names[RESTART_PHASE_COUNT] = {"running", "stopped", "completed"};
-
-/* --- the record --- */
-
-static const struct field request_fields[] = {
-    ROW(restart_request, artifact, FIELD_NAME, .required = true),
-    ROW(restart_request, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
-    ROW(restart_request, labels, FIELD_MAP, .count_offset = offsetof(struct restart_request, label_count),
-        .max = PLAN_LABELS_MAX, .help = "only hosts that have all of them"),
-    ROW(restart_request, max_parallel, FIELD_U64, .min = 1, .max = RESTART_PARALLEL_MAX,
-        .help = "hosts at the same time, once the first one was restarted; 1 by default"),
-    ROW(restart_request, healthy_seconds, FIELD_U64, .min = 1, .max = RESTART_HEALTHY_SECONDS_MAX,
-        .help = "how long each new worker has to run well; 60 by default"),
-};
-static const struct schema request_schema = SCHEMA("fleet.restart", struct restart_request, request_fields);
-
-static const struct field named_fields[] = {
-    ROW(restart_named, host_id, FIELD_NAME, .required = true),
-    ROW(restart_named, detail, FIELD_TEXT, .max = HOST_RESTART_DETAIL_BYTES_MAX),
-};
-static const struct schema named_schema = SCHEMA("restart host", struct restart_named, named_fields);
-
-static const struct field hosts_fields[] = {
-    ROW(restart_hosts, count, FIELD_U64),
-    ROW(restart_hosts, named, FIELD_LIST, .count_offset = offsetof(struct restart_hosts, named_count),
-        .schema = &named_schema, .max = RESTART_NAMED_MAX),
-};
-static const struct schema hosts_schema = SCHEMA("restart hosts", struct restart_hosts, hosts_fields);
-
-static const struct field restart_fields[] = {
-    ROW(restart, request, FIELD_STRUCT, .schema = &request_schema, .required = true),
-    ROW(restart, restart_id, FIELD_TEXT, .required = true, .max = HOST_OFFER_BYTES),
-    ROW(restart, started_by, FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
-    ROW(restart, phase, FIELD_ENUM, .names = restart_phase_names, .names_count = RESTART_PHASE_COUNT),
-    ROW(restart, why_stopped, FIELD_TEXT, .max = WHY_BYTES_MAX),
-    ROW(restart, started_ms, FIELD_TIME),
-    ROW(restart, updated_ms, FIELD_TIME),
-    ROW(restart, after, FIELD_NAME),
-    ROW(restart, all_seen, FIELD_BOOL),
-    ROW(restart, turns, FIELD_TEXTS, .count_offset = offsetof(struct restart, turn_count),
-        .max = RESTART_PARALLEL_MAX),
-    ROW(restart, restarted, FIELD_U64),
-    ROW(restart, failed, FIELD_STRUCT, .schema = &hosts_schema),
-    ROW(restart, skipped, FIELD_STRUCT, .schema = &hosts_schema),
-};
-const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
-
-struct store_key restart_key(const char *artifact)
-{
-    return store_key1('Z', span_text(artifact));
-}
-
-static struct store_key due_key(const char *artifact)
-{
-    return store_key1('Q', span_text(artifact));
-}
-
-bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out)
-{
-    const struct store_key key = restart_key(artifact);
-    return reader_get_record(reader, &key, &restart_schema, arena, out);
-}
-
 static void record_event(struct apply *apply, const struct restart *self, const char *event_name,
                          const char *action, enum audit_outcome outcome, const char *reason)
 {
@@ -105,7 +39,8 @@ static bool has_turn_to_give(const struct restart *self)
 
 static void save(struct apply *apply, struct restart *self)
 {
-    const struct store_key key = restart_key(self->request.artifact), due = due_key(self->request.artifact);
+    const struct store_key key = restart_key(self->request.artifact),
+                           due = restart_due_key(self->request.artifact);
     if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0) {
         self->phase = RESTART_COMPLETED;
         record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
@@ -272,7 +207,7 @@ static bool take_first_name(void *context, struct span key, struct span value)
 
 static struct first_name first_due(struct reader reader)
 {
-    const struct store_key all = due_key("");
+    const struct store_key all = restart_due_key("");
     struct first_name first = {0};
     reader_scan(reader, &all, false, take_first_name, &first);
     return first;
@@ -418,7 +353,7 @@ const struct command_type fleet_restart_command = {
     .number = 160,
     .name = "fleet.restart",
     .level = LEVEL_3,
-    .schema = &request_schema,
+    .schema = &restart_request_schema,
     .handler = start_restart,
     .answer = &restart_changed_shape,
     .permission = PERMISSION_WRITE_PLANS,

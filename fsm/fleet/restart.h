@@ -4,7 +4,7 @@
  *
  * Hosts get their turn in the order of their names, from ticks; the first one alone. A turn is the restart's id in the
  * host's record, and stands until the host says what came of it. Its agent does each id once, and watches the new worker.
- * Plans and offers are neither read nor changed.
+ * Since level 5 a turn needs a slot in the artifact's budget (restart_budget.h), and hosts that hold one go first.
  *
  * Invariants:
  *   (1) A host's row names a restart exactly while the newest restart of that artifact has the host in `turns`.
@@ -12,50 +12,8 @@
  *   (3) Key 'Q' is there exactly while a tick has a turn to give. */
 #pragma once
 
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/restart_record.h"
 
-#define RESTART_PARALLEL_MAX        256u
-#define RESTART_HEALTHY_SECONDS_MAX 3600u
-#define RESTART_NAMED_MAX           10u /* hosts that failed, and hosts that were skipped; the others are counted */
-#define RESTART_TICK_HOSTS_MAX      512u /* that one tick looks at */
-
-enum restart_phase { RESTART_RUNNING, RESTART_STOPPED, RESTART_COMPLETED, RESTART_PHASE_COUNT };
-extern const char *const restart_phase_names[RESTART_PHASE_COUNT];
-
-struct restart_request { /* fleet.restart */
-    const char *artifact, *reason;
-    struct field_pair *labels; /* all must match */
-    size_t label_count;
-    uint64_t max_parallel, healthy_seconds; /* 0: see restart_with_defaults() */
-};
-
-struct restart_named {
-    const char *host_id, *detail;
-};
-struct restart_hosts {
-    uint64_t count;
-    struct restart_named *named; /* the first ones */
-    size_t named_count;
-};
-
-struct restart {
-    struct restart_request request;
-    const char *restart_id, *started_by;
-    uint32_t phase;
-    const char *why_stopped;
-    uint64_t started_ms, updated_ms;
-    const char *after; /* the last host that was looked at; NULL: none */
-    bool all_seen;
-    const char **turns;
-    size_t turn_count;
-    uint64_t restarted;
-    struct restart_hosts failed, skipped;
-};
-extern const struct schema restart_schema;
-
-struct store_key restart_key(const char *artifact); /* "": the prefix of all */
-/** The newest one of the artifact. @return false: there is none */
-bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out);
 struct restart_request restart_with_defaults(const struct restart_request *request);
 /** Has the host a version of the artifact, and the labels? */
 bool restart_concerns(const struct restart_request *request, const struct host *host);

@@ -153,6 +153,7 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         .last_reason = request->reason,
         .monitor = monitor,
         .flags = request->flags,
+        .one_per = text_given(request->one_per) ? request->one_per : NULL,
         .rules = apply->level >= LEVEL_4 ? LEVEL_4 : 0,
         .arena = apply->arena,
         .level = apply->level,

@@ -1,6 +1,7 @@
 #include "fsm/rollout/gates/blockers.h"
 
 #include "base/check.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
@@ -39,6 +40,8 @@ static const struct blocker_rule rules[BLOCKER_COUNT] = {
     [BLOCKER_EMPTY_SCOPE]       = {"empty_scope",       PERSON, "no host is in its scope"},
     [BLOCKER_HOSTS_UNAVAILABLE] = {"hosts_unavailable", PERSON, "too many hosts are offline, on hold or outside their update window"},
     [BLOCKER_GATE_FAILED]       = {"gate_failed",       PERSON, "it has failed on more hosts than its gate allows"},
+    [BLOCKER_HOSTS_DOWN]        = {"hosts_down",        PERSON, "as many hosts are down as max_parallel allows"},
+    [BLOCKER_PARTNER_DOWN]      = {"partner_down",      PERSON, "its next host has a partner under one_per that is down"},
     [BLOCKER_MONITOR_STOPPED]   = {"monitor_stopped",   PERSON, "its monitor was stopped"},
     [BLOCKER_WATCH_ENDED]       = {"watch_ended",       PERSON, "it wasn't healthy when its watch ended"},
     [BLOCKER_FEW_REQUESTS]      = {"few_requests",      PERSON, "it has had too few requests to be judged"},
@@ -172,6 +175,10 @@ uint64_t plan_blockers(const struct plan *plan, uint64_t now_ms)
         found |= BLOCKED_BY(reason);
     if ((found & BLOCKED_BY(BLOCKER_HOST_GATE)) && !plan_is_guarded(plan) && plan_has_failed_gate(plan))
         found |= BLOCKED_BY(BLOCKER_GATE_FAILED);
+    const enum stall stall =
+        plan_has_place(plan, plan->current) ? budget_find_stall(plan, now_ms) : STALL_NONE;
+    if (stall != STALL_NONE)
+        found |= BLOCKED_BY(stall == STALL_PARTNER ? BLOCKER_PARTNER_DOWN : BLOCKER_HOSTS_DOWN);
     return plan->stuck_recorded ? found | BLOCKED_BY(BLOCKER_STUCK) : found;
 }
 

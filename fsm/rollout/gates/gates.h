@@ -43,6 +43,10 @@ uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms);
 
 /** How many more hosts of the stage may have an offer. */
 uint64_t plan_room(const struct plan *plan, uint64_t stage);
+/** Do the stage's own rules allow another turn, whatever the budget says? */
+bool plan_has_place(const struct plan *plan, uint64_t stage);
+/** The same for a host that has had its turn, and has waited since. */
+bool plan_has_place_again(const struct plan *plan, uint64_t stage);
 /** Is there room for a host that waits for it? */
 bool plan_queue_ready(const struct plan *plan);
 /** Does the wave have something to do now? */

@@ -37,6 +37,12 @@ uint64_t guard_count_scope(const struct plan *plan)
     return hosts;
 }
 
+uint64_t guard_count_live(const struct plan *plan)
+{
+    const uint64_t scope = guard_count_scope(plan);
+    return scope > plan->budget.silent ? scope - plan->budget.silent : 0;
+}
+
 static uint64_t count_reached(const struct plan_counts *counts)
 {
     return counts->state[NODE_OFFERED] + counts->state[NODE_ACTIVATED] + counts->state[NODE_FAILED];
@@ -61,7 +67,10 @@ static struct totals add_stages(const struct plan *plan)
     }
     const uint64_t quota = plan_stages_flags(plan) && plan->current == 0
                                ? PLAN_NODES_MAX /* plan_flags_admits() limits them */
-                               : guard_quota(&plan->guard.spec, guard_count_scope(plan), plan->current);
+                               : guard_quota(&plan->guard.spec,
+                                             plan->current + 1 < plan->stage_count ? guard_count_live(plan)
+                                                                                   : guard_count_scope(plan),
+                                             plan->current);
     sum.lacking = quota > sum.reached + sum.called ? quota - sum.reached - sum.called : 0;
     return sum;
 }

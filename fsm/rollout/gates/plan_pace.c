@@ -22,6 +22,16 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
     return most == 0 ? UINT64_MAX : most > offered ? most - offered : 0;
 }
 
+bool plan_has_place(const struct plan *plan, uint64_t stage)
+{
+    return plan_phase_terminal(plan->phase) || stage == PLAN_STAGE_NONE || plan_room(plan, stage) > 0;
+}
+
+bool plan_has_place_again(const struct plan *plan, uint64_t stage)
+{
+    return plan_is_guarded(plan) || plan_has_place(plan, stage);
+}
+
 bool plan_queue_ready(const struct plan *plan)
 {
     if (plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan))

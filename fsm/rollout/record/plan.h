@@ -31,6 +31,7 @@
 #include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/rollout/health/release_score.h"
 #include "fsm/rollout/record/plan_flags.h"
+#include "fsm/rollout/record/plan_slots.h"
 #include "fsm/tally.h"
 
 struct arena;
@@ -188,6 +189,7 @@ struct plan_create { /* rollout.create */
     bool publish;
     uint64_t start_at;
     struct plan_guard_spec guard;
+    const char *one_per;     /* since level 5 */
     struct plan_flags flags; /* no part of the command; only flags.release fills it */
 };
 struct plan_request { /* rollout.publish, .pause, .resume, .cancel */
@@ -203,7 +205,11 @@ struct plan_recover { /* rollout.recover */
     uint32_t pace, policy;
     uint64_t wave_seconds;    /* 0: PLAN_WAVE_SECONDS_DEFAULT. Since level 2 */
     bool despite_no_rollback; /* since level 4 */
-    bool despite_way_back;    /* since level 5 */
+    /* Since level 5: */
+    bool despite_way_back;
+    bool despite_down, despite_one_per; /* in a rollback that is under way, these change nothing else */
+    const char **with_plans;            /* older plans of the same undo */
+    size_t with_plan_count;
 };
 struct plan_approve { /* rollout.gate.approve */
     const char *plan_id, *stage_id, *reason;
@@ -233,10 +239,14 @@ struct plan_counts {
     uint64_t queued;   /* pending hosts that get their offer when others have answered. Since level 2 */
     uint64_t unproven; /* activated nodes that don't count yet (plan_proof.c). Since level 2 */
     /* Since level 4: */
-    uint64_t called;    /* pending hosts of a guarded plan that get their offer as soon as they answer */
-    uint64_t harmed;    /* activated hosts on which the version of a guarded plan is failing */
-    uint64_t unheard;   /* activated hosts without a healthy answer to the stage's last question */
-    uint64_t reverting; /* hosts that were serving, and now switch back in a staged rollback */
+    uint64_t called;  /* pending hosts of a guarded plan that get their offer as soon as they answer */
+    uint64_t harmed;  /* activated hosts on which the version of a guarded plan is failing */
+    uint64_t unheard; /* activated hosts without a healthy answer to the stage's last question */
+    uint64_t
+        reverting; /* hosts that were serving, and now switch back in a staged rollback; only at level 4 */
+    /* Since level 5: */
+    uint64_t parked; /* offered hosts that wait for their window or for a slot */
+    uint64_t waiting[CLAIM_COUNT];
 };
 
 struct plan_stage {
@@ -359,11 +369,15 @@ struct plan {
     uint64_t rules;      /* the level at which it was created; 0: below 4 */
     const char
         *superseded_by; /* the plan that has replaced it: it is cancelled, but its version isn't withdrawn */
+    /* Since level 5: */
+    struct plan_budget budget;
+    const char *one_per; /* a label: of the hosts with one value, only one may be out. NULL: none */
     /* No part of the record, filled by loading for a command: */
-    const char *frozen_by; /* a kill switch; NULL: none. Ask plan_is_frozen() */
-    bool unsettled;        /* hosts are still compared */
-    bool doubted;          /* another plan of its version was taken back since its stage opened */
-    bool has_fleet;        /* there are hosts with an agent */
+    const struct budget_pool *pool; /* NULL outside a lineup */
+    const char *frozen_by;          /* a kill switch; NULL: none. Ask plan_is_frozen() */
+    bool unsettled;                 /* hosts are still compared */
+    bool doubted;                   /* another plan of its version was taken back since its stage opened */
+    bool has_fleet;                 /* there are hosts with an agent */
     struct plan_place stored;
     struct arena *arena; /* of the texts that it keeps; no part of the record, filled by loading and making */
     uint32_t level;      /* of the cluster; no part of the record, filled by loading and making */
@@ -393,6 +407,9 @@ struct plan_node {
     bool called, harmed, unheard, reverting; /* see plan_counts */
     bool has_failed;                         /* it is among the guard's failures */
     uint64_t deferred_ms; /* it was on hold or outside its window, and isn't called before then */
+    /* Since level 5: */
+    struct node_budget budget;
+    bool parked; /* see plan_counts */
 };
 
 extern const struct schema plan_schema, plan_node_schema;

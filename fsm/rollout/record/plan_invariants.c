@@ -45,5 +45,6 @@ void plan_check(const struct plan *plan)
 
 bool plan_node_fits(const struct plan *plan, const struct plan_node *node)
 {
-    return node->stage == PLAN_STAGE_NONE || node->stage < plan->stage_count;
+    return (node->stage == PLAN_STAGE_NONE || node->stage < plan->stage_count) &&
+           (node->budget.list_stage == PLAN_STAGE_NONE || node->budget.list_stage < plan->stage_count);
 }

@@ -136,6 +136,9 @@ static const struct field create_fields[] = {
            .help = "a published plan starts at this time; at once when absent"),
     ROW(plan_create, guard, FIELD_STRUCT, .schema = &plan_guard_spec_schema, .omit_empty = true,
         .level = LEVEL_4, .help = "makes it a guarded release; give one stage, whose labels are the scope"),
+    ROW(plan_create, one_per, FIELD_TEXT, .max = NAME_BYTES_MAX, .omit_empty = true, .level = LEVEL_5,
+        .help = "a label: a serving host waits while another with the same value is switching, unhealthy or "
+                "silent"),
 };
 const struct schema plan_create_schema = SCHEMA("plan", struct plan_create, create_fields);
 
@@ -164,6 +167,14 @@ static const struct field recover_fields[] = {
         .help = "hosts go back even across a version with no_rollback"),
     ROW(plan_recover, despite_way_back, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "withdraws the version even if hosts need it for their own rollback"),
+    ROW(plan_recover, despite_down, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help =
+            "continues past the hosts that have failed or are down now; a running rollback keeps its pace"),
+    ROW(plan_recover, despite_one_per, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "hosts no longer wait for their partners; a running rollback keeps its pace"),
+    ROW(plan_recover, with_plans, FIELD_TEXTS, COUNT(plan_recover, with_plan_count),
+        .max = 2 * PLAN_SIBLINGS_MAX, .omit_empty = true, .level = LEVEL_5,
+        .help = "other plans of the artifact to roll back in the same step, within one budget"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
 
@@ -216,6 +227,12 @@ static const struct field counts_fields[] = {
     ROW(plan_counts, reverting, FIELD_U64, .level = LEVEL_4),
     ROW(plan_counts, harmed, FIELD_U64, .level = LEVEL_4),
     ROW(plan_counts, called, FIELD_U64, .level = LEVEL_4),
+    ROW(plan_counts, parked, FIELD_U64, .level = LEVEL_5),
+    ROW(plan_counts, waiting[CLAIM_SERVING], FIELD_U64, .level = LEVEL_5),
+    ROW(plan_counts, waiting[CLAIM_OUT], FIELD_U64, .level = LEVEL_5),
+    ROW(plan_counts, waiting[CLAIM_DEAD], FIELD_U64, .level = LEVEL_5),
+    ROW(plan_counts, waiting[CLAIM_PARTNER], FIELD_U64, .level = LEVEL_5),
+    ROW(plan_counts, waiting[CLAIM_PARTNER_LATE], FIELD_U64, .level = LEVEL_5),
 };
 static const struct schema counts_schema = SCHEMA("counts", struct plan_counts, counts_fields);
 
@@ -341,6 +358,8 @@ static const struct field plan_fields[] = {
     ROW(plan, thawed_ms, FIELD_U64, .level = LEVEL_4),
     ROW(plan, despite_ms, FIELD_U64, .level = LEVEL_4),
     ROW(plan, flags, FIELD_STRUCT, .schema = &plan_flags_schema, .level = LEVEL_4),
+    ROW(plan, budget, FIELD_STRUCT, .schema = &plan_budget_schema, .level = LEVEL_5),
+    ROW(plan, one_per, FIELD_TEXT, .max = NAME_BYTES_MAX, .level = LEVEL_5),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 
@@ -368,5 +387,7 @@ static const struct field node_fields[] = {
     ROW(plan_node, called, FIELD_BOOL, .level = LEVEL_4),
     ROW(plan_node, has_failed, FIELD_BOOL, .level = LEVEL_4),
     ROW(plan_node, deferred_ms, FIELD_TIME, .level = LEVEL_4),
+    ROW(plan_node, budget, FIELD_STRUCT, .schema = &node_budget_schema, .level = LEVEL_5),
+    ROW(plan_node, parked, FIELD_BOOL, .level = LEVEL_5),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

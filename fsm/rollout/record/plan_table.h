@@ -34,14 +34,17 @@ enum plan_need {
     NEED_NO_ACTIVATION = 2,    /* no node runs the plan's version */
     NEED_HALTED = 3,
     NEED_REVERT_RUNNING = 4, /* stage by stage, so that it can be hurried */
-    NEED_NOT_HALTED = 5      /* else it would offer nothing */
+    NEED_NOT_HALTED = 5,     /* else it would offer nothing */
+    NEED_REVERT_UNPAUSED = 6,
+    NEED_REVERT_PAUSED = 7
 };
 enum plan_levels { /* of behaviour at which a rule holds */
                    AT_EVERY_LEVEL,
                    AT_LEVEL_1,
                    AT_LEVEL_2,
                    SINCE_LEVEL_2,
-                   SINCE_LEVEL_3
+                   SINCE_LEVEL_3,
+                   SINCE_LEVEL_5
 };
 
 struct plan_rule {

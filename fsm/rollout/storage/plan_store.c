@@ -111,7 +111,7 @@ static void plan_show(struct reader reader, struct plan *plan)
                                &plan->ended_ms,          &plan->moved_ms,           &plan->due_ms,
                                &plan->filed_ms,          &plan->revert.started_ms,  &plan->revert.ended_ms,
                                &plan->revert.offered_ms, &plan->revert.given_up_ms, &plan->monitor.until_ms,
-                               &plan->retried_ms,        &plan->repeated_ms};
+                               &plan->retried_ms,        &plan->repeated_ms,        &plan->budget.changed_ms};
     if (reader.view == NULL || meta->ahead_ms == 0)
         return;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)

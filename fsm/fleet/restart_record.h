@@ -1,0 +1,58 @@
+/* The record of a restart (restart.h). Plans read it too, since they share their budget with it. */
+#pragma once
+
+#include "fsm/fleet/host.h"
+
+#define RESTART_PARALLEL_MAX        256u
+#define RESTART_HEALTHY_SECONDS_MAX 3600u
+#define RESTART_NAMED_MAX           10u /* hosts that failed, and hosts that were skipped; the others are counted */
+#define RESTART_TICK_HOSTS_MAX      512u /* that one tick looks at */
+
+enum restart_phase { RESTART_RUNNING, RESTART_STOPPED, RESTART_COMPLETED, RESTART_PHASE_COUNT };
+extern const char *const restart_phase_names[RESTART_PHASE_COUNT];
+
+struct restart_request { /* fleet.restart */
+    const char *artifact, *reason;
+    struct field_pair *labels; /* all must match */
+    size_t label_count;
+    uint64_t max_parallel, healthy_seconds; /* 0: see restart_with_defaults() */
+    bool despite_one_per;                   /* since level 5 */
+};
+
+struct restart_named {
+    const char *host_id, *detail;
+};
+struct restart_hosts {
+    uint64_t count;
+    struct restart_named *named; /* the first ones */
+    size_t named_count;
+};
+
+struct restart {
+    struct restart_request request;
+    const char *restart_id, *started_by;
+    uint32_t phase;
+    const char *why_stopped;
+    uint64_t started_ms, updated_ms;
+    const char *after; /* the last host that was looked at; NULL: none */
+    bool all_seen;
+    const char **turns;
+    size_t turn_count;
+    uint64_t restarted;
+    struct restart_hosts failed, skipped;
+    /* Since level 5: */
+    const char **out; /* those of `turns` that have a slot */
+    size_t out_count;
+    const char **early; /* hosts that were down, and have had their turn ahead of the order */
+    size_t early_count;
+    bool is_blocked;  /* by the budget, until restart_wake() */
+    uint64_t excused; /* hosts that plans have taken down, and past which the operator has resumed it */
+};
+extern const struct schema restart_schema, restart_request_schema;
+
+struct store_key restart_key(const char *artifact); /* "": the prefix of all */
+/** The newest one of the artifact. @return false: there is none */
+bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out);
+struct store_key restart_due_key(const char *artifact);
+/** Has a tick look at a restart that waits for the budget. */
+void restart_wake(struct apply *apply, const char *artifact);

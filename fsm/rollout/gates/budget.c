@@ -1,0 +1,253 @@
+#include "fsm/rollout/gates/budget.h"
+
+#include "fsm/fleet/evidence.h"
+#include "fsm/fsm.h"
+#include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_target.h"
+
+#define FIRST_TRIES_MAX 3u /* hosts that try a destination on which none has arrived */
+
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* --- one plan --- */
+
+bool budget_applies(const struct plan *plan)
+{
+    return plan->level >= LEVEL_5 && !plan_stages_flags(plan);
+}
+
+static bool is_lifted(const struct plan *plan)
+{
+    return plan_is_withdrawn(plan) && plan->revert.pace == REVERT_IMMEDIATE;
+}
+
+uint64_t budget_limit(const struct plan *plan, uint64_t stage)
+{
+    if (plan_is_guarded(plan))
+        return guard_pace(&plan->guard.spec, guard_count_live(plan));
+    return plan->stages[stage == PLAN_STAGE_NONE ? plan->current : stage].spec.max_parallel;
+}
+
+const char *budget_one_per(const struct plan *plan)
+{
+    return plan->budget.despite_one_per || is_lifted(plan) ? NULL : plan->one_per;
+}
+
+bool budget_is_limited(const struct plan *plan, uint64_t stage)
+{
+    return plan_is_withdrawn(plan) ? !is_lifted(plan)
+                                   : plan->one_per != NULL || budget_limit(plan, stage) != 0;
+}
+
+uint64_t budget_count_switching(const struct plan *plan)
+{
+    uint64_t count = plan->budget.slots[SLOT_SWITCHING] + plan->budget.slots[SLOT_RECALLED];
+    for (size_t i = 0; plan->revert.state == REVERT_RUNNING && i < plan->stage_count; i++)
+        count += plan->stages[i].counts.reverting; /* from before the level was raised */
+    return count;
+}
+
+uint64_t budget_count_unserved(const struct plan *plan)
+{
+    const uint64_t *slots = plan->budget.slots;
+    return slots[SLOT_DOWN] + slots[SLOT_LOST] + slots[SLOT_EXCUSED];
+}
+
+/* Hosts of a stage that wait for a slot. Some are counted twice. */
+static uint64_t count_wanting(const struct plan *plan, const struct plan_counts *counts)
+{
+    const uint64_t queued = plan->revert.state == REVERT_RUNNING ? counts->exposed
+                            : plan->phase == PLAN_ACTIVE         ? counts->queued
+                                                                 : 0;
+    return excess(queued, counts->waiting[CLAIM_PARTNER]) + counts->called + counts->waiting[CLAIM_SERVING] +
+           counts->waiting[CLAIM_OUT] + counts->waiting[CLAIM_DEAD];
+}
+
+struct waiting {
+    uint64_t for_slot, for_partner;
+};
+
+static struct waiting count_waiting(const struct plan *plan)
+{
+    const struct plan_counts *counts;
+    struct waiting sum = {0};
+    uint64_t stage;
+    for (size_t i = 0; plan_wave_stage_at(plan, i, &stage, &counts); i++) {
+        sum.for_slot += count_wanting(plan, counts);
+        sum.for_partner += counts->waiting[CLAIM_PARTNER] + counts->waiting[CLAIM_PARTNER_LATE];
+    }
+    return sum;
+}
+
+bool budget_has_waiting(const struct plan *plan)
+{
+    const struct waiting waiting = count_waiting(plan);
+    return waiting.for_slot + waiting.for_partner > 0;
+}
+
+/* --- the others --- */
+
+static bool is_same_undo(const struct plan *plan, const struct plan *other)
+{
+    return plan->budget.undo != 0 && plan->budget.undo == other->budget.undo && plan_is_withdrawn(other);
+}
+
+bool budget_is_shared(const struct plan *plan, const struct plan *other)
+{
+    const struct budget_pool *pool = plan->pool;
+    if (plan == other || is_same_undo(plan, other))
+        return true;
+    uint8_t *known = &pool->overlaps[(plan - pool->plans) * pool->count + (other - pool->plans)];
+    if (*known == 0)
+        *known = plans_overlap(plan, other) ? 2 : 1;
+    return *known == 2;
+}
+
+bool budget_meets_labels(const struct plan *plan, const struct field_pair *labels, size_t label_count)
+{
+    for (size_t i = 0; i < plan->stage_count; i++)
+        if (!plan_target_contradicts(&plan->stages[i].spec.target, labels, label_count))
+            return true;
+    return false;
+}
+
+/* The newest version is the one to get rid of, and one canary at a time is enough. */
+static bool goes_before(const struct plan *other, const struct plan *plan)
+{
+    return (plan->budget.arrived_ms == 0 && (other->budget.failed != NULL || other->budget.canary != NULL)) ||
+           (other < plan && count_waiting(other).for_slot > 0);
+}
+
+struct budget_others budget_count_others(const struct plan *plan)
+{
+    const struct budget_pool *pool = plan->pool;
+    if (pool == NULL)
+        return plan->budget.others;
+    struct budget_others sum = {.is_moving = pool->restart.switching > 0};
+    if (pool->restart.hosts != NULL &&
+        budget_meets_labels(plan, pool->restart.labels, pool->restart.label_count)) {
+        sum.switching = pool->restart.switching;
+        sum.down = plan->budget.excused_ms > pool->restart.updated_ms ? 0 : pool->restart.down;
+    }
+    for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++) {
+        const uint64_t switching = budget_count_switching(other), down = other->budget.slots[SLOT_DOWN];
+        if (other == plan)
+            continue;
+        sum.is_moving |= switching > 0;
+        if (switching + down > 0 && budget_is_shared(plan, other)) {
+            sum.switching += switching;
+            sum.down += down;
+        }
+        if (is_same_undo(plan, other)) {
+            sum.down += other->budget.slots[SLOT_LOST];
+            sum.limit = plan_earlier(sum.limit, budget_limit(other, other->current));
+            sum.goes_later |= goes_before(other, plan);
+        }
+    }
+    return sum;
+}
+
+/* --- the decision --- */
+
+uint64_t budget_count_free(uint64_t limit, uint64_t switching, uint64_t down, enum claim claim)
+{
+    return limit == 0 ? UINT64_MAX : excess(limit, switching + (claim == CLAIM_SERVING ? down : 0));
+}
+
+static uint64_t count_free(const struct plan *plan, uint64_t stage, enum claim claim,
+                           const struct budget_others *others)
+{
+    const uint64_t *slots = plan->budget.slots;
+    return budget_count_free(plan_earlier(budget_limit(plan, stage), others->limit),
+                             budget_count_switching(plan) + others->switching,
+                             slots[SLOT_DOWN] + slots[SLOT_LOST] + others->down, claim);
+}
+
+/* An outage makes every worker look dead for a moment. Those that stay where they are will serve again afterwards. */
+static uint64_t count_first_tries(const struct plan *plan)
+{
+    const uint64_t half = excess(plan->revert.nodes, plan->budget.slots[SLOT_AWAY]) / 2;
+    return excess(half == 0                ? 1
+                  : half < FIRST_TRIES_MAX ? half
+                                           : FIRST_TRIES_MAX,
+                  plan->budget.slots[SLOT_SWITCHING]);
+}
+
+uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
+{
+    const struct plan_budget *own = &plan->budget;
+    if (!budget_applies(plan) || !budget_is_limited(plan, stage))
+        return own->is_paused ? 0 : UINT64_MAX;
+    if (own->is_paused || own->failed != NULL || (own->is_surveying && budget_one_per(plan) != NULL))
+        return 0;
+    const bool is_untried = plan_is_withdrawn(plan) && own->arrived_ms == 0;
+    if (is_untried && count_first_tries(plan) == 0)
+        return 0;
+    if (claim == CLAIM_DEAD)
+        return is_untried ? 1 : UINT64_MAX;
+    const struct budget_others others = budget_count_others(plan);
+    if (own->canary != NULL || (others.goes_later && claim == CLAIM_SERVING))
+        return 0;
+    const uint64_t room = count_free(plan, stage, claim, &others);
+    return is_untried && room > 1 ? 1 : room;
+}
+
+bool budget_find_ready_list(const struct plan *plan, uint64_t *stage, enum claim *list)
+{
+    const struct plan_counts *counts;
+    for (*list = CLAIM_DEAD; *list != CLAIM_NONE; --*list)
+        for (size_t i = 0; plan_wave_stage_at(plan, i, stage, &counts); i++)
+            if (counts->waiting[*list] > 0 && budget_room(plan, *stage, *list) > 0 &&
+                (*list == CLAIM_SERVING ? plan_has_place_again(plan, *stage) : plan_has_place(plan, *stage)))
+                return true;
+    return false;
+}
+
+uint64_t budget_due_ms(const struct plan *plan)
+{
+    enum claim list;
+    uint64_t stage;
+    if (!budget_applies(plan) || plan->unsettled)
+        return 0;
+    return budget_find_ready_list(plan, &stage, &list)
+               ? FSM_DEADLINE_SWEEP
+               : plan_earlier(plan->budget.look_ms, plan->budget.canary_ms);
+}
+
+/* --- stalls --- */
+
+static bool lacks_slots(const struct plan *plan, const struct budget_others *others)
+{
+    const struct plan_counts *counts;
+    uint64_t stage;
+    for (size_t i = 0; plan_wave_stage_at(plan, i, &stage, &counts); i++)
+        if (count_wanting(plan, counts) > 0)
+            return count_free(plan, stage, CLAIM_SERVING, others) == 0;
+    return false;
+}
+
+enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
+{
+    const struct plan_budget *own = &plan->budget;
+    const bool goes_back = plan_is_withdrawn(plan);
+    if (!budget_applies(plan) || own->is_paused || is_lifted(plan) ||
+        !(goes_back || plan_is_offering(plan)) || !budget_has_waiting(plan) || own->is_surveying ||
+        budget_count_switching(plan) > 0)
+        return STALL_NONE;
+    const uint64_t still_ms = excess(now_ms, own->changed_ms);
+    if (own->failed != NULL)
+        return own->has_given_up || still_ms >= BUDGET_ANSWER_MS ? STALL_FIRST_FAILED : STALL_NONE;
+    const struct budget_others others = budget_count_others(plan);
+    if (still_ms < BUDGET_ANSWER_MS || others.switching > 0)
+        return STALL_NONE;
+    if (count_waiting(plan).for_slot == 0)
+        return others.is_moving ? STALL_NONE : STALL_PARTNER;
+    /* A guarded plan may still roll back because of its own hosts. */
+    const bool is_judged =
+        goes_back || own->slots[SLOT_DOWN] == 0 || still_ms >= EVIDENCE_UNHEALTHY_MS + BUDGET_ANSWER_MS;
+    return is_judged && lacks_slots(plan, &others) ? STALL_HOSTS_DOWN : STALL_NONE;
+}

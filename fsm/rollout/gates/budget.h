@@ -1,0 +1,81 @@
+/* One budget for each artifact: a host switches only while fewer than `max_parallel` hosts are out because of us. Since level 5.
+ *
+ * Each plan counts the slots of the hosts that it has switched (record/plan_slots.h). Plans whose scopes can overlap, the plans of
+ * one undo and a restart add up their counts, and each compares the sum with its own limit. */
+#pragma once
+
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/record/plan.h"
+
+#define BUDGET_ANSWER_MS                                                                                     \
+    15000u /* in which a host that is there answers, begins a rollback, or passes its next probe */
+
+/** The plans of one artifact, while a lineup has them in memory. */
+struct budget_pool {
+    const struct plan *plans; /* the newest first */
+    uint32_t count;
+    uint8_t *overlaps; /* count * count answers of plans_overlap(), plus one; 0: not asked yet */
+    struct budget_restart {
+        uint64_t switching, down, updated_ms;
+        const struct field_pair *labels;
+        size_t label_count;
+        const char **hosts; /* all that are out */
+    } restart;
+};
+
+/* --- budget.c: pure --- */
+
+/** Not below level 5, and not to a change of flags. */
+bool budget_applies(const struct plan *plan);
+/** The rule itself, for plans and restarts. @param limit  0: none @return how many more such hosts may switch */
+uint64_t budget_count_free(uint64_t limit, uint64_t switching, uint64_t down, enum claim claim);
+/** How many more hosts of the stage may switch now: forward, or back if the plan is withdrawn. */
+uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim);
+/** Hosts of the stage at a time, in the release or in a staged rollback of this plan alone; 0: all. */
+uint64_t budget_limit(const struct plan *plan, uint64_t stage);
+/** Can the budget make a host of this stage wait? */
+bool budget_is_limited(const struct plan *plan, uint64_t stage);
+/** The label of one_per, unless that is overridden; NULL: none. */
+const char *budget_one_per(const struct plan *plan);
+/** Do two plans of a pool share their count? */
+bool budget_is_shared(const struct plan *plan, const struct plan *other);
+/** May a host with these labels be in the plan? */
+bool budget_meets_labels(const struct plan *plan, const struct field_pair *labels, size_t label_count);
+struct budget_others budget_count_others(const struct plan *plan);
+/** Hosts that the plan has begun to switch, or may have, and that haven't finished. */
+uint64_t budget_count_switching(const struct plan *plan);
+/** Hosts that the plan has switched in either direction, and that don't serve: down, silent, or passed over. */
+uint64_t budget_count_unserved(const struct plan *plan);
+/** Does any host wait for a turn, or for the wave? */
+bool budget_has_waiting(const struct plan *plan);
+/** A waiting list whose hosts may switch now. @return false: there is none */
+bool budget_find_ready_list(const struct plan *plan, uint64_t *stage, enum claim *list);
+/** When the plan needs a tick for its budget; 0: never. */
+uint64_t budget_due_ms(const struct plan *plan);
+
+enum stall {
+    STALL_NONE,
+    STALL_FIRST_FAILED, /* the first host of a rollback didn't come up; host_arrival() says how */
+    STALL_HOSTS_DOWN,   /* hosts that are down or silent hold all slots */
+    STALL_PARTNER,      /* every host that is left waits for a partner that is down or silent */
+};
+/** Why a release or a rollback can't continue until a host recovers or a person acts. A paused one isn't stalled.
+ * @param now_ms  by the plan's clock; a stall counts only some seconds after `budget.changed_ms`. UINT64_MAX: at once */
+enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
+
+/* --- budget_hosts.c: reads hosts --- */
+
+/** Is its worker, its probe or are its readers healthy, as of its last report? @param row  may be NULL */
+bool budget_host_is_up(const struct host *host, const struct host_artifact *row);
+/** Does it have the artifact, and is unhealthy, crashing or silent? */
+bool budget_host_is_down(const struct host *host, const struct host_artifact *row);
+
+struct budget_wait {
+    const char *host_id; /* that has failed, is down, or is the awaited partner; NULL: none is known */
+    const char *waiting; /* with STALL_PARTNER: a host that waits for it */
+};
+/** Whom the plan waits for. STALL_PARTNER may also be asked about a plan that isn't stalled. */
+struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
+                                    struct arena *arena);
+/** The hosts that are out because of the artifact's restart. */
+struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena);

@@ -1,0 +1,94 @@
+/* The hosts behind the budget's counts: which are down, and whom a plan waits for. */
+#include "fsm/fleet/host_status.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/slot_store.h"
+
+bool budget_host_is_up(const struct host *host, const struct host_artifact *row)
+{
+    return row != NULL && text_given(row->told.version) && (!host->answers || row->evidence.healthy_ms != 0);
+}
+
+bool budget_host_is_down(const struct host *host, const struct host_artifact *row)
+{
+    if (row == NULL || host_version_on(row) == NULL)
+        return false;
+    return host->silent_ms != 0 || !budget_host_is_up(host, row) || row->told.restarts > 0 ||
+           row->told.facts.health == ARTIFACT_CRASHING;
+}
+
+/* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
+static bool is_out(struct reader reader, const struct restart *restart, const char *host_id)
+{
+    struct arena one;
+    struct host host;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
+    const bool is = row != NULL && host.silent_ms == 0 && row->pin == NULL &&
+                    row->offered_ms <= restart->updated_ms && budget_host_is_down(&host, row);
+    arena_done(&one);
+    return is;
+}
+
+struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena)
+{
+    struct restart restart;
+    if (!restart_read(reader, artifact, arena, &restart) || restart.phase == RESTART_COMPLETED)
+        return (struct budget_restart){.hosts = NULL};
+    struct budget_restart sum = {
+        .updated_ms = restart.updated_ms,
+        .labels = restart.request.labels,
+        .label_count = restart.request.label_count,
+        .hosts = arena_new(arena, (restart.out_count + restart.failed.named_count + 1) * sizeof *sum.hosts)};
+    for (size_t i = 0; i < restart.out_count; i++)
+        sum.hosts[sum.switching++] = restart.out[i];
+    for (size_t i = 0; restart.phase == RESTART_STOPPED && i < restart.failed.named_count; i++)
+        if (is_out(reader, &restart, restart.failed.named[i].host_id))
+            sum.hosts[sum.switching + sum.down++] = restart.failed.named[i].host_id;
+    return sum;
+}
+
+static const char *find_down_host(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
+    const uint32_t count = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, plan_ids);
+    for (enum slot slot = SLOT_DOWN; slot <= SLOT_LOST && found == NULL; slot++)
+        found = slot_find_hosts(reader, plan, slot, arena).ids[0];
+    for (uint32_t i = 0; i < count && found == NULL; i++) {
+        struct arena one;
+        struct plan other;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        if (plan_read_alone(reader, plan_ids[i], &one, &other)) {
+            const bool is_same_undo = other.budget.undo != 0 && other.budget.undo == plan->budget.undo;
+            if (is_same_undo || plans_overlap(plan, &other))
+                found = slot_find_hosts(
+                            reader, &other,
+                            is_same_undo && other.budget.slots[SLOT_LOST] > 0 ? SLOT_LOST : SLOT_DOWN, arena)
+                            .ids[0];
+        }
+        arena_done(&one);
+    }
+    if (found != NULL)
+        return found;
+    const struct budget_restart restart = budget_read_restart(reader, plan->artifact.name, arena);
+    return restart.down > 0 ? restart.hosts[restart.switching] : NULL;
+}
+
+struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
+                                    struct arena *arena)
+{
+    struct plan_node node;
+    if (stall == STALL_FIRST_FAILED)
+        return (struct budget_wait){.host_id = plan->budget.failed};
+    if (stall == STALL_HOSTS_DOWN)
+        return (struct budget_wait){.host_id = find_down_host(reader, plan, arena)};
+    const char *waiting = stall == STALL_PARTNER && plan->one_per != NULL
+                              ? slot_find_waiting(reader, plan, CLAIM_PARTNER, 0, arena).ids[0]
+                              : NULL;
+    if (waiting == NULL || !plan_node_read(reader, plan, waiting, arena, &node))
+        return (struct budget_wait){.host_id = NULL};
+    return (struct budget_wait){
+        group_find_busy(reader, plan->artifact.name, node.budget.group, waiting, arena), waiting};
+}

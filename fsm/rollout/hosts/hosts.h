@@ -72,6 +72,8 @@ struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count);
 uint64_t plan_lineup_raised_ms(const struct lineup *self);
 /** May a plan have something for the host? If it has none on record either, comparing it changes nothing. */
 bool plan_lineup_concerns(const struct lineup *self, const struct host *host);
+/** Is that so for every host, whatever its record says? */
+bool plan_lineup_concerns_all(const struct lineup *self);
 /** plan_lineup_settle() with memory of its own, as work of an entry that has a budget. */
 void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const char *host_id,
                             uint32_t *budget);

@@ -85,6 +85,15 @@ struct plan *plan_lineup_find(struct lineup *self, const char *plan_id)
     return NULL;
 }
 
+static bool any_stage_may_have(const struct lineup *self, const struct candidate *who)
+{
+    for (uint32_t i = 0; i < self->plan_count; i++)
+        for (size_t stage = 0; stage < self->plans[i].stage_count; stage++)
+            if (stage_may_have(&self->plans[i], stage, who))
+                return true;
+    return false;
+}
+
 bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
 {
     const struct host_artifact *row = host_artifact(host, self->artifact);
@@ -95,11 +104,12 @@ bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
                                   .label_count = host->label_count,
                                   .shows_flags = self->plan_count > 0 && plan_stages_flags(self->plans) &&
                                                  plan_flags_can_show(self->plans, host)};
-    for (uint32_t i = 0; i < self->plan_count; i++)
-        for (size_t stage = 0; stage < self->plans[i].stage_count; stage++)
-            if (stage_may_have(&self->plans[i], stage, &who))
-                return true;
-    return false;
+    return any_stage_may_have(self, &who);
+}
+
+bool plan_lineup_concerns_all(const struct lineup *self)
+{
+    return any_stage_may_have(self, &(struct candidate){.node_id = ""}); /* no name, labels or flags */
 }
 
 void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const char *host_id, uint32_t *budget)

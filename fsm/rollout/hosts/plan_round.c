@@ -29,6 +29,7 @@ struct glance {
     struct arena one; /* a host's record */
     struct seen hosts[GLANCE_HOSTS];
     uint32_t count, concerned;
+    bool concerns_all; /* so no record needs decoding */
 };
 
 static bool take_host(void *context, struct span key, struct span value)
@@ -37,8 +38,9 @@ static bool take_host(void *context, struct span key, struct span value)
     struct seen *seen = &self->hosts[self->count++];
     struct host host;
     seen->host_id = arena_text(self->apply->arena, (const char *)key.data + 1, key.bytes - 1);
-    seen->concerned = reader_unpack(apply_reader(self->apply), &host_schema, value, &self->one, &host) &&
-                      plan_lineup_concerns(self->lineup, &host);
+    seen->concerned = self->concerns_all ||
+                      (reader_unpack(apply_reader(self->apply), &host_schema, value, &self->one, &host) &&
+                       plan_lineup_concerns(self->lineup, &host));
     self->concerned += seen->concerned;
     arena_clear(&self->one);
     return self->count < GLANCE_HOSTS;
@@ -107,7 +109,8 @@ static bool compare_seen_hosts(struct glance *self, struct lineup *lineup, struc
 
 static void go_round(struct apply *apply, struct lineup *lineup, struct round *round, uint32_t *budget)
 {
-    struct glance glance = {.apply = apply, .lineup = lineup};
+    struct glance glance = {
+        .apply = apply, .lineup = lineup, .concerns_all = plan_lineup_concerns_all(lineup)};
     bool over = false;
     arena_init(&glance.one, APPLY_PART_BYTES);
     while (*budget > 0 && !over && !store_failed(apply->store)) {

@@ -331,6 +331,20 @@ static void release_guarded(struct bench *self)
     CHECK(count_flag_records(self) == FLAGS_MAX + 1, "each such record makes the nodes build a file");
 }
 
+static void roll_back_at_once(struct bench *self, const char *plan_id)
+{
+    struct plan plan;
+    apply_one(
+        self, "rollout.recover",
+        &(struct plan_recover){
+            .plan_id = plan_id, .strategy = RECOVER_ROLLBACK, .pace = REVERT_IMMEDIATE, .reason = "bench"});
+    finish(self, 0, 1);
+    CHECK(plan_read((struct reader){.store = fsm_store(self->fixture->fsm)}, plan_id, &self->arena, &plan) &&
+              plan.revert.state == REVERT_DONE,
+          "the rollback hasn't ended");
+    stage_end(self, "an immediate rollback");
+}
+
 /* --- what a console asks --- */
 
 static void end_read(struct bench *self, double began, json_t *answer, const char *what)
@@ -429,6 +443,7 @@ int main(int count, char **arguments)
     read_as_console(&self, "everywhere-next");
     if (self.guarded) {
         release_guarded(&self);
+        roll_back_at_once(&self, "guarded");
     } else if (count > 4) {
         go_wrong(&self);
         read_as_console(&self, "everywhere-" BROKEN);

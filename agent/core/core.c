@@ -22,7 +22,8 @@ const char *const unit_action_names[UNIT_ACTION_COUNT] = {"rest",
                                                           "read the link",
                                                           "start",
                                                           "exit"};
-const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwanted", "withdrawn", "overruled"};
+const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwanted", "withdrawn", "overruled",
+                                                                "hurried"};
 
 #define TO(state)  (UINT64_C(1) << STATE_##state)
 #define TO_WATCH   (TO(WATCHING) | TO(LOADING_DEBT))
@@ -44,7 +45,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(LOADING_BACK) | TO(RESTART_ASKING) | TO(RESTART_BEGINNING) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
-        TO(RESTART_LOADING) | TO(RESTART_ENDING)},
+        TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_NOTING] = {"noting", watch_begin, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_RECORDING] = {"recording", watch_sweep, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
@@ -54,6 +55,10 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_LOADING_DEBT] = {"loading debt", after_loading_debt, ACTION_LOAD, STEP_RESTING, 0,
         TO(REPAYING) | TO(NOTING) | TO(WATCHING)},
     [STATE_REPAYING] = {"repaying", after_repaying, ACTION_HOOK, STEP_RESTING, IF_STOP,
+        TO(NOTING) | TO(WATCHING)},
+    [STATE_LOADING_DRAINER] = {"loading drainer", after_loading_drainer, ACTION_LOAD, STEP_RESTING, 0,
+        TO(UNDRAINING) | TO(NOTING) | TO(WATCHING)},
+    [STATE_UNDRAINING] = {"undraining", after_undraining, ACTION_HOOK, STEP_RESTING, IF_OVERRULED,
         TO(NOTING) | TO(WATCHING)},
     [STATE_LOADING_PREVIOUS] = {"loading previous", after_loading_previous, ACTION_LOAD, STEP_RESTING, 0,
         TO(BEGINNING_BACK) | TO(RECORDING)},
@@ -82,12 +87,16 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_NOTING_BEFORE] = {"noting before", after_noting_before, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
         TO(CLAIMING) | TO_FAIL},
     [STATE_CLAIMING] = {"claiming", after_claiming, ACTION_CLAIM, STEP_SWITCHING, 0,
-        TO(STOPPING) | TO(LINKING) | TO_FAIL},
+        TO(NOTING_DRAIN) | TO(STOPPING) | TO(LINKING) | TO_FAIL},
+    [STATE_NOTING_DRAIN] = {"noting drain", after_noting_drain, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
+        TO(DRAINING) | TO_FAIL},
+    [STATE_DRAINING] = {"draining", after_draining, ACTION_HOOK, STEP_SWITCHING, IF_OVERRULED | INTERRUPT_HURRIED,
+        TO(STOPPING) | TO_FAIL},
     [STATE_STOPPING] = {"stopping", after_stopping, ACTION_STOP, STEP_SWITCHING, 0,
         TO(LINKING) | TO_FAIL},
     [STATE_LINKING] = {"linking", after_linking, ACTION_LINK, STEP_SWITCHING, 0,
         TO(APPLYING) | TO(STARTING) | TO(RECORDING) | TO_FAIL},
-    [STATE_APPLYING] = {"applying", after_applying, ACTION_HOOK, STEP_SWITCHING, IF_STOP,
+    [STATE_APPLYING] = {"applying", after_applying, ACTION_HOOK, STEP_SWITCHING, IF_OVERRULED,
         TO(STARTING) | TO(RECORDING) | TO_FAIL},
     [STATE_STARTING] = {"starting", after_starting, ACTION_START, STEP_SWITCHING, IF_OVERRULED,
         TO(STARTING) | TO(RECORDING) | TO_FAIL},
@@ -97,7 +106,11 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_BEGINNING_BACK] = {"beginning back", return_resume, ACTION_WRITE_JOURNAL, STEP_RETURNING, 0,
         TO(LOADING_BACK) | TO(EXITED)},
     [STATE_LOADING_BACK] = {"loading back", after_loading_back, ACTION_LOAD, STEP_RETURNING, 0,
-        TO(STOPPING_BACK) | TO(LINKING_BACK)},
+        TO(NOTING_DRAIN_BACK) | TO(STOPPING_BACK) | TO(LINKING_BACK)},
+    [STATE_NOTING_DRAIN_BACK] = {"noting drain back", after_noting_drain_back, ACTION_WRITE_JOURNAL, STEP_RETURNING, 0,
+        TO(DRAINING_BACK) | TO(STOPPING_BACK)},
+    [STATE_DRAINING_BACK] = {"draining back", after_draining_back, ACTION_HOOK, STEP_RETURNING, IF_STOP,
+        TO(STOPPING_BACK) | TO(EXITED)},
     [STATE_STOPPING_BACK] = {"stopping back", after_stopping_back, ACTION_STOP, STEP_RETURNING, 0,
         TO(LINKING_BACK) | TO(STALLED_BACK)},
     [STATE_STALLED_BACK] = {"stalled back", return_resume, ACTION_PAUSE, STEP_RETURNING, IF_STOP,
@@ -118,6 +131,10 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_BEGINNING] = {"restart beginning", after_restart_beginning, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_LOADING] = {"restart loading", after_restart_loading, ACTION_LOAD, STEP_RESTING, 0,
+        TO(RESTART_NOTING_DRAIN) | TO(RESTART_STOPPING) | TO_FINISH},
+    [STATE_RESTART_NOTING_DRAIN] = {"restart noting drain", after_restart_noting_drain, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
+        TO(RESTART_DRAINING) | TO(RESTART_STOPPING) | TO_FINISH},
+    [STATE_RESTART_DRAINING] = {"restart draining", after_restart_draining, ACTION_HOOK, STEP_RESTING, IF_OVERRULED,
         TO(RESTART_STOPPING) | TO_FINISH},
     [STATE_RESTART_STOPPING] = {"restart stopping", after_restart_stopping, ACTION_STOP, STEP_RESTING, 0,
         TO(RESTART_STARTING) | TO_FINISH},
@@ -138,7 +155,7 @@ bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wish
     if (wishes->is_stopping)
         return false;
     if (self->offer.name[0])
-        return wishes_have_first(wishes, &self->offer);
+        return wishes_have_first(wishes, &self->offer) && (!self->offer.is_retry || self->report.wants_retry);
     return !wishes->is_held && !wishes_first(wishes) &&
            strcmp(wishes->restart.id, self->restart.asked.id) == 0;
 }
@@ -149,17 +166,46 @@ static bool is_withdrawn(const struct journal *journal, const struct unit_wishes
            strcmp(wishes->offer.offer_id, journal->next_offer) != 0;
 }
 
-/** A newer version waits until this one runs, or has failed: a host that gave up each version for the next could end up with none. */
-static bool is_overruled(const struct journal *journal, const struct unit_wishes *wishes)
+static const struct release *find_coming(const struct journal *journal)
 {
-    const struct release *coming = journal->step == STEP_SWITCHING ? &journal->next : &journal->now;
+    return journal->step == STEP_SWITCHING ? &journal->next : &journal->now;
+}
+
+bool core_is_outdated(const struct journal *journal, const struct offer *offer)
+{
+    const char *version = find_coming(journal)->version;
+    return journal->is_one_way && version[0] && offer->from[0] && strcmp(offer->from, version) != 0;
+}
+
+static bool is_hurried(const struct journal *journal, const struct unit_wishes *wishes)
+{
+    return journal->step == STEP_SWITCHING && journal->is_rollback && wishes->offer.is_immediate &&
+           (wishes->offer.remove ? !journal->next.version[0]
+                                 : strcmp(wishes->offer.release.version, journal->next.version) == 0);
+}
+
+bool core_is_aborted(const struct unit_core *self, const struct unit_wishes *wishes)
+{
+    const struct journal *journal = &self->journal;
+    return journal->step == STEP_SWITCHING && journal->next_offer[0] && !journal->goes_back &&
+           !journal->is_one_way && wishes->aborted[0] && strcmp(wishes->aborted, journal->next.version) == 0;
+}
+
+/** A newer version waits until this one runs, or has failed: a host that gave up each version for the next could end up with none. */
+static bool is_overruled(const struct unit_core *self, const struct unit_wishes *wishes)
+{
+    const struct journal *journal = &self->journal;
+    const struct release *coming = find_coming(journal);
     const struct offer *command = &wishes->command, *offer = &wishes->offer;
     const bool is_from_afar = journal->next_offer[0] || journal->step == STEP_RESTING;
     const bool by_person = is_from_afar && command->name[0] && command->unlock_seconds == 0 &&
                            !command->restart && strcmp(command->release.sha256, coming->sha256) != 0;
-    return by_person || (offer->name[0] && offer->direction == DIRECTION_ROLLBACK &&
-                         strcmp(offer->offer_id, journal->next_offer) != 0 &&
-                         strcmp(offer->release.version, coming->version) != 0);
+    if (self->state == STATE_APPLYING && (journal->goes_back || journal->is_one_way))
+        return false; /* no later hook would fix a half-finished restore or migration */
+    return by_person || core_is_aborted(self, wishes) ||
+           (offer->name[0] && !core_is_outdated(journal, offer) && offer->direction == DIRECTION_ROLLBACK &&
+            strcmp(offer->offer_id, journal->next_offer) != 0 &&
+            strcmp(offer->release.version, coming->version) != 0);
 }
 
 bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
@@ -167,7 +213,8 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
     const uint32_t found = (wishes->is_stopping ? INTERRUPT_STOP : 0u) |
                            (core_is_wanted(self, wishes) ? 0u : INTERRUPT_UNWANTED) |
                            (is_withdrawn(&self->journal, wishes) ? INTERRUPT_WITHDRAWN : 0u) |
-                           (is_overruled(&self->journal, wishes) ? INTERRUPT_OVERRULED : 0u);
+                           (is_hurried(&self->journal, wishes) ? INTERRUPT_HURRIED : 0u) |
+                           (is_overruled(self, wishes) ? INTERRUPT_OVERRULED : 0u);
     self->interrupts |= found & unit_states[self->state].interrupts;
     return self->interrupts != 0;
 }
@@ -178,7 +225,23 @@ bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishe
     return wishes->is_stopping || (first && !report_is_waiting(&self->report, first));
 }
 
+bool unit_awaits_time(const struct unit_core *self)
+{
+    const struct journal *journal = &self->journal;
+    return journal->owes_apply || journal_is_drained(journal) || journal_is_stranded(journal) ||
+           restart_is_open(&self->restart.record) ||
+           (journal->may_retry && !journal->by_hand && !self->report.well && !self->report.wants_retry);
+}
+
 /* --- a state's action --- */
+
+static struct keeper_command find_hook(const struct unit_core *self)
+{
+    if (self->state == STATE_DRAINING || self->state == STATE_DRAINING_BACK ||
+        self->state == STATE_RESTART_DRAINING)
+        return drain_find_hook(self);
+    return self->state == STATE_UNDRAINING ? undrain_find_hook(self) : switch_find_hook(self);
+}
 
 static void choose_releases(const struct unit_core *self, struct unit_action *action)
 {
@@ -190,6 +253,8 @@ static void choose_releases(const struct unit_core *self, struct unit_action *ac
         action->release = &self->prepared;
     if (self->state == STATE_LOADING_PREVIOUS)
         action->release = &journal->kept[1];
+    if (self->state == STATE_LOADING_DRAINER || self->state == STATE_UNDRAINING)
+        action->other = &journal->drainer;
     if (self->state == STATE_INSPECTING)
         action->other = &self->prepared;
 }
@@ -202,11 +267,12 @@ static struct unit_action describe_action(const struct unit_core *self)
         .keeps_watch = (row->interrupts & INTERRUPT_UNWANTED) || self->state == STATE_STALLED_REFUSING,
         .is_idle = self->is_idle,
         .wants_output = self->journal.on_trial || restart_is_open(&self->restart.record),
+        .skips_command = self->offer.has_run,
         .skips_probe = self->answered != 0,
         .spares_download = self->state == STATE_CLEARING && !self->offer.release.sha256[0]};
     choose_releases(self, &action);
     if (action.kind == ACTION_HOOK)
-        action.command = switch_find_hook(self);
+        action.command = find_hook(self);
     if (action.kind == ACTION_HOLD)
         action.command = (struct keeper_command){.kind = "hold",
                                                  .sha256 = self->journal.now.sha256,
@@ -254,6 +320,7 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
         self->loaded = event->loaded;
         self->other = event->other;
     }
+    self->journal.is_immediate |= is_hurried(&self->journal, event->wishes);
     self->state = from->take_result(self, event);
     self->interrupts = 0;
     if (self->state != before) {
@@ -262,7 +329,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     }
     check_invariants(self, from);
     struct unit_action action = describe_action(self);
-    if (before == STATE_WATCHING && self->is_offer_dealt) { /* its outcome is in the report now */
+    if (before == STATE_WATCHING && self->state != STATE_LOADING_DRAINER &&
+        self->is_offer_dealt) { /* its outcome is in the report now */
         action.dealt = &self->offer;
         self->is_offer_dealt = false;
     }

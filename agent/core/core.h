@@ -9,7 +9,8 @@
  *   (1) Each state goes with one step of the journal, and is entered only from the states that the table names.
  *   (2) Before a switch touches anything, its beginning is on disk. Until then an offer can be withdrawn; from then on the switch
  *       ends on one version or the other.
- *   (3) An offer is dealt with once, and its outcome is written to the journal before it is reported. */
+ *   (3) An offer is dealt with once, and its outcome is written to the journal before it is reported.
+ *   (4) Before a `drain` runs, the `undrain` that it owes is on disk. */
 #pragma once
 
 #include "agent/core/report.h"
@@ -28,6 +29,8 @@ enum unit_state {
     STATE_SWEEPING,
     STATE_LOADING_DEBT,
     STATE_REPAYING,
+    STATE_LOADING_DRAINER,
+    STATE_UNDRAINING,
     STATE_LOADING_PREVIOUS,
     /* An offer, up to its switch: */
     STATE_CLEARING,
@@ -43,6 +46,8 @@ enum unit_state {
     STATE_RUNNING_BEFORE,
     STATE_NOTING_BEFORE,
     STATE_CLAIMING,
+    STATE_NOTING_DRAIN,
+    STATE_DRAINING,
     STATE_STOPPING,
     STATE_LINKING,
     STATE_APPLYING,
@@ -51,6 +56,8 @@ enum unit_state {
     /* The return after a failure: */
     STATE_BEGINNING_BACK,
     STATE_LOADING_BACK,
+    STATE_NOTING_DRAIN_BACK,
+    STATE_DRAINING_BACK,
     STATE_STOPPING_BACK,
     STATE_STALLED_BACK,
     STATE_LINKING_BACK,
@@ -62,6 +69,8 @@ enum unit_state {
     STATE_RESTART_ASKING,
     STATE_RESTART_BEGINNING,
     STATE_RESTART_LOADING,
+    STATE_RESTART_NOTING_DRAIN,
+    STATE_RESTART_DRAINING,
     STATE_RESTART_STOPPING,
     STATE_RESTART_STARTING,
     STATE_RESTART_ENDING,
@@ -80,7 +89,7 @@ enum unit_action_kind {
     ACTION_FETCH, /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
     ACTION_CHECK, /* its links and its `check`; ERROR_CONFLICT: that didn't pass -> output */
     ACTION_HOLD,  /* runs `command`; ERROR_BUSY: it says so, and why */
-    ACTION_HOOK,  /* runs `command`; ERROR_CONFLICT: it didn't pass -> output */
+    ACTION_HOOK, /* runs `command`, for its version's `hooks_within` if `seconds` is 0; ERROR_CONFLICT: it didn't pass -> output */
     ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper */
     ACTION_CLAIM,     /* the same, and reserves what `release` needs: limits, links, and room for `current` */
     ACTION_STOP,      /* the worker and its keeper, of whichever version */
@@ -100,6 +109,7 @@ struct unit_action {
     bool keeps_watch;     /* meanwhile, pass a look to unit_note_look() every UNIT_LOOK_MS */
     bool is_idle;         /* ACTION_REST */
     bool wants_output;    /* ACTION_LOOK: of a worker that has exited or is unhealthy */
+    bool skips_command;   /* ACTION_CHECK */
     bool skips_probe;     /* ACTION_START */
     bool spares_download; /* ACTION_SWEEP: do nothing if a download could be resumed */
     /* Along with publishing the report: */
@@ -109,9 +119,11 @@ struct unit_action {
 /** A version's manifest, as far as decisions depend on it. */
 struct version_traits {
     bool is_readable;
-    bool has_worker, has_probe, has_hold, has_before, has_apply, is_external, no_rollback;
+    bool has_worker, has_probe, has_hold, has_before, has_apply, has_drain, has_undrain, is_external,
+        no_rollback;
     bool is_kept;      /* a keeper looks after its worker now */
     uint64_t start_ms; /* how long that may take to come up */
+    uint64_t stop_ms, hooks_ms;
 };
 
 struct unit_look {
@@ -161,11 +173,16 @@ struct unit_core {
     bool is_prepared;        /* it is checked, and on disk */
     struct hold hold;
     struct version_traits loaded, other;
-    bool was_applied;          /* the failed switch got as far as the worker */
-    pid_t answered;            /* the starting worker that has passed its probe */
-    uint64_t start_began_ms;   /* 0: the keeper is yet to be started */
-    uint64_t up_ms;            /* when the version in use came up; 0: before the agent's start */
-    uint64_t apply_at_ms;      /* when an owed `apply` may run again */
+    bool was_applied;        /* the failed switch got as far as the worker */
+    pid_t answered;          /* the starting worker that has passed its probe */
+    uint64_t start_began_ms; /* 0: the keeper is yet to be started */
+    uint64_t up_ms;          /* when the version in use came up; 0: before the agent's start */
+    uint64_t apply_at_ms;    /* when an owed `apply` may run again */
+    uint64_t undrain_at_ms;  /* likewise */
+    bool undrain_has_failed;
+    bool drain_must_pass;          /* of the restart */
+    uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
+    uint32_t retries;
     char reason[DETAIL_BYTES]; /* why the version on trial has failed */
 };
 
@@ -178,6 +195,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
 /** Should the action end now, with ERROR_CLOSED? This is the one test for it. */
 bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes);
 bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes);
+/** May a look lead to something although neither the worker nor a wish has changed? */
+bool unit_awaits_time(const struct unit_core *self);
 /** @param event  with the results of ACTION_LOOK */
 void unit_note_look(struct unit_core *self, const struct unit_event *event);
 /** Makes the report say what the journal says. For a driver that has changed the journal itself, as when it has made room. */
@@ -193,7 +212,7 @@ struct unit_state_row {
     uint32_t interrupts;    /* bits that cancel its action; unit_interrupt_names[] has one name for each */
     uint64_t successors;    /* a bit for each state */
 };
-#define UNIT_INTERRUPT_COUNT 4u
+#define UNIT_INTERRUPT_COUNT 5u
 extern const struct unit_state_row unit_states[UNIT_STATE_COUNT];
 extern const char *const unit_action_names[UNIT_ACTION_COUNT];
 extern const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT];

@@ -34,6 +34,8 @@ static enum unit_state refuse_offer(struct unit_core *self, enum artifact_failur
     report_describe(detail, reason, output);
     report_failure(self, self->offer.offer_id, failure);
     report_outcome(self, self->offer.offer_id, detail);
+    if (self->offer.offer_id[0])
+        retry_note_outcome(self, !is_rollback(self) || !self->journal.now.version[0]);
     self->is_offer_dealt = true;
     return STATE_RECORDING;
 }
@@ -60,6 +62,7 @@ static enum unit_state keep_version(struct unit_core *self, const struct unit_wi
     const bool other_waits =
         wishes->offer.name[0] && strcmp(wishes->offer.release.version, journal->now.version) != 0;
     report_outcome(self, self->offer.offer_id, NULL);
+    journal->borrowed_hook_failed &= self->offer.offer_id[0] != '\0'; /* a person has looked into it */
     if (self->offer.offer_id[0])
         journal->by_hand = false;
     else if (other_waits || journal->failed)
@@ -93,14 +96,17 @@ static bool has_useless_version(const struct unit_core *self)
 enum unit_state offer_begin(struct unit_core *self, const struct unit_event *event)
 {
     const struct offer *offer = &self->offer;
-    const bool is_repeated = offer->offer_id[0] && strcmp(offer->offer_id, self->journal.offer_id) == 0;
+    const bool is_repeated = offer->is_retry
+                                 ? !self->report.wants_retry
+                                 : offer->offer_id[0] && strcmp(offer->offer_id, self->journal.offer_id) == 0;
+    const bool is_stale = is_repeated || core_is_outdated(&self->journal, offer);
     const bool has_waited = report_is_waiting(&self->report, offer);
-    self->is_offer_dealt = is_repeated || offer->unlock_seconds > 0 || offer->restart;
+    self->is_offer_dealt = is_stale || offer->unlock_seconds > 0 || offer->restart;
     if (offer->unlock_seconds > 0)
         return unlock_files(self, event);
     if (offer->restart)
         return restart_begin(self, event);
-    if (is_repeated) /* the control plane hadn't heard yet */
+    if (is_stale) /* the control plane hadn't heard yet */
         return watch_begin(self, event);
     if (has_waited && self->is_prepared)
         return offer_confirm(self, event);

@@ -62,7 +62,8 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing)
     self->has_news |= is_other || (report->doing >= UNIT_SWITCHING) != (doing >= UNIT_SWITCHING) ||
                       report->failed != journal->failed || strcmp(report->offer_id, journal->offer_id) != 0 ||
                       strcmp(report->detail, journal->detail) != 0 ||
-                      report->changed_ms != journal->changed_ms || report->by_hand != journal->by_hand;
+                      report->changed_ms != journal->changed_ms || report->by_hand != journal->by_hand ||
+                      report->borrowed_hook_failed != journal->borrowed_hook_failed;
     report->well &= !is_other && !is_switching;
     report->doing = doing;
     report->now = journal->now;
@@ -78,28 +79,51 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing)
     report->changed_ms = journal->changed_ms;
     report->by_hand = journal->by_hand;
     report->is_one_way = journal->is_one_way && !is_switching;
-    report->is_removed = journal->is_removed && !journal->now.version[0] && !is_switching;
+    report->is_removed =
+        journal->is_removed && !journal->now.version[0] && !is_switching && !journal_is_drained(journal);
+    report->is_drained = journal_is_drained(journal);
+    report->borrowed_hook_failed = journal->borrowed_hook_failed;
+    report->rollback_has_failed = journal->is_rollback && journal->failed && !is_switching;
+    report->owes_undrain &= !is_switching;
+}
+
+/** Why the host doesn't serve, although its worker may look healthy. NULL: the look decides */
+static const char *find_obstacle(const struct unit_core *self, const struct unit_event *event)
+{
+    const struct journal *journal = &self->journal;
+    if (event->loaded.is_readable && journal->owes_apply)
+        return "its `apply` hook fails; see check/log in its folder";
+    if (event->loaded.is_external && journal->borrowed_hook_failed)
+        return "the `apply` hook of the version that it left has failed; see check/log in its folder";
+    if (!event->look.is_healthy)
+        return NULL;
+    if (journal_is_drained(journal) && self->undrain_has_failed)
+        return "its `undrain` hook fails; see check/log in its folder";
+    return journal_is_drained(journal) || journal_is_stranded(journal) ? "it is starting" : NULL;
 }
 
 void unit_note_look(struct unit_core *self, const struct unit_event *event)
 {
     const struct unit_look *look = &event->look;
     struct unit_report *report = &self->report;
-    const bool owes_apply = event->loaded.is_readable && self->journal.owes_apply;
-    const bool well = look->is_healthy && self->journal.now.version[0] && !owes_apply;
-    self->has_news |=
-        report->well != well || report->worker.exits < look->worker.exits || !report->was_looked_at;
+    const char *obstacle = find_obstacle(self, event);
+    const bool owes_undrain = look->is_healthy && self->undrain_has_failed;
+    const bool well = look->is_healthy && self->journal.now.version[0] && !obstacle;
+    self->has_news |= report->well != well || report->worker.exits < look->worker.exits ||
+                      !report->was_looked_at || report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
     report->well = well;
+    report->owes_undrain = owes_undrain;
+    report->wants_retry &= !well;
     report->is_external = self->loaded.is_external;
     report->unreadable = !self->loaded.is_readable;
     report->worker = look->worker;
     report->sample = look->sample;
     report->files = well && !self->loaded.has_worker;
     memcpy(report->readers, look->readers, sizeof report->readers);
-    if (owes_apply)
-        SET_TEXT(report->why, "its `apply` hook fails; see check/log in its folder");
+    if (obstacle)
+        SET_TEXT(report->why, "%s", obstacle);
     else if (well || look->why[0])
         SET_TEXT(report->why, "%s", well ? "" : look->why);
 }

@@ -44,6 +44,10 @@ struct unit_report {
     struct worker_sample sample;
     bool is_external;                                    /* its worker is only a stand-in */
     bool is_one_way, is_removed;                         /* as in the journal */
+    bool is_drained, borrowed_hook_failed;               /* likewise */
+    bool rollback_has_failed;                            /* so `now` may be either of its versions */
+    bool owes_undrain;                                   /* the worker is up, and that hook has failed */
+    bool wants_retry;                                    /* see retry.c */
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     struct hold_report hold;

@@ -130,10 +130,28 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
         SET_TEXT(reason, "%s %s has no worker", report->name, self->journal.now.version);
         return finish_restart(self, event, has_failed(event) ? event->error.message : reason);
     }
+    self->drain_must_pass = report->well && !self->is_offer_dealt;
+    undrain_forget_failures(self);
     report->well = false;
     report->worker = (struct keeper_status){0};
     SET_TEXT(report->why, "it is being restarted");
     self->has_news = true;
+    return drain_begin(self, event) ? STATE_RESTART_NOTING_DRAIN : STATE_RESTART_STOPPING;
+}
+
+enum unit_state after_restart_noting_drain(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event) && self->drain_must_pass)
+        return finish_restart(self, event, "nothing was touched: the journal can't be written");
+    drain_log_failure(self, event);
+    return has_failed(event) ? STATE_RESTART_STOPPING : STATE_RESTART_DRAINING;
+}
+
+enum unit_state after_restart_draining(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event) && (self->drain_must_pass || self->interrupts != 0))
+        return finish_restart(self, event, event->error.message);
+    drain_log_failure(self, event);
     return STATE_RESTART_STOPPING;
 }
 

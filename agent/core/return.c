@@ -37,7 +37,23 @@ enum unit_state after_loading_back(struct unit_core *self, const struct unit_eve
 {
     if (has_failed(event))
         log_trouble(self, "the version before isn't whole", event->error.message);
-    return self->loaded.is_kept ? STATE_LINKING_BACK : STATE_STOPPING_BACK;
+    if (self->loaded.is_kept)
+        return STATE_LINKING_BACK;
+    return drain_begin(self, event) ? STATE_NOTING_DRAIN_BACK : STATE_STOPPING_BACK;
+}
+
+enum unit_state after_noting_drain_back(struct unit_core *self, const struct unit_event *event)
+{
+    drain_log_failure(self, event);
+    return has_failed(event) ? STATE_STOPPING_BACK : STATE_DRAINING_BACK;
+}
+
+enum unit_state after_draining_back(struct unit_core *self, const struct unit_event *event)
+{
+    if (event->wishes->is_stopping)
+        return STATE_EXITED;
+    drain_log_failure(self, event);
+    return STATE_STOPPING_BACK;
 }
 
 enum unit_state after_stopping_back(struct unit_core *self, const struct unit_event *event)
@@ -54,6 +70,11 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
     report_outcome(self, journal->next_offer, journal->detail);
     if (!journal->failed)
         journal->detail[0] = '\0'; /* it was no offer */
+    if (journal->next_offer[0])
+        retry_note_outcome(
+            self, !journal->now.version[0] ||
+                      (!journal->goes_back && (journal->owes_before || !switch_restores_data(self))));
+    undrain_forget_failures(self);
     journal->step = STEP_RESTING;
     journal->activated_ms = event->wall_ms;
     journal->on_trial = false; /* if it keeps exiting, that isn't the activation's fault */
@@ -75,11 +96,13 @@ enum unit_state after_linking_back(struct unit_core *self, const struct unit_eve
 
 bool return_settle_debt(struct unit_core *self, const struct unit_event *event)
 {
-    self->journal.owes_apply = has_failed(event);
-    self->apply_at_ms = has_failed(event) ? event->now_ms + APPLY_AGAIN_MS : 0;
-    if (has_failed(event))
+    struct journal *journal = &self->journal;
+    const bool has_crossed = journal->is_one_way && journal->goes_back; /* so this is no way back */
+    journal->owes_apply = has_failed(event) && (has_crossed || !switch_excuse_apply(self, event));
+    self->apply_at_ms = journal->owes_apply ? event->now_ms + APPLY_AGAIN_MS : 0;
+    if (journal->owes_apply)
         log_trouble(self, "the version in use can't be applied", event->error.message);
-    return !has_failed(event);
+    return !journal->owes_apply;
 }
 
 enum unit_state after_applying_back(struct unit_core *self, const struct unit_event *event)

@@ -14,7 +14,8 @@ enum unit_interrupt {
     INTERRUPT_STOP = 1,      /* the agent stops */
     INTERRUPT_UNWANTED = 2,  /* the offer or the restart no longer comes first */
     INTERRUPT_WITHDRAWN = 4, /* the control plane no longer makes the offer whose switch has begun */
-    INTERRUPT_OVERRULED = 8  /* a rollback, or a person on this host, wants another version */
+    INTERRUPT_OVERRULED = 8, /* a rollback, or a person on this host, wants another version */
+    INTERRUPT_HURRIED = 16   /* the rollback has become immediate */
 };
 
 typedef enum unit_state step_fn(struct unit_core *self, const struct unit_event *event);
@@ -28,6 +29,10 @@ static inline bool has_failed(const struct unit_event *event)
 
 /** Is the offer, or else the restart, still what should happen next? */
 bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wishes);
+/** Was the version rolled back that the host is switching to, and may the switch be cut short? */
+bool core_is_aborted(const struct unit_core *self, const struct unit_wishes *wishes);
+/** Was the offer made before the node knew of the host's version with no_rollback? */
+bool core_is_outdated(const struct journal *journal, const struct offer *offer);
 
 /* --- report.c --- */
 
@@ -42,6 +47,25 @@ void report_failure(struct unit_core *self, const char *offer_id, enum artifact_
 
 step_fn watch_begin, watch_sweep, after_resting, after_watching, after_loading_debt, after_repaying,
     after_loading_previous;
+/** Is the version in use up, by the rule for a start? @param event  of a look */
+bool watch_finds_it_up(const struct unit_core *self, const struct unit_event *event);
+
+/* --- drain.c --- */
+
+step_fn after_loading_drainer, after_undraining;
+/** Puts the debt into the journal, which the caller writes. @param event  of a load  @return false: this stop needs no drain */
+bool drain_begin(struct unit_core *self, const struct unit_event *event);
+struct keeper_command drain_find_hook(const struct unit_core *self);
+void drain_log_failure(const struct unit_core *self, const struct unit_event *event);
+bool undrain_is_due(struct unit_core *self, const struct unit_event *event);
+struct keeper_command undrain_find_hook(const struct unit_core *self);
+void undrain_forget_failures(struct unit_core *self);
+
+/* --- retry.c --- */
+
+void retry_note_outcome(struct unit_core *self, bool may_retry);
+/** Decides the report's `wants_retry`. @param event  of a look */
+void retry_watch(struct unit_core *self, const struct unit_event *event);
 
 /* --- offers.c --- */
 
@@ -63,10 +87,15 @@ void hold_end(struct unit_core *self);
 /* --- switch.c --- */
 
 step_fn switch_begin, switch_resume, after_beginning, after_running_before, after_noting_before,
-    after_claiming, after_stopping, after_linking, after_applying, after_starting, after_reading_link;
+    after_claiming, after_noting_drain, after_draining, after_stopping, after_linking, after_applying,
+    after_starting, after_reading_link;
 /** The hook of the current state. */
 struct keeper_command switch_find_hook(const struct unit_core *self);
 bool switch_has_apply(const struct unit_core *self);
+/** May a backward `apply` have restored the data of the loaded version's worker? */
+bool switch_restores_data(const struct unit_core *self);
+/** The way back doesn't depend on the version that the host leaves. @return whether its `apply` has failed, which is noted */
+bool switch_excuse_apply(struct unit_core *self, const struct unit_event *event);
 
 enum start_verdict { START_PENDING, START_UP, START_FAILED, START_ABANDONED /* the agent stops */ };
 enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_event *event,
@@ -74,8 +103,8 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
 
 /* --- return.c --- */
 
-step_fn return_resume, after_loading_back, after_stopping_back, after_linking_back, after_applying_back,
-    after_starting_back, after_refusing, after_stalled_refusing;
+step_fn return_resume, after_loading_back, after_noting_drain_back, after_draining_back, after_stopping_back,
+    after_linking_back, after_applying_back, after_starting_back, after_refusing, after_stalled_refusing;
 /** Leaves the version in use for the one before it, or for none. */
 enum unit_state return_to_previous(struct unit_core *self, const char *reason);
 /** Takes the result of an owed `apply`. @return whether the debt is paid */
@@ -84,6 +113,7 @@ bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
 /* --- restart.c --- */
 
 step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, after_restart_beginning,
-    after_restart_loading, after_restart_stopping, after_restart_starting, after_restart_ending;
+    after_restart_loading, after_restart_noting_drain, after_restart_draining, after_restart_stopping,
+    after_restart_starting, after_restart_ending;
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);

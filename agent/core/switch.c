@@ -1,6 +1,6 @@
 /* The switch to the journal's `next`:
  *
- *     `before` of the new version -> stop the worker -> switch `current` -> `apply` -> start the worker -> probe
+ *     `before` of the new version -> `drain` -> stop the worker -> switch `current` -> `apply` -> start the worker -> probe
  *
  * A rollback runs no `before`. `apply` is that of the version which the host switches to, or if that has none, of the one that it leaves.
  * After a crash, a hook that hadn't finished runs again; `before` never does once the switch has begun. */
@@ -10,7 +10,23 @@
 
 bool switch_has_apply(const struct unit_core *self)
 {
-    return self->loaded.has_apply || self->other.has_apply;
+    return self->loaded.has_apply || (self->other.has_apply && !self->journal.borrowed_hook_failed);
+}
+
+bool switch_restores_data(const struct unit_core *self)
+{
+    return !self->loaded.is_readable ||
+           (switch_has_apply(self) && self->loaded.has_worker && !self->loaded.is_external);
+}
+
+bool switch_excuse_apply(struct unit_core *self, const struct unit_event *event)
+{
+    if (!has_failed(event) || self->interrupts != 0 || !self->loaded.is_readable || self->loaded.has_apply)
+        return false;
+    log_error("unit", "the `apply` hook of the version that it leaves has failed", "artifact=%s why=\"%s\"",
+              self->report.name, event->error.message);
+    self->journal.borrowed_hook_failed = self->journal.now.version[0] != '\0';
+    return true;
 }
 
 struct keeper_command switch_find_hook(const struct unit_core *self)
@@ -22,7 +38,6 @@ struct keeper_command switch_find_hook(const struct unit_core *self)
                          *to = is_undone ? &journal->now : &journal->next;
     return (struct keeper_command){.kind = is_before ? "before" : "apply",
                                    .sha256 = is_before || self->loaded.has_apply ? to->sha256 : from->sha256,
-                                   .seconds = self->settings->limits.check_seconds,
                                    .from = from->version,
                                    .to = to->version,
                                    .direction = has_stayed                        ? "stay"
@@ -85,6 +100,8 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     journal->on_trial =
         !journal->next_is_back && !journal->goes_back; /* a failed trial would undo the rollback */
     self->up_ms = event->now_ms;
+    retry_note_outcome(self, false);
+    undrain_forget_failures(self);
     journal_keep(journal, &journal->now, self->settings->limits.versions);
     for (size_t i = 1; i < JOURNAL_KEPT_MAX; i++)
         journal->kept[i].was_rolled_back |= journal->is_one_way;
@@ -97,7 +114,18 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
 static enum unit_state turn_back(struct unit_core *self)
 {
     self->journal.step = STEP_RETURNING;
+    self->journal.borrowed_hook_failed = false;
     return STATE_BEGINNING_BACK;
+}
+
+/** A rollback returns only to save a service that was up. An earlier agent may have got past `apply`. */
+static bool must_stay(const struct unit_core *self)
+{
+    const struct journal *journal = &self->journal;
+    const bool may_have_restored = switch_restores_data(self) && (self->was_applied || journal->tries > 1);
+    return journal->is_one_way ||
+           (journal->is_rollback && (!journal->was_serving || journal->is_immediate || may_have_restored ||
+                                     (self->interrupts & INTERRUPT_OVERRULED)));
 }
 
 /** The journal's `detail` says why. */
@@ -105,10 +133,10 @@ static enum unit_state abandon_next(struct unit_core *self, enum artifact_failur
 {
     report_failure(self, self->journal.next_offer, failure);
     self->was_applied = self->state == STATE_STARTING;
-    return self->journal.is_one_way ? STATE_READING_LINK : turn_back(self);
+    return must_stay(self) ? STATE_READING_LINK : turn_back(self);
 }
 
-/** Once a one-way switch has happened, the failed version stays. */
+/** Once the link has moved, the failed version stays, and its keeper keeps restarting it. */
 enum unit_state after_reading_link(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
@@ -120,8 +148,8 @@ enum unit_state after_reading_link(struct unit_core *self, const struct unit_eve
     (void)take_over(self, event);
     report_outcome(self, journal->next_offer, reason);
     journal->on_trial = false;
-    journal->next = left; /* its `apply` is then owed as after a rollback that was undone */
-    journal->goes_back = true;
+    journal->next = left; /* its `apply` is then owed as if the opposite switch had been undone */
+    journal->goes_back = !journal->goes_back;
     journal->owes_apply = !self->was_applied;
     return STATE_RECORDING;
 }
@@ -133,7 +161,14 @@ static enum unit_state fail_switch(struct unit_core *self, const struct unit_eve
     char reason[ERROR_MESSAGE_BYTES];
     if (event->wishes->is_stopping)
         return STATE_EXITED;
-    if (journal->next.version[0])
+    if ((self->interrupts & INTERRUPT_WITHDRAWN) ||
+        (self->interrupts != 0 && core_is_aborted(self, event->wishes))) {
+        journal->next_offer[0] = '\0'; /* so it doesn't count as failed: its plan may only be paused */
+        journal->is_canary = false;
+    }
+    if (self->state == STATE_DRAINING)
+        SET_TEXT(reason, "version %.100s wasn't stopped: %s", journal->now.version, why);
+    else if (journal->next.version[0])
         SET_TEXT(reason, "version %.100s failed to start: %s", journal->next.version, why);
     else
         SET_TEXT(reason, "it can't be removed: %s", why);
@@ -142,6 +177,15 @@ static enum unit_state fail_switch(struct unit_core *self, const struct unit_eve
 }
 
 /* --- its beginning --- */
+
+/** A worker without a probe looks healthy between two crashes. One whose manifest can't be read isn't probed. */
+static bool is_serving(const struct unit_core *self, uint64_t now_ms)
+{
+    const struct unit_report *report = &self->report;
+    const bool is_steady = self->loaded.has_probe || report->worker.exits == 0 ||
+                           now_ms > report->worker.began_ms + UNIT_SETTLED_MS;
+    return is_steady && (report->well || (report->unreadable && report->worker.worker > 0));
+}
 
 enum unit_state switch_begin(struct unit_core *self, const struct unit_event *event)
 {
@@ -157,7 +201,10 @@ enum unit_state switch_begin(struct unit_core *self, const struct unit_event *ev
     journal->goes_back = offer_goes_back(offer);
     journal->is_one_way = !journal->goes_back && (offer->no_rollback || self->other.no_rollback);
     journal->owes_before = !journal->goes_back && self->other.has_before;
-    journal->owes_apply = false;
+    journal->owes_apply = journal->borrowed_hook_failed = false;
+    journal->is_rollback = is_offered && is_rollback;
+    journal->is_immediate = journal->is_rollback && offer->is_immediate;
+    journal->was_serving = is_serving(self, event->now_ms);
     journal->is_canary =
         event->wishes->is_canary && is_offered && !is_rollback && !offer->remove && !journal->is_one_way;
     return switch_resume(self, event);
@@ -169,7 +216,7 @@ enum unit_state switch_resume(struct unit_core *self, const struct unit_event *e
     if (event->wishes->is_stopping)
         return STATE_EXITED;
     unit_note_journal(self, UNIT_SWITCHING);
-    if (++journal->tries <= JOURNAL_TRIES_MAX)
+    if (++journal->tries <= JOURNAL_TRIES_MAX || journal->is_rollback || !journal->next.version[0])
         return STATE_BEGINNING;
     SET_TEXT(journal->detail, "the agent was ended %u times while %s came up", JOURNAL_TRIES_MAX,
              journal->next.version);
@@ -193,17 +240,12 @@ enum unit_state after_beginning(struct unit_core *self, const struct unit_event 
 
 /* --- its steps --- */
 
-/** A withdrawn offer is forgotten, so that it doesn't count as failed: its plan may only be paused. */
 enum unit_state after_running_before(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
     if (!has_failed(event)) {
         journal->owes_before = false;
         return STATE_NOTING_BEFORE;
-    }
-    if (self->interrupts & INTERRUPT_WITHDRAWN) {
-        journal->next_offer[0] = '\0';
-        journal->is_canary = false;
     }
     return fail_switch(self, event, event->error.message);
 }
@@ -219,7 +261,26 @@ enum unit_state after_claiming(struct unit_core *self, const struct unit_event *
 {
     if (has_failed(event))
         return fail_switch(self, event, event->error.message);
-    return self->loaded.is_kept ? STATE_LINKING : STATE_STOPPING;
+    if (self->loaded.is_kept)
+        return STATE_LINKING;
+    return drain_begin(self, event) ? STATE_NOTING_DRAIN : STATE_STOPPING;
+}
+
+enum unit_state after_noting_drain(struct unit_core *self, const struct unit_event *event)
+{
+    return has_failed(event) ? fail_switch(self, event, "the journal can't be written") : STATE_DRAINING;
+}
+
+/** A broken `drain` must not keep a broken version in place, so it holds up only a plan's update of a good one. */
+enum unit_state after_draining(struct unit_core *self, const struct unit_event *event)
+{
+    const struct journal *journal = &self->journal;
+    const bool must_pass = journal->next_offer[0] && journal->was_serving && !journal->goes_back &&
+                           !journal->kept[0].was_rolled_back;
+    if (has_failed(event) && (must_pass || (self->interrupts & (INTERRUPT_STOP | INTERRUPT_OVERRULED))))
+        return fail_switch(self, event, event->error.message);
+    drain_log_failure(self, event);
+    return STATE_STOPPING;
 }
 
 enum unit_state after_stopping(struct unit_core *self, const struct unit_event *event)
@@ -236,7 +297,9 @@ enum unit_state after_linking(struct unit_core *self, const struct unit_event *e
 
 enum unit_state after_applying(struct unit_core *self, const struct unit_event *event)
 {
-    if (has_failed(event))
+    const bool is_excused =
+        self->state == STATE_APPLYING && self->journal.goes_back && switch_excuse_apply(self, event);
+    if (has_failed(event) && !is_excused)
         return fail_switch(self, event, event->error.message);
     return self->loaded.has_worker ? STATE_STARTING : take_over(self, event);
 }

@@ -112,13 +112,38 @@ static bool is_canary_released(const struct unit_core *self, const struct unit_w
 
 /* --- all of it --- */
 
+bool watch_finds_it_up(const struct unit_core *self, const struct unit_event *event)
+{
+    const struct version_traits *traits = &event->loaded;
+    return event->look.is_healthy && !self->journal.owes_apply &&
+           !(traits->is_external && self->journal.borrowed_hook_failed) &&
+           (!traits->has_worker || traits->has_probe ||
+            event->now_ms > event->look.worker.began_ms + UNIT_SETTLED_MS);
+}
+
+/** The destination of a rollback has come up after all. */
+static enum unit_state note_arrival(struct unit_core *self)
+{
+    struct journal *journal = &self->journal;
+    if (!journal->by_hand && strcmp(journal->offer_id, journal->next_offer) == 0)
+        report_outcome(self, journal->offer_id, NULL);
+    journal->next = journal->now;
+    journal->goes_back = true;
+    return STATE_NOTING;
+}
+
 /** The end of a switch is reported only here, together with the health that it has led to. */
 enum unit_state after_watching(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
     const struct keeper_status *worker = &event->look.worker;
+    if (!journal_is_stranded(journal) && undrain_is_due(self, event))
+        return STATE_LOADING_DRAINER;
     unit_note_journal(self, UNIT_RESTING);
     unit_note_look(self, event);
+    retry_watch(self, event);
+    if (journal_is_stranded(journal) && watch_finds_it_up(self, event))
+        return note_arrival(self);
     if (journal->on_trial && (event->has_staged_flags || has_passed_trial(self, event->now_ms))) {
         journal->on_trial = false; /* after a staged flag, the flag may be to blame, so the plans decide */
         return STATE_NOTING;

@@ -24,7 +24,11 @@ void wishes_take_answer(struct unit_wishes *self, const struct offer *offer, boo
     self->is_held = is_held;
     if (!is_held)
         self->heard_ms = now_ms;
-    if (offer && strcmp(offer->offer_id, dealt_id) != 0)
+    if (offer && offer->aborts)
+        memcpy(self->aborted, offer->release.version, sizeof self->aborted);
+    else if (offer || !is_held)
+        self->aborted[0] = '\0';
+    if (offer && !offer->aborts && (offer->is_retry || strcmp(offer->offer_id, dealt_id) != 0))
         self->offer = *offer;
     else if (offer || !is_held)
         self->offer = (struct offer){0};

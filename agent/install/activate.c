@@ -43,17 +43,22 @@ bool activate_knows(const struct unit *self)
 struct version_traits activate_traits(const struct unit *self, const struct artifact *artifact)
 {
     const struct artifact_worker *worker = &artifact->worker;
-    return (struct version_traits){.is_readable = true,
-                                   .has_worker = worker->command_count > 0,
-                                   .has_probe = worker->probe.kind != PROBE_NONE,
-                                   .has_hold = artifact->hold_count > 0,
-                                   .has_before = artifact->before_count > 0,
-                                   .has_apply = artifact->apply_count > 0,
-                                   .is_external = artifact->is_external,
-                                   .no_rollback = artifact->no_rollback,
-                                   .start_ms = worker->start_within_ms > 0
-                                                   ? worker->start_within_ms
-                                                   : self->owner.settings->limits.start_seconds * 1000};
+    return (struct version_traits){
+        .is_readable = true,
+        .has_worker = worker->command_count > 0,
+        .has_probe = worker->probe.kind != PROBE_NONE,
+        .has_hold = artifact->hold_count > 0,
+        .has_before = artifact->before_count > 0,
+        .has_apply = artifact->apply_count > 0,
+        .has_drain = artifact->drain_count > 0,
+        .has_undrain = artifact->undrain_count > 0,
+        .stop_ms = worker->stop_after_ms,
+        .hooks_ms = artifact->hooks_within_ms > 0 ? artifact->hooks_within_ms
+                                                  : self->owner.settings->limits.check_seconds * 1000,
+        .is_external = artifact->is_external,
+        .no_rollback = artifact->no_rollback,
+        .start_ms = worker->start_within_ms > 0 ? worker->start_within_ms
+                                                : self->owner.settings->limits.start_seconds * 1000};
 }
 
 struct version_traits activate_read_traits(const struct unit *self, const char *folder)
@@ -165,8 +170,12 @@ void activate_stop(struct unit *self, struct unit_event *result)
 
 void activate_run_hook(struct unit *self, struct unit_event *result)
 {
-    if (keepers_run(&self->keepers, &self->action.command, unit_may_continue, self, &result->error) ==
-        ERROR_CONFLICT)
+    struct keeper_command command = self->action.command;
+    char folder[PATH_TEXT_BYTES];
+    path_join(folder, self->versions, command.sha256);
+    if (command.seconds == 0)
+        command.seconds = activate_read_traits(self, folder).hooks_ms / 1000;
+    if (keepers_run(&self->keepers, &command, unit_may_continue, self, &result->error) == ERROR_CONFLICT)
         keeper_last_lines(self->keepers.check, result->output, sizeof result->output);
 }
 

@@ -6,6 +6,7 @@
 #include "base/arena.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
+#include "base/levels.h"
 #include "base/schema/schema.h"
 
 /* Fuzzed by: edge */
@@ -17,18 +18,23 @@
 #define ROLLED_BACK(place) (BY_HAND << (1 + (place)))              /* for each of `kept` */
 #define MARK(place)        ROLLED_BACK(JOURNAL_KEPT_MAX + (place)) /* for each of these: */
 
-static const size_t marks[] = {offsetof(struct journal, is_canary),  offsetof(struct journal, goes_back),
-                               offsetof(struct journal, is_one_way), offsetof(struct journal, owes_before),
-                               offsetof(struct journal, owes_apply), offsetof(struct journal, is_removed)};
+static const size_t marks[] = {
+    offsetof(struct journal, is_canary),   offsetof(struct journal, goes_back),
+    offsetof(struct journal, is_one_way),  offsetof(struct journal, owes_before),
+    offsetof(struct journal, owes_apply),  offsetof(struct journal, is_removed),
+    offsetof(struct journal, is_rollback), offsetof(struct journal, is_immediate),
+    offsetof(struct journal, was_serving), offsetof(struct journal, borrowed_hook_failed),
+    offsetof(struct journal, may_retry)};
 
 #define FAILURE_SHIFT 49 /* `failure` has the highest of the 53 bits that a stored number may use */
+_Static_assert(MARK(sizeof marks / sizeof marks[0]) <= UINT64_C(1) << FAILURE_SHIFT, "too many marks");
 
 struct release_record {
     const char *version, *sha256, *signature;
 };
 struct journal_record {
     uint32_t step;
-    struct release_record now, next;
+    struct release_record now, next, drainer;
     uint64_t tries;
     const char *next_offer, *offer_id, *detail;
     bool failed, next_is_back, on_trial;
@@ -62,6 +68,9 @@ static const struct field journal_fields[] = {
     ROW(journal_record, on_trial, FIELD_BOOL),
     ROW(journal_record, unlocked_ms, FIELD_TIME),
     ROW(journal_record, changed_ms, FIELD_TIME),
+    /* Stored only while it is set, so earlier releases, which know no `drain`, still read the record. */
+    ROW(journal_record, drainer, FIELD_STRUCT, .schema = &release_schema, .omit_empty = true,
+        .level = LEVEL_5),
 };
 static const struct schema journal_schema = SCHEMA("journal", struct journal_record, journal_fields);
 
@@ -92,6 +101,7 @@ void journal_pack(const struct journal *self, struct bytes *out)
         .step = self->step,
         .now = record_of(&self->now),
         .next = record_of(&self->next),
+        .drainer = record_of(&self->drainer),
         .tries = self->tries | (self->by_hand ? BY_HAND : 0) | (uint64_t)self->failure << FAILURE_SHIFT,
         .next_offer = or_null(self->next_offer),
         .offer_id = or_null(self->offer_id),
@@ -143,6 +153,7 @@ static void take(const struct journal_record *record, struct journal *out)
         *(bool *)((char *)out + marks[i]) = (record->tries & MARK(i)) != 0;
     release_of(&record->now, &out->now);
     release_of(&record->next, &out->next);
+    release_of(&record->drainer, &out->drainer);
     COPY(out->next_offer, record->next_offer);
     COPY(out->offer_id, record->offer_id);
     COPY(out->detail, record->detail);
@@ -182,6 +193,17 @@ const struct release *journal_find(const struct journal *self, const char *versi
             (!sha256 || strcmp(self->kept[i].sha256, sha256) == 0))
             return &self->kept[i];
     return NULL;
+}
+
+bool journal_is_drained(const struct journal *self)
+{
+    return self->drainer.sha256[0] != '\0';
+}
+
+/* A host that stays on a failed version records the switch as the undoing of its opposite: see after_reading_link(). */
+bool journal_is_stranded(const struct journal *self)
+{
+    return self->step == STEP_RESTING && self->is_rollback && !self->goes_back;
 }
 
 void journal_keep(struct journal *self, const struct release *release, uint64_t count)

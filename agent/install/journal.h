@@ -5,7 +5,7 @@
  *
  *   step        the link `current` leads to     the next start
  *   RESTING     `now`                           starts its worker, if that doesn't run
- *   SWITCHING   `now` or `next`                 goes on with `next`, JOURNAL_TRIES_MAX times; then RETURNING
+ *   SWITCHING   `now` or `next`                 goes on with `next`, JOURNAL_TRIES_MAX times; then RETURNING. A rollback or removal never gives up
  *   RETURNING   `next` or `now`                 goes back to `now`
  *
  * Threads: the artifact's own. */
@@ -50,10 +50,16 @@ struct journal {
     uint64_t changed_ms;             /* since when its files are changed by others; 0: never were */
     uint64_t unlocked_ms;            /* until when its files may be changed by hand */
     bool is_canary;                  /* the newest switch is undone if contact is lost */
-    bool goes_back;                  /* it is a rollback */
+    bool goes_back;                  /* it leads to an older version */
     bool is_one_way;                 /* it crosses a version with no_rollback */
     bool owes_before;                /* its `before` hook hasn't succeeded, so nothing has changed yet */
     bool owes_apply;                 /* after it was undone, the `apply` hook hasn't succeeded */
+    bool is_rollback;                /* the control plane has ordered it as one */
+    bool is_immediate;               /* at that pace */
+    bool was_serving;                /* `now` was, when the switch began */
+    bool borrowed_hook_failed;       /* on the way back, the `apply` of the version that it left */
+    bool may_retry;                  /* the version that it gave up, if `now` doesn't serve either */
+    struct release drainer;          /* whose `drain` has begun, and owes an `undrain`; empty: none */
     bool is_removed;                 /* by a release of the control plane, if `now` is empty */
     bool by_hand;                    /* `now` came from somebody on this host */
     struct release kept[JOURNAL_KEPT_MAX]; /* on disk, the newest activation first; ends with an empty one */
@@ -68,5 +74,8 @@ void journal_pack(const struct journal *self, struct bytes *out);
 enum error_code journal_unpack(struct span packed, struct journal *out, struct error *error) MUST_USE;
 /** The version on disk; NULL: it isn't there. @param sha256  NULL: whatever has that version */
 const struct release *journal_find(const struct journal *self, const char *version, const char *sha256);
+bool journal_is_drained(const struct journal *self);
+/** Has a rollback left the host on its destination, which has yet to come up? */
+bool journal_is_stranded(const struct journal *self);
 /** Puts it first among those that are kept, and forgets what is beyond `count`. An empty one forgets all. */
 void journal_keep(struct journal *self, const struct release *release, uint64_t count);

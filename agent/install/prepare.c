@@ -115,7 +115,7 @@ static bool drop_oldest(struct unit *self)
     uint32_t last = JOURNAL_KEPT_MAX - 1;
     while (last > 0 && !kept[last].version[0])
         last--;
-    if (last == 0)
+    if (last == 0 || strcmp(kept[last].sha256, self->core.journal.drainer.sha256) == 0)
         return false;
     const struct release oldest = kept[last];
     kept[last] = (struct release){0};
@@ -330,7 +330,7 @@ static enum error_code check(struct unit *self, const struct release *release, s
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     arena_done(&arena);
-    if (code != ERROR_OK || artifact.check_count == 0)
+    if (code != ERROR_OK || artifact.check_count == 0 || self->action.skips_command)
         return code;
     report_progress(self, UNIT_CHECKING);
     const struct keeper_command command = {
@@ -396,7 +396,7 @@ struct sweep {
 
 static bool is_kept(const struct journal *journal, const char *sha256)
 {
-    bool kept = strcmp(journal->now.sha256, sha256) == 0 ||
+    bool kept = strcmp(journal->now.sha256, sha256) == 0 || strcmp(journal->drainer.sha256, sha256) == 0 ||
                 (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
         kept = strcmp(journal->kept[i].sha256, sha256) == 0;

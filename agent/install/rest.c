@@ -24,10 +24,8 @@ static bool has_worker(const struct unit *self)
 static bool is_calm(const struct unit *self, uint64_t now_ms)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
-    const struct restart_record *restart = &self->core.restart.record;
     if (self->core.journal.step != STEP_RESTING || self->core.journal.is_canary ||
-        self->core.journal.owes_apply || !activate_knows(self) ||
-        (restart->order.id[0] && restart->step == RESTART_BEGUN))
+        unit_awaits_time(&self->core) || !activate_knows(self))
         return false;
     if (!has_worker(self))
         return now_ms >= self->opened_ms + LATE_MS && keeper_pid(self->keepers.worker) == 0;

@@ -266,7 +266,7 @@ bool unit_is_unused(struct unit *self)
     pthread_mutex_lock(&self->lock);
     const struct unit_report *report = &self->report;
     const bool has_offer = wishes_first(&self->wishes) != NULL,
-               has_version = report->now.version[0] || report->kept[0].version[0];
+               has_version = report->now.version[0] || report->kept[0].version[0] || report->is_drained;
     const bool unused = !has_offer && !has_version && report->doing == UNIT_RESTING;
     pthread_mutex_unlock(&self->lock);
     return unused && keeper_pid(self->keepers.worker) == 0 && !prepare_may_have_download(self);

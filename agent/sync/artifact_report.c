@@ -81,18 +81,26 @@ static void add_readers(json_t *artifact, const struct unit_report *report)
 static json_t *facts_json(const struct unit_report *report, bool flags_are_outdated)
 {
     const enum artifact_health health = report_health(report);
-    return json_pack(
+    json_t *facts = json_pack(
         "{s:s*, s:s*, s:s, s:s, s:s}", "installed", report->now.version[0] ? report->now.version : NULL,
         "next", report->is_switching && report->next_version[0] ? report->next_version : NULL, "health",
         artifact_health_names[health == ARTIFACT_HEALTHY && flags_are_outdated ? ARTIFACT_UNHEALTHY : health],
         "activity", artifact_activity_names[report_activity(report)], "failure",
         artifact_failure_names[report->failure]);
+    if (report->borrowed_hook_failed)
+        put(facts, "borrowed_hook_failed", json_true());
+    if (report->owes_undrain)
+        put(facts, "owes_undrain", json_true());
+    if (report->wants_retry)
+        put(facts, "wants_retry", json_true());
+    return facts;
 }
 
 json_t *artifact_report(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated,
                         uint64_t now_ms)
 {
-    if (!report->now.version[0] && !report->offer_id[0] && !report->by_hand && !report->offered)
+    if (!report->now.version[0] && !report->offer_id[0] && !report->by_hand && !report->offered &&
+        !report->is_drained)
         return NULL; /* nothing is left of it, as after a canary has reverted its first version */
     json_t *artifact = json_object();
     put(artifact, "name", json_string(report->name));
@@ -106,7 +114,8 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         put_time(artifact, "changed_at", report->changed_ms);
     if (report->by_hand)
         put(artifact, "by_hand", json_true());
-    if ((report->by_hand || report->is_one_way) && !report->well && report->now.version[0])
+    if ((report->by_hand || report->is_one_way || report->rollback_has_failed) && !report->well &&
+        report->now.version[0])
         put(artifact, "on", json_string(report->now.version));
     if (report->worker.started_ms != 0 && report->now.version[0] &&
         report->doing == UNIT_RESTING) { /* else it is about neither version */

@@ -18,10 +18,10 @@
 /* --- the answer --- */
 
 struct offer_record {
-    const char *offer_id, *name, *version, *url, *signature;
+    const char *offer_id, *name, *version, *url, *signature, *from;
     struct span sha256;
     uint32_t action;
-    bool at_once, remove, is_older, no_rollback;
+    bool at_once, remove, is_older, no_rollback, immediate, has_run, retry, abort;
 };
 struct restart_order_record {
     const char *restart_id, *name;
@@ -64,6 +64,11 @@ static const struct field offer_fields[] = {
     ROW(offer_record, remove, FIELD_BOOL),
     ROW(offer_record, is_older, FIELD_BOOL),
     ROW(offer_record, no_rollback, FIELD_BOOL),
+    ROW(offer_record, from, FIELD_TEXT, .max = ARTIFACT_VERSION_BYTES_MAX),
+    ROW(offer_record, immediate, FIELD_BOOL),
+    ROW(offer_record, has_run, FIELD_BOOL),
+    ROW(offer_record, retry, FIELD_BOOL),
+    ROW(offer_record, abort, FIELD_BOOL),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
@@ -175,8 +180,14 @@ static enum offer_direction find_direction(const struct offer_record *record)
 
 static void offer_of(const struct offer_record *record, struct offer *out)
 {
-    *out = (struct offer){
-        .direction = find_direction(record), .remove = record->remove, .no_rollback = record->no_rollback};
+    *out = (struct offer){.direction = find_direction(record),
+                          .remove = record->remove,
+                          .no_rollback = record->no_rollback,
+                          .is_immediate = record->immediate,
+                          .has_run = record->has_run,
+                          .is_retry = record->retry,
+                          .aborts = record->abort};
+    COPY(out->from, record->from);
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
     COPY(out->url, record->url);

@@ -1,4 +1,5 @@
 /* Hosts as readers see them, and what a host is told when it asks. */
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 #include "fsm/rollout/wanted/offers.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
+#define OLD_RETRY_MS     60000u
 
 /* --- what a host should change --- */
 
@@ -70,6 +72,9 @@ static json_t *offer_json(struct reader reader, const struct host *host, const s
                              row->told.name, "version", row->version, "url", file == NULL ? NULL : file->url,
                              "sha256", digest[0] == '\0' ? NULL : digest, "signature",
                              file == NULL ? NULL : file->signature, "action", host_action_names[action]);
+    if (json != NULL && reader_meta(reader)->level >= LEVEL_4 && host->answers)
+        json_object_set_new(
+            json, "from", json_string(host_version_on(row) != NULL ? host_version_on(row) : HOST_NO_VERSION));
     return view_shown(reader.view, json, "offer", row->offer_id);
 }
 
@@ -109,12 +114,67 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
         json_object_set_new(offer, "at_once", json_true());
     if (wish.is_older && reader_meta(reader)->level >= LEVEL_4)
         json_object_set_new(offer, "is_older", json_true());
+    if (is_rollback && wish.is_immediate)
+        json_object_set_new(offer, "immediate", json_true());
+    for (size_t i = 0; is_rollback && i < row->evidence.ran_count; i++)
+        if (host_text_same(row->evidence.ran[i], row->version))
+            json_object_set_new(offer, "has_run", json_true());
     if (wish.no_rollback)
         json_object_set_new(offer, "no_rollback", json_true());
     if (host_text_same(row->version, HOST_NO_VERSION))
         json_object_set_new(offer, "remove", json_true());
     json_array_append_new(out->offers, offer);
     return is_rollback ? OFFER_ROLLBACK : wish.leaves_bad ? OFFER_AT_ONCE : OFFER_UPDATE;
+}
+
+/* The record has no rollback for a host that has yet to report the version. Only agents that report facts know `abort`. */
+static bool add_abort(struct reader reader, const struct host *host, const struct host_artifact *row,
+                      const struct host_told *now, struct arena *arena, struct host_orders *out)
+{
+    struct plan_wish wish = {0};
+    if (now == NULL || now->facts.activity != ACTIVITY_SWITCHING || now->facts.next == NULL ||
+        host_text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3 ||
+        !plan_wanted_in_switch(reader, host->host_id, row->told.name, now->facts.next, arena, &wish) ||
+        !wish.must_abort)
+        return false;
+    json_array_append_new(out->offers, json_pack("{s:s, s:s, s:s, s:s, s:b}", "offer_id", "abort", "name",
+                                                 row->told.name, "version", now->facts.next, "action",
+                                                 host_action_names[HOST_REVERT], "abort", true));
+    return true;
+}
+
+/* An agent before 0.5.0 can't ask, and takes each id once. @return NULL: no retry is due */
+static const char *name_old_retry(struct reader reader, const struct host *host,
+                                  const struct host_artifact *row, const struct host_told *now,
+                                  struct arena *arena)
+{
+    if (!now->failed || host_has_facts(now) || !host->answers || !host_row_has_nothing(row) ||
+        !host_told_same(&row->told, now) || reader_meta(reader)->time_ms < row->since_ms + OLD_RETRY_MS)
+        return NULL;
+    return arena_printf(arena, "retry.%" PRIu64, row->since_ms);
+}
+
+/* A host on which nothing serves needs no turn, so its retries aren't on record. @return the offer's id; NULL: there is none */
+static const char *add_retry(struct reader reader, const struct host *host, const struct host_artifact *row,
+                             const struct host_told *now, struct arena *arena, struct host_orders *out)
+{
+    struct plan_wish wish = {0};
+    if (now == NULL || reader_meta(reader)->level < LEVEL_3)
+        return NULL;
+    const char *id = now->facts.wants_retry ? "retry" : name_old_retry(reader, host, row, now, arena);
+    if (id == NULL || !plan_wanted(reader, host->host_id, row->told.name, arena, &wish) ||
+        wish.retry == NULL || host_text_same(wish.retry, now->facts.installed))
+        return NULL;
+    struct host_artifact again = *row;
+    again.version = wish.retry;
+    again.offer_id = now->facts.wants_retry && host_text_same(row->version, wish.retry) ? row->offer_id : id;
+    json_t *offer = offer_json(reader, host, &again, HOST_ACTIVATE, arena);
+    if (now->facts.wants_retry)
+        json_object_set_new(offer, "retry", json_true());
+    if (wish.retry_is_one_way)
+        json_object_set_new(offer, "no_rollback", json_true());
+    json_array_append_new(out->offers, offer);
+    return again.offer_id;
 }
 
 static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
@@ -134,11 +194,13 @@ static bool add_restart(struct reader reader, const struct host_artifact *row, c
 static void add_order(struct reader reader, const struct host *host, const struct host_artifact *row,
                       const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
+    if (add_abort(reader, host, row, now, arena, out))
+        return;
     const enum offer_kind offer = add_offer(reader, host, row, now, arena, out);
     const bool at_once = offer == OFFER_AT_ONCE || offer == OFFER_ROLLBACK;
-    const char *id = offer != OFFER_NONE                         ? row->offer_id
-                     : add_restart(reader, row, now, arena, out) ? row->restart_id
-                                                                 : NULL;
+    const char *id = offer != OFFER_NONE ? row->offer_id : add_retry(reader, host, row, now, arena, out);
+    if (id == NULL && add_restart(reader, row, now, arena, out))
+        id = row->restart_id;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;
     if (id != NULL && !at_once && host_text_same(id, waiting_id)) {
         out->waiting++;

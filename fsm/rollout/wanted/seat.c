@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -10,6 +11,13 @@
 bool seat_is_late(const struct seat *seat)
 {
     return seat->node.late_ms > seat->plan->retried_ms;
+}
+
+/* A version that the host gave up, and that runs after a retry, counts again. */
+static bool has_come_up(const struct seats *self, const struct plan *plan)
+{
+    return self->is.has_one_destination && self->row != NULL && !self->row->told.failed &&
+           version_same(self->is.on, plan->artifact.version) && !self->row->told.by_hand;
 }
 
 static struct wanted_plan plan_seen(const struct seats *self, const struct seat *seat)
@@ -42,7 +50,7 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
                                     (seat_is_late(seat) && self->row != NULL &&
                                      version_same(self->row->plan_id, plan->plan_id))),
         .ran = ran,
-        .failed_ms = seat->there ? node->failed_ms : 0,
+        .failed_ms = seat->there && !has_come_up(self, plan) ? node->failed_ms : 0,
     };
     for (size_t i = 0; i < plan->stage_count; i++) {
         const struct wanted_stage stage = {.phase = plan->stages[i].phase,
@@ -96,6 +104,7 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         return false;
     out->row = host_artifact(&out->host, artifact);
     out->is = (struct wanted_host){.has_agent = true,
+                                   .has_nothing = host_row_has_nothing(out->row),
                                    .has_one_destination = out->level >= LEVEL_5 || reader.view != NULL,
                                    .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {

@@ -185,6 +185,13 @@ static struct wanted before_all(const struct question *all, const struct wanted_
                            .why = all->host->on != NULL ? WANTED_NO_WAY_BACK : WANTED_NO_PLAN};
 }
 
+static bool keeps_trying(const struct question *all, const struct wanted_plan *plan)
+{
+    return all->host->has_one_destination && all->host->has_nothing && plan->phase == PLAN_COMPLETED &&
+           is_given_up(plan) && offers_now(plan) &&
+           wanted_decider(all->plans, all->plan_count, plan->version) == plan;
+}
+
 static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_count,
                                   const struct wanted_host *host, bool all_turns)
 {
@@ -210,6 +217,8 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
         if (plan->is_superseded && home.by == NULL &&
             version_same(find_last_run(&all, leaves), plan->version))
             return (struct wanted){plan->version, leaves, waits_for, WANTED_TAKEN_BACK};
+        if (home.by == NULL && keeps_trying(&all, plan))
+            return (struct wanted){NULL, plan, waits_for, WANTED_KEEPS_TRYING};
         if (!concerns(plan) || wanted_taken_back(plan) || !is_usable(&all, plan->version) ||
             (!offers_now(plan) && (!is_on || word_ms < home_ms)))
             continue;
@@ -219,8 +228,9 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
             return (struct wanted){plan->version, plan, waits_for, WANTED_RUNS_IT};
         if (host->by_hand_ms > later(plan->started_ms, plan->retried_ms) && !adrift)
             return (struct wanted){NULL, plan, waits_for, WANTED_BY_HAND};
-        if (plan->had_turn || all_turns || (host->is_pinned && plan->phase == PLAN_COMPLETED) ||
-            (waits_for != NULL && plan->phase == PLAN_COMPLETED))
+        const bool is_way_back = host->has_one_destination && leaves != NULL && plan > leaves;
+        if (plan->had_turn || all_turns ||
+            (plan->phase == PLAN_COMPLETED && (host->is_pinned || waits_for != NULL || is_way_back)))
             return (struct wanted){plan->version, plan, waits_for, WANTED_OFFERED};
         if (waits_for == NULL && !host->is_pinned) {
             waits_for = plan;
@@ -331,4 +341,26 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
         next->phase == PLAN_COMPLETED) /* the host has skipped it, and has nowhere else to go */
         return (struct wanted){next->version, next, NULL, WANTED_OFFERED};
     return (struct wanted){NULL, barrier, next, WANTED_NO_ROLLBACK};
+}
+
+const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
+                                            const struct wanted_host *host)
+{
+    if (host->is_pinned || host->by_hand_ms != 0)
+        return NULL;
+    for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
+        if (!concerns(plan) || wanted_taken_back(plan) ||
+            wanted_decider(plans, plan_count, plan->version) != plan)
+            continue;
+        const bool is_completed = plan->phase == PLAN_COMPLETED;
+        if (offers_now(plan) && (plan->failed_ms != 0 || plan->had_turn) &&
+            (is_completed || !host->has_nothing))
+            return wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host),
+                                       plan->version) == NULL
+                       ? plan
+                       : NULL;
+        if (is_completed || version_same(plan->version, host->on))
+            break;
+    }
+    return NULL;
 }

@@ -12,6 +12,7 @@
  *   (5) A rollback doesn't move on when its destination fails, and uninstalls only a host's first, unproven version: the
  *       cause may be an outage that fails every version. Since level 5. Views apply it at every level, so that nodes
  *       withhold the offers which older levels store.
+ *   (6) A host with nothing installed gets nothing older than a completed version that it gave up. Likewise.
  *
  * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
 #pragma once

@@ -33,6 +33,9 @@ static struct version_traits read_traits(const struct sim_program *self, const s
                                    .has_hold = version.has_hold,
                                    .has_before = version.has_before,
                                    .has_apply = version.has_apply,
+                                   .has_drain = version.has_drain,
+                                   .has_undrain = version.has_drain,
+                                   .stop_ms = 15 * SECOND_MS,
                                    .no_rollback = version.no_rollback,
                                    .start_ms = version.start_within_ms != 0
                                                    ? version.start_within_ms
@@ -102,8 +105,9 @@ static void read_link(struct sim_program *self, struct unit_event *result)
 
 static void run_check(struct sim_program *self, struct unit_event *result)
 {
-    fail_if(program_version(self, self->action.release->version).flaw == FLAW_CHECK, ERROR_CONFLICT,
-            "its check ended with exit code 1", result);
+    fail_if(!self->action.skips_command &&
+                program_version(self, self->action.release->version).flaw == FLAW_CHECK,
+            ERROR_CONFLICT, "its check ended with exit code 1", result);
 }
 
 static void ask_hold(struct sim_program *self, struct unit_event *result)
@@ -118,15 +122,34 @@ static struct sim_version find_hook_owner(const struct sim_program *self)
     return program_version(self, (is_own ? action->release : action->other)->version);
 }
 
+static bool is_hook(const struct sim_program *self, const char *kind)
+{
+    return strcmp(self->action.command.kind, kind) == 0;
+}
+
+static uint64_t begin_hook(struct sim_program *self)
+{
+    const struct sim_version owner = find_hook_owner(self);
+    const uint64_t seconds = self->action.command.seconds;
+    self->is_drained |= is_hook(self, "drain");
+    return owner.flaw != FLAW_HOOK_HANGS
+               ? owner.hook_ms
+               : (seconds != 0 ? seconds : self->core.settings->limits.check_seconds) * SECOND_MS;
+}
+
 static void run_hook(struct sim_program *self, struct unit_event *result)
 {
     const enum sim_flaw flaw = find_hook_owner(self).flaw;
-    const bool is_before = strcmp(self->action.command.kind, "before") == 0;
-    fail_if(flaw == FLAW_HOOK_HANGS || flaw == (is_before ? FLAW_BEFORE : FLAW_APPLY) ||
-                fleet.outage == OUTAGE_NO_START,
-            ERROR_CONFLICT, "its hook has failed", result);
+    const enum sim_flaw fatal = is_hook(self, "before")  ? FLAW_BEFORE
+                                : is_hook(self, "apply") ? FLAW_APPLY
+                                : is_hook(self, "drain") ? FLAW_DRAIN
+                                                         : FLAW_UNDRAIN;
+    fail_if(flaw == FLAW_HOOK_HANGS || flaw == fatal || fleet.outage == OUTAGE_NO_START, ERROR_CONFLICT,
+            "its hook has failed", result);
     if (result->error.code != ERROR_OK) /* more than a report has room for */
         memset(result->output, 'x', sizeof result->output - 1);
+    else if (is_hook(self, "undrain"))
+        self->is_drained = false;
 }
 
 /* --- the worker --- */
@@ -169,8 +192,7 @@ uint64_t actions_begin(struct sim_program *self)
     case ACTION_HOLD:
         return world_draw(5, 200);
     case ACTION_HOOK:
-        return find_hook_owner(self).flaw == FLAW_HOOK_HANGS ? self->action.command.seconds * SECOND_MS
-                                                             : find_hook_owner(self).hook_ms;
+        return begin_hook(self);
     case ACTION_STOP:
         return self->host->has_stuck_worker ? 10 * SECOND_MS : worker_stop(self);
     case ACTION_WRITE_JOURNAL:

@@ -53,8 +53,7 @@ static void begin_rest(struct sim_program *self)
     const struct unit_core *core = &self->core;
     if (self->must_look || unit_has_work(core, &self->wishes))
         alarm_set(&self->action_end, 1, end_action, self);
-    else if (!self->action.is_idle || core->journal.owes_apply ||
-             (core->restart.record.order.id[0] != '\0' && core->restart.record.step == RESTART_BEGUN))
+    else if (!self->action.is_idle || unit_awaits_time(core))
         alarm_set(&self->action_end, UNIT_LOOK_MS, end_action, self);
     else if (core->journal.on_trial || core->journal.is_canary)
         alarm_set(&self->action_end, TRIAL_LOOK_MS, end_action, self);

@@ -16,13 +16,15 @@ enum sim_flaw {
     FLAW_BEFORE,
     FLAW_APPLY,
     FLAW_HOOK_HANGS,
+    FLAW_DRAIN,
+    FLAW_UNDRAIN,
     FLAW_COUNT
 };
 
 /** All zero: a quick worker with a probe. */
 struct sim_version {
     enum sim_flaw flaw;
-    bool has_before, has_apply, has_hold, lacks_probe, no_rollback;
+    bool has_before, has_apply, has_drain, has_hold, lacks_probe, no_rollback;
     bool is_outdated; /* it no longer starts, as after a migration */
     bool is_lost;     /* its archive is */
     uint32_t start_ms, stop_ms, hook_ms, start_within_ms;
@@ -55,6 +57,7 @@ struct sim_program {
     struct bytes journal; /* empty: there is none */
     struct restart_record restart;
     struct release link;
+    bool is_drained;   /* a `drain` has begun, and no `undrain` has succeeded since */
     bool is_unhealthy; /* until the next keeper */
 
     /* The agent's memory. */

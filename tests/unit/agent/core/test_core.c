@@ -59,6 +59,9 @@ static struct offer draw_offer(struct walk *self)
     struct offer offer = {.name = "web",
                           .direction = (enum offer_direction)(
                               chance(self, 50) ? 0 : random_between(&self->random, 0, DIRECTION_ROLLBACK))};
+    offer.is_immediate = chance(self, 20);
+    offer.is_retry = chance(self, 10);
+    offer.aborts = chance(self, 10);
     offer.remove = chance(self, 10);
     offer.release.version[0] = (char)random_between(&self->random, '1', '5');
     if (chance(self, 80))
@@ -103,6 +106,8 @@ static struct version_traits draw_traits(struct walk *self)
                                    .has_apply = bits & 32,
                                    .no_rollback = (bits & 192) == 0,
                                    .is_kept = (bits & 768) == 0,
+                                   .has_drain = bits & 1024,
+                                   .has_undrain = bits & 2048,
                                    .start_ms = 3000};
 }
 
@@ -129,6 +134,8 @@ static void act_on_disk(struct walk *self, struct unit_event *event)
         self->linked = *self->action.release;
     if (self->core.state == STATE_STOPPING)
         assert_int_equal(self->journal.step, STEP_SWITCHING);
+    if (kind == ACTION_HOOK && strcmp(self->action.command.kind, "drain") == 0)
+        assert_true(journal_is_drained(&self->journal));
     event->may_be_switching = self->journal.step == STEP_SWITCHING;
     event->release = kind == ACTION_FETCH ? *self->action.release : self->linked;
     event->release.sha256[0] = event->release.version[0];
@@ -172,6 +179,7 @@ static void assert_comes_to_rest(struct walk *self)
     assert_null(wishes_first(&self->wishes));
     assert_true(self->core.is_idle);
     assert_false(self->core.journal.owes_apply);
+    assert_false(journal_is_drained(&self->core.journal));
     assert_int_equal(report_activity(&self->core.report), ACTIVITY_IDLE);
 }
 

@@ -1,0 +1,34 @@
+/* A host on which nothing serves asks for the version that it gave up: the cause may have been an outage, and the version before
+ * may no longer start. The node sends it only while a plan still wants it there. */
+#include "agent/core/steps.h"
+#include "base/backoff.h"
+
+#define PAUSE_MIN_MS 5000u
+#define PAUSE_MAX_MS 60000u
+
+void retry_note_outcome(struct unit_core *self, bool may_retry)
+{
+    self->retries = self->offer.is_retry ? self->retries + 1 : 0;
+    self->retry_at_ms = self->down_ms = 0;
+    self->journal.may_retry = may_retry;
+    self->has_news |= self->report.wants_retry;
+    self->report.wants_retry = false;
+}
+
+void retry_watch(struct unit_core *self, const struct unit_event *event)
+{
+    const struct journal *journal = &self->journal;
+    struct unit_report *report = &self->report;
+    const bool is_empty = !journal->now.version[0];
+    const bool is_down = is_empty || (!event->look.is_healthy && !report->unreadable);
+    if (!is_down || self->down_ms == 0)
+        self->down_ms = is_down ? event->now_ms : 0;
+    if (self->retry_at_ms == 0)
+        self->retry_at_ms = event->now_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->retries);
+    const bool has_had_its_chance = is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
+                                    event->now_ms > self->down_ms + self->loaded.start_ms;
+    const bool wants = journal->may_retry && !journal->by_hand && is_down &&
+                       (report->wants_retry || (has_had_its_chance && event->now_ms >= self->retry_at_ms));
+    self->has_news |= wants != report->wants_retry;
+    report->wants_retry = wants;
+}

@@ -88,6 +88,12 @@ static bool is_still_wanted(struct reader reader, const char *host_id, const str
            host_text_same(wish->version, row->version);
 }
 
+/* An order without a slot in the budget is repeated only to a host that waits with it, which asks again before it begins. */
+static bool waits_with(const struct host_told *now, const char *id)
+{
+    return now != NULL && text_given(now->waiting_id) && host_text_same(now->waiting_id, id);
+}
+
 enum offer_kind {
     OFFER_NONE,
     OFFER_UPDATE,
@@ -109,6 +115,8 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
         !is_still_wanted(reader, host->host_id, row, arena, &wish))
         return OFFER_NONE;
     const bool is_rollback = row->action == HOST_REVERT || wish.is_rollback;
+    if (row->holds_offer && (is_rollback || wish.leaves_bad || !waits_with(now, row->offer_id)))
+        return OFFER_NONE;
     json_t *offer = offer_json(reader, host, row, is_rollback ? HOST_REVERT : HOST_ACTIVATE, arena);
     if (wish.leaves_bad && !is_rollback)
         json_object_set_new(offer, "at_once", json_true());
@@ -137,9 +145,10 @@ static bool add_abort(struct reader reader, const struct host *host, const struc
         !plan_wanted_in_switch(reader, host->host_id, row->told.name, now->facts.next, arena, &wish) ||
         !wish.must_abort)
         return false;
-    json_array_append_new(out->offers, json_pack("{s:s, s:s, s:s, s:s, s:b}", "offer_id", "abort", "name",
-                                                 row->told.name, "version", now->facts.next, "action",
-                                                 host_action_names[HOST_REVERT], "abort", true));
+    const struct host_artifact notice = {.told = row->told, .version = now->facts.next, .offer_id = "abort"};
+    json_t *offer = offer_json(reader, host, &notice, HOST_REVERT, arena);
+    json_object_set_new(offer, "abort", json_true());
+    json_array_append_new(out->offers, offer);
     return true;
 }
 
@@ -180,6 +189,8 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
 static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
                         struct arena *arena, struct host_orders *out)
 {
+    if (row->holds_restart && !waits_with(now, row->restart_id))
+        return false;
     json_t *order =
         now == NULL || host_restart_has_ended(row, now) ? NULL : restart_order_json(reader, row, arena);
     if (order == NULL)
@@ -604,6 +615,17 @@ static const struct field offer_fields[] = {
                  OR_LEFT_OUT),
     SHAPE_YES_NO("no_rollback", .help = "after the switch, the host must not go back by itself", OR_LEFT_OUT),
     SHAPE_YES_NO("remove", .help = "uninstall the artifact, and keep its data", OR_LEFT_OUT),
+    SHAPE_TEXT("from",
+               .help = "the host's version on record; an agent past a later no_rollback ignores the offer",
+               OR_LEFT_OUT),
+    SHAPE_YES_NO("immediate", .help = "a rollback that skips `drain`, and stays on a destination that fails",
+                 OR_LEFT_OUT),
+    SHAPE_YES_NO("has_run", .help = "the destination has been healthy on the host, so it gets no check",
+                 OR_LEFT_OUT),
+    SHAPE_YES_NO("retry", .help = "the answer to `wants_retry`; its id may repeat", OR_LEFT_OUT),
+    SHAPE_YES_NO("abort",
+                 .help = "only says that this version, which the host is switching to, was rolled back",
+                 OR_LEFT_OUT),
     SHAPE_YES_NO("at_once",
                  .help = "what the host runs was taken back: neither its window nor a hold applies",
                  OR_LEFT_OUT),

@@ -37,9 +37,11 @@ class Probe:
         self.is_running()
         self.process.send_signal(signal.SIGINT)
         result = json.loads(self.process.communicate(timeout=90)[0])
-        if result["probe"]["state"] != "passed":
+        measured = result["measurements"][0]
+        is_wrong = any(measured.get(name) for name in ("lost", "doubled", "stale_reads", "violation"))
+        if is_wrong or (result["probe"]["state"] != "passed" and not measured.get("late")):  # these faults hit hosts, too
             raise Violation(f"the probe failed: {result['probe']['detail']}; see {self.log.with_suffix('.html')}")
-        return dict(result["measurements"][0])
+        return dict(measured)
 
     def kill(self) -> None:
         self.process.kill()

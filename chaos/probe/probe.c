@@ -226,6 +226,9 @@ struct measurement probe_measure(struct probe *self, uint64_t now_ms, struct are
         .hosts = self->test.hosts,
         .programs = self->test.programs,
         .switch_ms = self->test.longest_ms,
+        .switch_began_ms = self->test.longest_began_ms,
+        .absent_hosts = self->test.absent,
+        .was_late = self->test.was_late,
         .missed = self->test.missed[0] != '\0' ? arena_printf(arena, "%s", self->test.missed) : NULL,
         .nodes = arena_new(arena, NODES_MAX * sizeof *out.nodes),
         .node_count = self->options.node_count};

@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "fsm/drill/measurement.h"
 
-#define PROBE_PLACES     (3u * NODES_MAX + 1u) /* requests that may be under way together */
+#define PROBE_PLACES     (3u * NODES_MAX + 2u) /* requests that may be under way together */
 #define PROBE_TIMEOUT_MS 5000u                 /* of each request */
 #define PROBE_EVERY_MS   10u
 
@@ -35,6 +35,7 @@ struct probe_options {
     uint64_t date_ms;  /* the state's time now */
     uint64_t every_ms; /* between two writes, over all nodes */
     uint64_t switch_limit_ms;
+    bool is_drill; /* it begins on a healthy cluster, and probe_expect_fault() announces the fault */
     char nodes[NODES_MAX][NAME_BYTES_MAX + 1];
     uint32_t node_count;
     /** Sends a request, which is borrowed. @return true: probe_take_answer() will be called for this place, later */
@@ -53,6 +54,13 @@ void probe_take_answer(struct probe *self, uint32_t place, const struct probe_an
 
 /** Asks now which hosts and programs are there, activates the test switch at `at_ms`, and waits until they have it. */
 void probe_test_switch(struct probe *self, uint64_t at_ms);
+/** Moves the running test's activation to `at_ms`. Hosts must confirm it before `until_ms`.
+ * @param mute_nodes  a bit for each node that answers only after its fault, so that confirmations there are too late */
+void probe_expect_fault(struct probe *self, uint64_t at_ms, uint64_t until_ms, uint32_t mute_nodes);
+/** Has a node stopped taking changes since the last activation? */
+bool probe_sees_new_fault(const struct probe *self);
+/** Ends the running test within seconds. Hosts that lack the switch then have missed it. */
+void probe_hurry_switch(struct probe *self);
 bool probe_is_testing_switch(const struct probe *self);
 /** When this node last acknowledged a write; 0: it never has. */
 uint64_t probe_written_ms(const struct probe *self, uint32_t node);

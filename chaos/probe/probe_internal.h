@@ -8,7 +8,13 @@
 #include "fsm/fsm.h"
 
 /* The first three have one place for each node. */
-enum { PLACE_WRITE = 0, PLACE_READ = NODES_MAX, PLACE_REACH = 2 * NODES_MAX, PLACE_SWITCH = 3 * NODES_MAX };
+enum {
+    PLACE_WRITE = 0,
+    PLACE_READ = NODES_MAX,
+    PLACE_REACH = 2 * NODES_MAX,
+    PLACE_SWITCH = 3 * NODES_MAX,
+    PLACE_SAMPLE
+};
 
 /** The clients of one node. */
 struct probe_lane {
@@ -22,16 +28,21 @@ struct probe_lane {
 };
 
 struct switch_test {
-    bool is_running;
-    uint64_t at_ms, sent_ms;
-    uint64_t index;  /* of the activation; 0: it isn't acknowledged yet */
-    json_t *lacking; /* the hosts that haven't confirmed it, as keys */
+    bool is_running, has_sample;
+    uint64_t at_ms, sent_ms, activated_ms;
+    uint64_t until_ms;   /* the end of the fault; UINT64_MAX: unknown */
+    uint64_t index;      /* of the activation; 0: it isn't acknowledged yet */
+    json_t *lacking;     /* {a host that hasn't confirmed it: how many nodes missed that host beforehand} */
+    uint32_t down, mute; /* bits of nodes: those down since the activation; see probe_expect_fault() */
     struct switch_node {
-        bool is_counted, is_counting, has_lacking_programs;
+        bool is_counted, has_lacking_programs;
         uint64_t programs, behind; /* before the activation */
     } nodes[NODES_MAX];
     /* Over all tests: */
-    uint64_t hosts, programs, longest_ms;
+    uint64_t asked_index[NODES_MAX]; /* in the last question to each node */
+    uint32_t tested;                 /* bits of nodes whose present fault has had its test */
+    uint64_t hosts, absent, programs, longest_ms, longest_began_ms;
+    bool was_late;
     char missed[3 * NAME_BYTES_MAX];
 };
 

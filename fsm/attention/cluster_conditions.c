@@ -79,13 +79,11 @@ static bool visit_active_switch(void *context, struct span key, struct span valu
 
 /* --- drills --- */
 
-static void find_newest_drill(struct reader reader, struct arena *arena, finding_fn *found, void *context)
+static void find_drill(struct reader reader, struct arena *arena, finding_fn *found, void *context)
 {
     struct drill drill;
-    if (!drill_read(reader, drill_summary_read(reader).newest_id, arena, &drill))
-        return;
-    const bool runs = drill.state == DRILL_RUNNING;
-    if (runs || drill.state == DRILL_FAILED)
+    const bool runs = drill_read_running(reader, arena, &drill);
+    if (runs || drill_read_open_failure(reader, arena, &drill))
         found(context, &(struct finding){.condition = runs ? DRILL_IS_RUNNING : DRILL_HAS_FAILED,
                                          .id = "cluster/drill",
                                          .subject = "A drill",
@@ -157,7 +155,7 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
                                          .id = "cluster/split-brain",
                                          .subject = "The cluster",
                                          .why = words_line(split.findings[0].detail, &arena)});
-    find_newest_drill(view_reader(view), &arena, found, context);
+    find_drill(view_reader(view), &arena, found, context);
     if (break_glass > 0)
         found(context, &(struct finding){.condition = BREAK_GLASS_OPEN,
                                          .id = "break-glass",

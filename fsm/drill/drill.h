@@ -19,7 +19,7 @@
 #include "fsm/view.h"
 
 #define DRILLS_KEPT        50u
-#define DRILL_ROUNDS_MAX   96u /* a handover, and four faults for 15 voters and 7 zones */
+#define DRILL_ROUNDS_MAX   111u /* a handover, and five faults for 15 voters and 7 zones */
 #define DRILL_FAULT_MIN_MS 1000u
 #define DRILL_FAULT_MAX_MS 300000u
 #define DRILL_ARENA_BYTES  (4u << 20)
@@ -30,6 +30,7 @@ enum drill_fault {
     DRILL_ISOLATE,
     DRILL_FREEZE,
     DRILL_CRASH,
+    DRILL_UNPLUG, /* since level 5 */
     DRILL_FAULT_COUNT
 };
 enum drill_state {
@@ -99,6 +100,8 @@ bool drill_read_running(struct reader reader, struct arena *arena, struct drill 
 void drill_save(struct apply *apply, const struct drill *self);
 /** @return NULL: the node is no target of this round */
 struct drill_node *drill_find_target(const struct drill_round *round, const char *name);
+/** Do its targets answer no request during the fault? */
+bool drill_round_mutes(const struct drill_round *round);
 /** Has every target claimed its fault? */
 bool drill_round_is_claimed(const struct drill_round *round);
 /** "freeze n1, n2" */
@@ -107,6 +110,16 @@ const char *drill_round_text(const struct drill_round *round, struct arena *aren
 const char *drill_find_obstacle(struct reader reader, const struct drill *running, struct arena *arena);
 /** @param record  with `seq` 0, it happens now  @return the drill that explains an alert about it; 0: none does */
 uint64_t drill_find_cause(struct reader reader, const struct audit_record *record, struct arena *arena);
+
+/* --- drill_releases.c --- */
+
+/** Why a running release allows no fault. @return NULL: none objects */
+const char *drill_find_release(struct reader reader, struct arena *arena);
+
+/* --- drill_failures.c --- */
+
+/** The newest failed drill whose last round hasn't passed since. @return false: there is none */
+bool drill_read_open_failure(struct reader reader, struct arena *arena, struct drill *out);
 
 /* --- drill_view.c --- */
 
@@ -123,4 +136,6 @@ enum error_code view_drill(struct view *view, const char *drill_id, struct json_
                            struct error *error) MUST_USE;
 enum error_code view_counters(struct view *view, const char *probe_id, struct json_t **out,
                               struct error *error) MUST_USE;
-extern const struct schema drill_list_shape, drill_result_schema, counters_shape;
+/** Hosts that a test switch must reach, spread evenly over the records that aren't silent. */
+enum error_code view_host_sample(struct view *view, struct json_t **out, struct error *error) MUST_USE;
+extern const struct schema host_sample_shape, drill_list_shape, drill_result_schema, counters_shape;

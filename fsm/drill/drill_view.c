@@ -2,8 +2,11 @@
 #include <jansson.h>
 
 #include "base/schema/shape.h"
+#include "base/semver.h"
 #include "fsm/drill/counters.h"
 #include "fsm/drill/drill.h"
+#include "fsm/drill/messages.h"
+#include "fsm/fleet/host.h"
 
 /* Fuzzed by: route */
 /* Not fuzzed as "drill result": nodes only show it */
@@ -75,6 +78,44 @@ enum error_code view_drill(struct view *view, const char *drill_id, json_t **out
     }
     arena_done(&arena);
     return finish_view(view, json, "drill", out, error);
+}
+
+static const struct field sample_fields[] = {SHAPE_TEXTS("hosts")};
+const struct schema host_sample_shape = SHAPE("host sample", sample_fields);
+
+struct sampling {
+    struct view *view;
+    json_t *names;
+    uint64_t stride, seen;
+};
+
+/* Takes the first suitable host of each stride, and unpacks no others. Only agents confirm a switch. */
+static bool sample_host(void *context, struct span key, struct span value)
+{
+    struct sampling *self = context;
+    struct host host;
+    struct arena one;
+    (void)key;
+    if (self->seen++ < json_array_size(self->names) * self->stride)
+        return true;
+    arena_init(&one, DRILL_ARENA_BYTES);
+    if (view_unpack(self->view, &host_schema, value, &one, &host) && host.silent_ms == 0 &&
+        semver_meets(host.agent_version, ">=0.2.0"))
+        json_array_append_new(self->names, json_string(host.host_id));
+    arena_done(&one);
+    return json_array_size(self->names) < FLEET_SAMPLE_HOSTS;
+}
+
+enum error_code view_host_sample(struct view *view, json_t **out, struct error *error)
+{
+    const uint64_t *hosts = reader_meta(view_reader(view))->tally + TALLY_HOSTS;
+    const struct store_key all = host_key("");
+    struct sampling sampling = {
+        .view = view,
+        .names = json_array(),
+        .stride = (hosts[HEALTH_WELL] + hosts[HEALTH_UNWELL] + FLEET_SAMPLE_HOSTS - 1) / FLEET_SAMPLE_HOSTS};
+    view_scan(view, &all, false, sample_host, &sampling);
+    return finish_view(view, json_pack("{s:o}", "hosts", sampling.names), "sample", out, error);
 }
 
 enum error_code view_counters(struct view *view, const char *probe_id, json_t **out, struct error *error)

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "base/limits.h"
 
 #define DEFAULT_GAP_MS      5000u /* the command line's own timeout */
@@ -12,7 +13,7 @@ static const struct field bounds_fields[] = {
     ROW(drill_bounds, gap_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
         .help = "5,000 when absent"),
     ROW(drill_bounds, switch_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
-        .help = "when absent, 10,000 plus the length of a freeze"),
+        .help = "when absent, 10,000 plus the length of a freeze or an unplug"),
     ROW(drill_bounds, catch_up_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
         .help = "60,000 when absent"),
 };
@@ -50,6 +51,12 @@ static const struct field measurement_fields[] = {
         .help = "from the end of the fault until its nodes were current"),
     ROW(measurement, nodes, FIELD_LIST, .count_offset = offsetof(struct measurement, node_count),
         .schema = &node_schema, .max = NODES_MAX),
+    ROW(measurement, switch_began_ms, FIELD_U64, .level = LEVEL_5, .omit_empty = true,
+        .help = "when the test switch of switch_ms was activated"),
+    ROW(measurement, absent_hosts, FIELD_U64, .level = LEVEL_5, .omit_empty = true,
+        .help = "left out, because they were connected to no node before the fault"),
+    ROW_AS(measurement, was_late, "late", FIELD_BOOL, .level = LEVEL_5, .omit_empty = true,
+           .help = "the fault ended before those in `missed` had the test switch"),
 };
 const struct schema measurement_schema = SCHEMA("measurement", struct measurement, measurement_fields);
 
@@ -78,10 +85,22 @@ const char *measurement_judge(const struct measurement *self, struct drill_bound
                             self->gap_ms, bounds.gap_ms);
     if (self->catch_up_ms > bounds.catch_up_ms)
         return arena_printf(arena, "the cluster didn't recover within %" PRIu64 " ms", bounds.catch_up_ms);
+    if (self->missed != NULL && self->was_late)
+        return arena_printf(arena, "the test switch didn't reach %s while the fault lasted", self->missed);
     if (self->missed != NULL || self->switch_ms > bounds.switch_ms)
         return arena_printf(arena, "the test switch didn't reach %s within %" PRIu64 " ms",
                             self->missed != NULL ? self->missed : "all hosts and programs", bounds.switch_ms);
     return NULL;
+}
+
+void measurement_limit(struct measurement *self, uint32_t level, struct arena *arena)
+{
+    if (level >= LEVEL_5)
+        return;
+    if (self->was_late)
+        self->missed = arena_printf(arena, "%s (while the fault lasted)", self->missed);
+    self->switch_began_ms = self->absent_hosts = 0;
+    self->was_late = false;
 }
 
 const char *measurement_summary(const struct measurement *self, struct arena *arena)

@@ -30,13 +30,18 @@ struct measurement {
     uint64_t fault_began_ms, fault_ended_ms, catch_up_ms; /* 0 in a probe */
     struct measured_node *nodes;
     size_t node_count;
+    /* Since level 5: */
+    uint64_t switch_began_ms, absent_hosts;
+    bool was_late; /* the fault ended before those in `missed` had the switch */
 };
 extern const struct schema drill_bounds_schema, measurement_schema;
 
-/** Fills in the defaults. @param freeze_ms  how long a node is frozen: its hosts wait for it */
+/** Fills in the defaults. @param freeze_ms  how long a node is frozen or unplugged: its programs wait for it */
 struct drill_bounds drill_bounds_complete(struct drill_bounds given, uint64_t freeze_ms);
 /** @param bounds  complete  @return why it fails, in the arena; NULL: it passes */
 const char *measurement_judge(const struct measurement *self, struct drill_bounds bounds,
                               struct arena *arena);
+/** Leaves out what a cluster at this level doesn't know. The verdict stays the same. */
+void measurement_limit(struct measurement *self, uint32_t level, struct arena *arena);
 /** The figures as one sentence, for the audit trail. */
 const char *measurement_summary(const struct measurement *self, struct arena *arena);

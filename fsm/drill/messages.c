@@ -4,7 +4,8 @@
 
 static const struct field request_fields[] = {
     ROW(drill_request, fault, FIELD_NAME,
-        .help = "handover, slow-disk, isolate, freeze or crash; when absent, a handover, or with `all` each "
+        .help = "handover, slow-disk, isolate, freeze, unplug or crash; when absent, a handover, or with "
+                "`all` each "
                 "of them"),
     ROW(drill_request, node, FIELD_NAME, .help = "a voter, `leader` or `follower`; the leader when absent"),
     ROW(drill_request, zone, FIELD_NAME, .help = "all voters of this zone together"),
@@ -27,6 +28,7 @@ static const struct field roll_fields[] = {
     ROW(roll_answer, sees_all, FIELD_BOOL),
     ROW(roll_answer, trouble, FIELD_TEXT, .max = ERROR_MESSAGE_BYTES - 1),
     ROW(roll_answer, stop, FIELD_TEXT, .max = ERROR_MESSAGE_BYTES - 1),
+    ROW(roll_answer, is_fault_ahead, FIELD_BOOL),
 };
 const struct schema roll_answer_schema = {.name = "roll call",
                                           .bytes = sizeof(struct roll_answer),

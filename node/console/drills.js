@@ -7,7 +7,7 @@ import { h } from "./view.js";
 import { capital, count, duration, number, sum, when } from "./words.js";
 
 const DRAWN = 6; // rounds
-const FAULTS = { handover: "Hand over leadership", "slow-disk": "Slow down the disk", isolate: "Isolate", freeze: "Freeze", crash: "Crash" };
+const FAULTS = { handover: "Hand over leadership", "slow-disk": "Slow down the disk", isolate: "Isolate", freeze: "Freeze", unplug: "Unplug", crash: "Crash" };
 const MARKS = { planned: "later", running: "going", passed: "done", failed: "harm", stopped: "risk" };
 
 export async function readDrills(id) {
@@ -16,6 +16,8 @@ export async function readDrills(id) {
 }
 
 const roundText = ({ fault, targets }) => `${FAULTS[fault]}: ${targets?.map(target => target.name).join(", ") || "the leader"}`;
+
+const switchText = ({ missed, hosts, switch_ms }) => missed ? `missed ${missed}` : hosts ? `took ${number(switch_ms)} ms` : "was tested on no host";
 
 function planDrill({ fault, target }) {
   const [kind, name] = target.split(" "), body = fault === "all" ? { all: true } : { fault, ...fault !== "handover" && { [kind]: name } };
@@ -62,7 +64,8 @@ export function drillCard({ error, items, drill, measurements }) {
   if (!drill) return section("Drills", error ? unread(error) : soft("No drill has run yet. A drill proves that this cluster survives losing a node."));
   const total = name => number(sum(measurements.map(one => one[name]))), outcome = one => `Drill ${one.id} ${{ running: "is running", stopped: "was stopped" }[one.state] ?? one.state}`;
   const round = (one, i) => h("li", { class: "say" }, mark(MARKS[one.state]),
-    h("div", null, h("b", null, roundText(one)), h("small", null, capital(one.state), measurements[i] && `; changes waited up to ${number(measurements[i].gap_ms)} ms`)));
+    h("div", null, h("b", null, roundText(one)), h("small", null, capital(one.state), measurements[i] && `; changes waited up to ${number(measurements[i].gap_ms)} ms`,
+      measurements[i] && `; the kill switch ${switchText(measurements[i])}`)));
   return card(outcome(drill), { about: `${drill.started_by}, ${when(drill.started_at)}: ${drill.reason}`, end: measurements.length > 0 && `${total("lost")} of ${total("changes")} acknowledged changes lost` },
     body(drill.detail && h("p", null, drill.detail), measurements.length > 0 ? waitChart(drill, measurements) : drill.state === "running" && soft("The chart appears when the first round ends.")),
     h("ol", { class: "rounds" }, drill.rounds.map(round)),

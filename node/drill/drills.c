@@ -16,6 +16,7 @@
 
 #define STEP_PATIENCE_MS    30000u /* for a round to begin, and for its claims */
 #define DISK_HANGS_MS       3000u  /* nothing commits then, so no node becomes stale */
+#define RELEASES_EVERY_MS   250u
 #define SUPERVISED_VARIABLE "AUTONOMY_SUPERVISED"
 
 /* --- what this node says about itself --- */
@@ -45,6 +46,7 @@ struct roll_answer drills_describe_node(struct drills *self, struct arena *arena
                                 .step = self->step.index,
                                 .allows_faults = service->config->drills_faults,
                                 .is_supervised = supervised != NULL && strcmp(supervised, "1") == 0,
+                                .is_fault_ahead = self->step.fault == FAULT_WAITING,
                                 .is_fault_over = self->step.fault == FAULT_OVER,
                                 .sees_all = margin.is_whole && status_cluster_ready(service),
                                 .trouble = find_own_trouble(self, arena),
@@ -143,6 +145,16 @@ static bool is_inherited(const struct drills *self, const struct drill_node *par
            strcmp(part->name, self->service->config->name) == 0 && strcmp(part->process, self->process) != 0;
 }
 
+static void watch_releases(struct drills *self, uint64_t now_ms, struct arena *arena)
+{
+    struct view *view = state_view(self->service->state);
+    const char *objection = drill_find_release(view_reader(view), arena);
+    state_view_close(self->service->state, view);
+    self->step.releases_ms = now_ms + RELEASES_EVERY_MS;
+    if (objection != NULL)
+        drills_stop(self, "%s", objection);
+}
+
 static void watch_cluster(struct drills *self, const struct drill_round *round, uint64_t now_ms,
                           struct arena *arena)
 {
@@ -150,6 +162,8 @@ static void watch_cluster(struct drills *self, const struct drill_round *round, 
     struct switch_local acts[LOCAL_ACTS_MAX];
     if (self->obstacle != NULL)
         drills_stop(self, "%s", self->obstacle);
+    if (round->fault != DRILL_HANDOVER && now_ms >= self->step.releases_ms)
+        watch_releases(self, now_ms, arena);
     if (self->service->stopping ||
         local_switches_copy(self->switches, arena, acts) > 0) /* also on a target */
         drills_stop(self, "%s", find_own_trouble(self, arena));

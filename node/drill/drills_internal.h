@@ -29,6 +29,7 @@ struct drills {
         uint64_t claimed_ms; /* when it saw the last claim; 0: one is missing */
         enum fault_phase fault;
         uint64_t fault_ends_ms;
+        uint64_t releases_ms;           /* the next look for a release that objects */
         struct witness *witness;        /* NULL: this process isn't measuring */
         char stop[ERROR_MESSAGE_BYTES]; /* why the drill must stop; "": no reason is known */
     } step;

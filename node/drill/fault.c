@@ -14,15 +14,16 @@ static const struct consensus_fault effects[DRILL_FAULT_COUNT] = {
     [DRILL_SLOW_DISK] = {.sync_delay_ms = SLOW_SYNC_MS},
     [DRILL_ISOLATE]   = {.is_cut = true},
     [DRILL_FREEZE]    = {.is_cut = true, .is_frozen = true},
+    [DRILL_UNPLUG]    = {.is_cut = true},
 };
 /* clang-format on */
 
-static void apply_effect(struct drills *self, struct consensus_fault effect)
+static void apply_effect(struct drills *self, struct consensus_fault effect, bool is_mute)
 {
     struct service *service = self->service;
     service->is_frozen = effect.is_frozen;
     if (*self->http != NULL)
-        http_server_freeze(*self->http, effect.is_frozen ? self->step.fault_ends_ms : 0);
+        http_server_freeze(*self->http, is_mute ? self->step.fault_ends_ms : 0);
     client_cut(service->client, effect.is_cut);
     consensus_inject(service->consensus, effect);
     agenda_add(&service->agenda, AGENDA_NOW);
@@ -49,7 +50,7 @@ static void inject_fault(struct drills *self, const struct drill_round *round, u
     if (round->fault == DRILL_CRASH)
         (void)raise(SIGKILL);
     else if (round->fault != DRILL_HANDOVER)
-        apply_effect(self, effects[round->fault]);
+        apply_effect(self, effects[round->fault], drill_round_mutes(round));
     else if (consensus_transfer(self->service->consensus, 0, on_handed_over, self, &error) != ERROR_OK)
         on_handed_over(self, 0, 0, &error);
 }
@@ -86,5 +87,5 @@ void fault_end(struct drills *self)
         return;
     log_info("drill", "the fault is over", "step=%" PRIu64, self->step.index);
     self->step.fault = FAULT_OVER;
-    apply_effect(self, (struct consensus_fault){0});
+    apply_effect(self, (struct consensus_fault){0}, false);
 }

@@ -34,7 +34,7 @@ static struct drill_round make_round(const struct planning *self, uint32_t fault
         .fault = fault, .zone = zone, .targets = arena_new(self->arena, NODES_MAX * sizeof *round.targets)};
     if (fault != DRILL_HANDOVER && fault != DRILL_CRASH)
         round.for_ms = self->request->for_ms != 0 ? self->request->for_ms : DEFAULT_FAULT_MS;
-    round.bounds = drill_bounds_complete(self->request->bounds, fault == DRILL_FREEZE ? round.for_ms : 0);
+    round.bounds = drill_bounds_complete(self->request->bounds, drill_round_mutes(&round) ? round.for_ms : 0);
     EACH_VOTER (voter, self->roll) {
         const struct consensus_member *member = member_configured(self->roll->service, voter->node_id);
         if (is_word(node, voter->name) || (member != NULL && is_word(zone, member->zone)))
@@ -49,11 +49,13 @@ static bool may_hit(const struct drill_round *round, const struct roll_voter *vo
     return round->target_count == 0 || drill_find_target(round, voter->name) != NULL;
 }
 
-/** @return why the fault would cause an outage, or never end; NULL: it is safe */
+/** @return why the fault would cause an outage, never end, or stop an older node; NULL: it is safe */
 static const char *find_danger(const struct planning *self, const struct drill_round *round)
 {
     if (round->fault == DRILL_HANDOVER)
         return NULL;
+    if (round->fault == DRILL_UNPLUG && self->roll->service->level < LEVEL_5)
+        return "the fault unplug needs level 5";
     if (round->target_count > self->margin.voters)
         return arena_printf(self->arena, "the cluster has no quorum without zone %s", round->zone);
     EACH_VOTER (voter, self->roll)
@@ -154,7 +156,8 @@ const char *drill_plan(const struct drill_request *request, const struct roll_ca
                                    : request->all || fault == DRILL_HANDOVER)
             refusal = plan_fault(&self, fault);
     if (refusal == NULL && out->round_count == 0)
-        return out->left_out != NULL ? out->left_out
-                                     : "the faults are handover, slow-disk, isolate, freeze and crash";
+        return out->left_out != NULL
+                   ? out->left_out
+                   : "the faults are handover, slow-disk, isolate, freeze, unplug and crash";
     return refusal != NULL ? refusal : check_settings(&self);
 }

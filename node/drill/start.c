@@ -61,6 +61,8 @@ static bool check_state(struct operation *operation)
     struct error error = {0};
     struct view *view = state_view(operation->service->state);
     const char *obstacle = drill_find_obstacle(view_reader(view), NULL, &self->arena);
+    if (obstacle == NULL && drill_request_has_faults(&self->request))
+        obstacle = drill_find_release(view_reader(view), &self->arena);
     const bool is_permitted = view_permits(
         view, operation->principal, operation->credential,
         drill_request_has_faults(&self->request) ? PERMISSION_INJECT_FAULTS : PERMISSION_WRITE_CLUSTER,

@@ -10,6 +10,7 @@
 
 #define SWITCH_AFTER_MS 300u   /* into the fault */
 #define OUTAGE_MS       10000u /* without a change, for a cause that the roll call doesn't know */
+#define INJECT_MS       30000u /* a round whose fault never begins must still end */
 #define TAIL_MS         500u   /* after the recovery: a node that returns may disturb the others */
 
 _Static_assert(PROBE_PLACES <= CANVASS_PLACES_MAX, "each request of the probe has a place");
@@ -20,6 +21,7 @@ struct witness {
     struct probe *probe;
     uint64_t node_ids[NODES_MAX]; /* the voters as the roll call has them, then the standbys */
     uint64_t began_ms, fault_began_ms, fault_ended_ms, recovered_ms;
+    uint64_t ahead_ms[NODES_MAX]; /* when each target last said that its fault was still ahead; 0: never */
 };
 
 static bool send_request(void *context, uint32_t place, const struct probe_request *request)
@@ -64,6 +66,7 @@ static struct witness *witness_new(const struct drills *drills, const struct dri
                                     .date_ms = service_state_time_ms(drills->service),
                                     .every_ms = PROBE_EVERY_MS,
                                     .switch_limit_ms = round->bounds.switch_ms,
+                                    .is_drill = true,
                                     .send = send_request,
                                     .context = self};
     self->service = drills->service;
@@ -89,6 +92,33 @@ void witness_free(struct witness *self)
         canvass_cancel(&self->canvass);
     probe_free(self->probe);
     free(self);
+}
+
+/* A target may inject its fault later than planned. The switch waits for the last target, and must arrive before the first one
+ * can have ended its fault. A crash lasts until the restart, which is covered because the target is mute. */
+static void follow_fault(const struct drills *drills, const struct drill_round *round)
+{
+    struct witness *self = drills->step.witness;
+    uint64_t first_ms = UINT64_MAX;
+    uint32_t targets = 0;
+    for (uint32_t i = 0; i < drills->roll.count; i++) {
+        const struct roll_voter *voter = &drills->roll.voters[i];
+        const struct drill_node *target = drill_find_target(round, voter->name);
+        if (target == NULL)
+            continue;
+        if (voter->said.is_fault_ahead && strcmp(voter->said.process, target->process) == 0)
+            self->ahead_ms[i] = voter->as_of_ms;
+        const uint64_t began_ms =
+            self->ahead_ms[i] != 0 ? self->ahead_ms[i] : drills->step.claimed_ms + FAULT_LEAD_MS;
+        first_ms = began_ms < first_ms ? began_ms : first_ms;
+        if (began_ms > self->fault_began_ms && began_ms < self->began_ms + INJECT_MS)
+            self->fault_began_ms = began_ms;
+        targets |= 1u << i;
+    }
+    self->fault_ended_ms = self->fault_began_ms + round->for_ms;
+    probe_expect_fault(self->probe, self->fault_began_ms + SWITCH_AFTER_MS,
+                       round->for_ms != 0 ? first_ms + round->for_ms : UINT64_MAX,
+                       drill_round_mutes(round) ? targets : 0);
 }
 
 /* A round never passes without evidence that its fault happened. */
@@ -132,6 +162,7 @@ static struct measurement measure_round(const struct drills *drills, const struc
         if (node->longest_wait_ms > out.gap_ms &&
             (round->fault == DRILL_HANDOVER || drill_find_target(round, node->name) == NULL))
             out.gap_ms = node->longest_wait_ms;
+    measurement_limit(&out, drills->service->level, arena);
     return out;
 }
 
@@ -142,6 +173,8 @@ void witness_turn(struct drills *self, const struct drill_round *round, uint64_t
     if (self->step.witness == NULL)
         self->step.witness = witness_new(self, round, now_ms);
     struct witness *witness = self->step.witness;
+    if (witness->recovered_ms == 0)
+        follow_fault(self, round);
     agenda_add(&self->service->agenda, probe_turn(witness->probe, now_ms));
     if (witness->recovered_ms == 0 && has_recovered(self, round, arena))
         witness->recovered_ms = now_ms;

@@ -156,6 +156,7 @@ NAMED_ROUTES = {
     "0-drill-6": logged(230, 0, 0, "r", "a", "b", "c", 0, 0, 0, 0, [[3, 0, "a", [["n1"]]]]),
     "0-drill-7": logged(231, 7, ["n1", "p"]), "0-drill-8": ("GET /v1/ha/drills/1", "", ""),
     "0-drill-9": ("POST /v1/ha/drills/stop", OPERATOR, '{"reason":"r"}'),
+    "drills-sample": ("GET /v1/ha/probes/2/sample", "", ""),
     "drills-reach": ("POST /v1/ha/probes/reach", OPERATOR, '{"test_switch":3,"hosts":["e1"]}'),
     "hosts-3-settled": ("GET /v1/settled", "", ""),
     "hosts-3-restart-1": ("POST /v1/restarts/app?dry_run=true", OPERATOR, '{"reason":"r"}'),

@@ -56,7 +56,7 @@ MAY_INCLUDE = {
     "fsm/access/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],
     "fsm/attention/": ["fsm/cluster/", "fsm/drill/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h", "fsm/access/issuer"],
     "fsm/cluster/": [],
-    "fsm/drill/": ["fsm/flags/", "fsm/rollout/", "fsm/incident/incident.h"],
+    "fsm/drill/": ["fsm/flags/", "fsm/fleet/host.h", "fsm/rollout/", "fsm/incident/incident.h"],
     "fsm/flags/": ["fsm/rollout/health/", "fsm/rollout/monitor/monitor.h"],  # a monitor that sees trouble keeps a switch on
     "fsm/fleet/": ["fsm/rollout/"],
     "fsm/incident/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],

@@ -157,9 +157,9 @@ static const char *name_failure(const char *detail)
 
 void play_healthy_drills(void)
 {
-    prepare_cluster(world_chance(70) ? 3 : 5, world_draw(1000, 8000));
+    prepare_cluster(world_chance(70) ? 3 : 5, world_draw(6000, 10000));
     for (uint32_t i = 0; i < 2; i++) {
-        (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_HANDOVER, DRILL_CRASH));
+        (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_HANDOVER, DRILL_UNPLUG));
         const json_t *drill = await_end();
         REQUIRE(strcmp(member_text(drill, "state"), "passed") == 0,
                 name_failure(member_text(drill, "detail")), "a healthy cluster doesn't pass: %s",
@@ -175,7 +175,7 @@ void play_drills_among_faults(void)
          world_run(world_draw(0, 6000)))
         world_tell(
             &world.processes[world_draw(0, world.count - 1)],
-            (struct question){.path = "/v1/ha/drills", .json = draw_request(DRILL_HANDOVER, DRILL_CRASH)});
+            (struct question){.path = "/v1/ha/drills", .json = draw_request(DRILL_HANDOVER, DRILL_UNPLUG)});
     faults_end();
     (void)await_end();
     const json_t *drills = json_object_get(world_do("GET", "/v1/ha/drills", NULL), "items");
@@ -198,7 +198,9 @@ static struct process *find_target(void)
 void play_second_failure(void)
 {
     prepare_cluster(3, DRILL_FAULT_MAX_MS);
-    (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_ISOLATE, DRILL_FREEZE));
+    (void)world_do("POST", "/v1/ha/drills",
+                   world_chance(30) ? draw_request(DRILL_UNPLUG, DRILL_UNPLUG)
+                                    : draw_request(DRILL_ISOLATE, DRILL_FREEZE));
     AWAIT(find_target() != NULL, MINUTE_MS, "drill", "no fault is injected");
     const struct process *target = find_target();
     struct process *second = &world.processes[(target->number + world_draw(1, 2)) % 3];

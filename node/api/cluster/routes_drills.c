@@ -26,6 +26,13 @@ static enum error_code get_counters(struct request *request, struct view *view, 
     return view_counters(view, request_parameter(request, "probe_id"), out, error);
 }
 
+static enum error_code get_sample(struct request *request, struct view *view, json_t **out,
+                                  struct error *error)
+{
+    (void)request;
+    return view_host_sample(view, out, error);
+}
+
 static void answer_roll_call(struct request *request)
 {
     json_t *body = json_object();
@@ -42,15 +49,17 @@ static const struct field question_fields[] = {
     ROW(reach_question, test_switch, FIELD_U64,
         .help = "the index of its activation; 0 asks for a sample of this node's hosts"),
     ROW(reach_question, hosts, FIELD_TEXTS, .count_offset = offsetof(struct reach_question, host_count),
-        .max = NODES_MAX * REACH_SAMPLE_HOSTS),
+        .max = REACH_HOSTS_MAX),
 };
 static const struct schema question_schema =
     SCHEMA("test switch question", struct reach_question, question_fields);
 
 static const struct field reach_fields[] = {
     SHAPE_COUNT("test_switch", .help = "the newest activation that this node has"),
-    SHAPE_TEXTS("hosts", .help = "those that have confirmed it here, or the sample"), SHAPE_COUNT("programs"),
-    SHAPE_COUNT("programs_behind")};
+    SHAPE_TEXTS("hosts", .help = "those that have confirmed it here, or the sample"),
+    SHAPE_TEXTS("absent", .omit_empty = true,
+                .help = "with a sample: the named hosts that aren't connected here"),
+    SHAPE_COUNT("programs"), SHAPE_COUNT("programs_behind")};
 static const struct schema reach_shape = SHAPE("test switch reach", reach_fields);
 
 static void add_programs(struct request *request)
@@ -100,6 +109,13 @@ const struct route drills_routes[] = {
         EXAMPLE("{\"test_switch\": 812, \"hosts\": [\"edge-1\"]}")),
     READ("/v1/ha/probes/{probe_id}", get_counters, "drill_not_found", .id = "get_probe",
          .about = "A probe's counters.", ANSWERS(&counters_shape)),
+    {.method = "GET",
+     .path = "/v1/ha/probes/{probe_id}/sample",
+     .kind = ROUTE_SCAN,
+     .view = get_sample,
+     .id = "get_probe_sample",
+     .about = "Up to 256 hosts on record that a test switch must reach.",
+     ANSWERS(&host_sample_shape)},
     CHANGE("POST", "/v1/ha/probes/{probe_id}/count", &probe_count_command, .id = "count_probe",
            .permission = PERMISSION_WRITE_CLUSTER,
            .about = "Raises one of a probe's counters, without an audit record.",

@@ -645,6 +645,7 @@ def use_drills(judge):
     ask("GET", "/v1/internal/roll-call", status=200)
     ask("POST", "/v1/ha/probes/reach", {}, 200)
     probe = f"/v1/ha/probes/{ask('POST', '/v1/ha/probes', {}, 200).json()['index']}"
+    ask("GET", f"{probe}/sample", status=200)
     for verb in "count", "switch", "end":
         ask("GET", probe, status=200)
         ask("POST", f"{probe}/{verb}", {}, 200)

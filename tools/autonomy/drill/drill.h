@@ -32,6 +32,8 @@ const char **result_caveats(struct cli *cli, const json_t *result);
 const char *result_round_name(struct cli *cli, const json_t *round);
 /** "41 ms", "2.5 s"; "-" if the member is missing. */
 const char *result_time(struct cli *cli, const json_t *object, const char *name);
+/** The same for the test switch, or "missed". */
+const char *result_switch_time(struct cli *cli, const json_t *measured);
 extern const char *const result_columns[RESULT_COLUMNS + 1];
 void result_row(struct cli *cli, const json_t *result, size_t round, const char *cells[RESULT_COLUMNS]);
 /** Prints it, and writes --report. @return the exit code of its verdict */

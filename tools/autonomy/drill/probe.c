@@ -21,6 +21,7 @@ struct probing {
     struct cli *cli;
     struct probe_options options;
     struct drill_bounds bounds;
+    uint32_t level;
     const char *urls[NODES_MAX];
     struct probe *probe;
     struct transfer transfers[PROBE_PLACES];
@@ -94,9 +95,13 @@ static enum cli_exit measure_cluster(struct probing *self, struct measurement *o
             cli_value(self->cli, "for"));
     progress_say(&self->cli->progress, "measuring");
     for (uint64_t now_ms = began_ms, switch_ms = began_ms;
-         exit == CLI_DONE && !interrupt_seen() && (now_ms < ends_ms || probe_is_testing_switch(self->probe));
+         exit == CLI_DONE &&
+         ((now_ms < ends_ms && !interrupt_seen()) || probe_is_testing_switch(self->probe));
          now_ms = clock_monotonic_ms()) {
-        if (now_ms >= switch_ms && !probe_is_testing_switch(self->probe)) {
+        if (interrupt_seen()) {
+            probe_hurry_switch(self->probe);
+        } else if ((now_ms >= switch_ms || probe_sees_new_fault(self->probe)) &&
+                   !probe_is_testing_switch(self->probe)) {
             probe_test_switch(self->probe, now_ms + FIRST_SWITCH_MS);
             switch_ms = now_ms + SWITCH_EVERY_MS;
         }
@@ -164,9 +169,10 @@ static enum cli_exit record_start(struct probing *self)
     json_t *level = NULL, *answer = NULL,
            *body = json_pack("{s:s*}", "reason", cli_value(self->cli, "reason"));
     enum cli_exit exit = cli_call(self->cli, "GET", "/v1/ha/level", NULL, &level);
-    if (exit == CLI_DONE && drill_number(level, "level") < LEVEL_3)
+    self->level = (uint32_t)drill_number(level, "level");
+    if (exit == CLI_DONE && self->level < LEVEL_3)
         exit = cli_fail(self->cli, CLI_FAILED, "a probe needs level 3; see autonomy ha level status");
-    else if (exit == CLI_DONE && drill_number(level, "level") >= LEVEL_4)
+    else if (exit == CLI_DONE && self->level >= LEVEL_4)
         exit = cli_call(self->cli, "POST", "/v1/ha/probes", body, &answer);
     self->options.id = drill_number(answer, "index");
     self->options.date_ms = drill_number(answer, "date_ms");
@@ -179,10 +185,13 @@ static enum cli_exit record_start(struct probing *self)
 }
 
 /* The result matters most when the cluster is down, so it is delivered without its record, too. */
-static void record_end(struct probing *self, json_t *measured, json_t *bounds)
+static void record_end(struct probing *self, struct measurement measurement, json_t *bounds)
 {
     struct cli *cli = self->cli;
-    json_t *answer = NULL, *body = json_pack("{s:O, s:O}", "measurement", measured, "bounds", bounds);
+    measurement_limit(&measurement, self->level, &cli->arena);
+    json_t *answer = NULL,
+           *body = json_pack("{s:o, s:O}", "measurement", schema_to_json(&measurement_schema, &measurement),
+                             "bounds", bounds);
     random_id(cli->client->request_id);
     if (cli_call(cli, "POST", arena_printf(&cli->arena, "/v1/ha/probes/%" PRIu64 "/end", self->options.id),
                  body, &answer) != CLI_DONE)
@@ -210,7 +219,7 @@ static enum cli_exit conclude_probe(struct probing *self, const struct measureme
            *bounds = schema_to_json(&drill_bounds_schema, &self->bounds);
     note_time(self, "ended_at");
     if (self->options.id != 0)
-        record_end(self, measured, bounds);
+        record_end(self, *measurement, bounds);
     else
         remove_unmeasured(self, measured);
     json_object_update_new(self->about,

@@ -30,11 +30,13 @@ static const char head[] =
 static const char method[] =
     "<h2>How to read this</h2><p>Clients wrote and read through every node all the time. A chart shows how "
     "long their changes "
-    "waited.<dl>\n"
+    "waited. The bar below it runs from the activation of the test kill switch to its last "
+    "confirmation.<dl>\n"
     "<dt>Gap<dd>In a drill, the longest wait through a voter without the fault. In a probe, the longest time "
     "in which no node "
     "acknowledged a change.\n"
-    "<dt>Switch<dd>The time until the last watched host or program confirmed a test kill switch.\n"
+    "<dt>Switch<dd>The time until the last watched host or program confirmed a test kill switch. Hosts must "
+    "confirm it while the fault lasts.\n"
     "<dt>Catch-up<dd>The time from the end of the fault until all voters were current again.\n"
     "<dt>Lost, doubled<dd>Acknowledged changes that disappeared, or were applied twice. None is allowed.\n"
     "<dt>Stale<dd>Reads that lacked an acknowledged change. None is allowed.</dl>\n"
@@ -105,20 +107,36 @@ static void draw_fault(struct bytes *out, const json_t *measured)
         from, fmax(to - from, 4), BOTTOM, from + 7);
 }
 
+/* A drill below level 5 doesn't record the activation, so its bar begins with the fault. */
+static void draw_switch(struct cli *cli, struct bytes *out, const json_t *measured)
+{
+    const bool is_missed = json_object_get(measured, "missed") != NULL;
+    const uint64_t took_ms = drill_number(measured, "switch_ms"),
+                   began_ms = drill_number(measured, "switch_began_ms");
+    if (took_ms != 0)
+        bytes_printf(
+            out, "<rect x='%.0f' y='%.0f' width='%.0f' height='10' fill='%s'/>",
+            place_time(measured, began_ms != 0 ? began_ms : drill_number(measured, "fault_began_ms")),
+            BOTTOM + 26, fmax(place_time(measured, took_ms) - LEFT, 4), is_missed ? "#b3261e" : "#1b7a3d");
+    bytes_printf(out, "<text x='%.0f' y='%.0f'>Test kill switch: %s</text>\n", LEFT, BOTTOM + 52,
+                 took_ms != 0 || is_missed ? result_switch_time(cli, measured) : "not tested");
+}
+
 static const char *choose_colour(size_t node)
 {
     return colours[node % (sizeof colours / sizeof colours[0])];
 }
 
-static void draw_chart(struct bytes *out, const json_t *round, const json_t *measured)
+static void draw_chart(struct cli *cli, struct bytes *out, const json_t *round, const json_t *measured)
 {
     const json_t *nodes = json_object_get(measured, "nodes");
     const double limit = place_wait(drill_number(json_object_get(round, "bounds"), "gap_ms"));
-    bytes_append_text(
-        out, "<svg viewBox='0 0 820 215' role=img aria-label='How long changes waited, over time'>\n");
+    bytes_append_text(out, "<svg viewBox='0 0 820 250' role=img aria-label='How long changes and the test "
+                           "kill switch took, over time'>\n");
     if (json_object_get(measured, "fault_began_ms") != NULL)
         draw_fault(out, measured);
     draw_axes(out, measured);
+    draw_switch(cli, out, measured);
     bytes_printf(out,
                  "<path d='M%.0f %.0fh%.0f' stroke='#b3261e' stroke-dasharray='5'/><text x='%.0f' "
                  "y='%.0f'>limit</text>\n",
@@ -141,7 +159,7 @@ static void append_round(struct cli *cli, struct bytes *out, const json_t *round
     const json_t *nodes = json_object_get(measured, "nodes"), *bounds = json_object_get(round, "bounds");
     append_text(out, "<section><h2>Fault: ", result_round_name(cli, round));
     bytes_append_text(out, "</h2>\n");
-    draw_chart(out, round, measured);
+    draw_chart(cli, out, round, measured);
     bytes_append_text(out, "<dl><dt>Longest wait<dd>");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         bytes_printf(out, "%s<b style='color:%s'", i > 0 ? ", " : "", choose_colour(i));

@@ -9,7 +9,7 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/drill/drill.h"
 
-#define CAVEATS_MAX (4u + NODES_MAX)
+#define CAVEATS_MAX (5u + NODES_MAX)
 
 const char *const result_columns[RESULT_COLUMNS + 1] = {"FAULT",   "RESULT", "GAP",     "SWITCH", "CATCH-UP",
                                                         "CHANGES", "LOST",   "DOUBLED", "STALE",  NULL};
@@ -39,6 +39,11 @@ const char *result_time(struct cli *cli, const json_t *object, const char *name)
                      : arena_printf(&cli->arena, "%.1f s", (double)ms / 1000);
 }
 
+const char *result_switch_time(struct cli *cli, const json_t *measured)
+{
+    return json_object_get(measured, "missed") != NULL ? "missed" : result_time(cli, measured, "switch_ms");
+}
+
 const char *result_round_name(struct cli *cli, const json_t *round)
 {
     const json_t *targets = json_object_get(round, "targets");
@@ -63,7 +68,7 @@ void result_row(struct cli *cli, const json_t *result, size_t round, const char 
         result_round_name(cli, planned),
         drill_is(planned, "planned") ? "not run" : member_text(cli, planned, "state"),
         result_time(cli, measured, "gap_ms"),
-        result_time(cli, measured, "switch_ms"),
+        result_switch_time(cli, measured),
         result_time(cli, measured, "catch_up_ms"),
         member_text(cli, measured, "changes"),
         member_text(cli, measured, "lost"),
@@ -82,6 +87,24 @@ static const json_t *find_highest(const json_t *result, const char *name)
     return highest;
 }
 
+static const char *describe_switch(struct cli *cli, const json_t *result)
+{
+    const json_t *all = json_object_get(result, "measurements");
+    const uint64_t hosts = drill_number(find_highest(result, "hosts"), "hosts");
+    size_t tested = 0;
+    for (size_t i = 0; i < json_array_size(all); i++)
+        tested += drill_number(json_array_get(all, i), "hosts") > 0 &&
+                  drill_number(json_array_get(all, i), "switch_ms") > 0;
+    if (tested == 0)
+        return "The kill switch was not tested on any host";
+    if (tested < json_array_size(all))
+        return arena_printf(&cli->arena, "The kill switch was tested on hosts in only %zu of %zu rounds",
+                            tested, json_array_size(all));
+    return arena_printf(&cli->arena, "A test kill switch reached %" PRIu64 " host%s within %s", hosts,
+                        hosts == 1 ? "" : "s",
+                        result_time(cli, find_highest(result, "switch_ms"), "switch_ms"));
+}
+
 const char *result_verdict(struct cli *cli, const json_t *result)
 {
     const json_t *subject = result_subject(result);
@@ -91,8 +114,9 @@ const char *result_verdict(struct cli *cli, const json_t *result)
     if (drill_is(subject, "passed"))
         return arena_printf(&cli->arena,
                             "%s passed: changes through healthy nodes waited at most %s, none was lost, and "
-                            "no read was stale.",
-                            name, result_time(cli, find_highest(result, "gap_ms"), "gap_ms"));
+                            "no read was stale. %s.",
+                            name, result_time(cli, find_highest(result, "gap_ms"), "gap_ms"),
+                            describe_switch(cli, result));
     return arena_printf(&cli->arena, "%s %s: %s.", name,
                         drill_is(subject, "stopped") ? "was stopped" : "failed",
                         member_text(cli, subject, "detail"));
@@ -107,9 +131,14 @@ const char **result_caveats(struct cli *cli, const json_t *result)
                *violation = member_text(cli, last, "violation");
     if (left_out[0] != '\0')
         *next++ = arena_printf(&cli->arena, "Some tests were left out: %s.", left_out);
-    if (json_object_get(last, "hosts") != NULL &&
-        drill_number(find_highest(result, "switch_ms"), "switch_ms") == 0)
-        *next++ = "The test switch wasn't timed: no host or program was connected.";
+    const uint64_t absent = drill_number(find_highest(result, "absent_hosts"), "absent_hosts");
+    if (absent > 0)
+        *next++ = arena_printf(&cli->arena,
+                               "The test left out %" PRIu64 " host%s connected to no node before the fault.",
+                               absent, absent == 1 ? " that was" : "s that were");
+    if (drill_number(last, "hosts") > 0 && json_object_get(last, "missed") != NULL)
+        *next++ = "To get a kill switch during a fault, a host must reach two nodes, run edged 0.5.0 or "
+                  "later, and be able to write flags.json.";
     if (violation[0] != '\0')
         *next++ = arena_printf(&cli->arena, "The linearizability checker says: %s", violation);
     const json_t *nodes = json_object_get(last, "nodes");

@@ -2,6 +2,7 @@
  * deadline all blame silence on the version. Nodes ask this themselves, so it holds at every level. */
 #include "fsm/drill/drill.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/storage/storage.h"
 
 struct search {

@@ -8,6 +8,7 @@ import subprocess
 import threading
 
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from real_faults import has_second_node
 from released import last_released
 from cluster.test_sick_nodes import conditions, host_at
 from trail.test_alerts import Receiver
@@ -76,8 +77,9 @@ def test_leader_survives_each_fault_and_the_report_says_so():
         cluster.make_people_admins()
         with host_at(cluster, cluster.nodes) as programs:
             for fault in "handover", "slow-disk", "isolate", "freeze", "crash":
+                wait_for("the host to reach two nodes", lambda: has_second_node(programs.host))
                 leader = cluster.wait_leader()
-                result = json.loads(drill(env, "--fault", fault, "--for", "3s", *PATIENT, "--reason", "<b>Q4</b>", "--report", str(report),
+                result = json.loads(drill(env, "--fault", fault, "--for", "10s", *PATIENT, "--reason", "<b>Q4</b>", "--report", str(report),
                                           "--output", "json"))
                 (one,), (measured,) = result["drill"]["rounds"], result["measurements"]
                 waits = {node["name"]: node["longest_wait_ms"] for node in measured["nodes"]}
@@ -90,6 +92,7 @@ def test_leader_survives_each_fault_and_the_report_says_so():
                 assert trail[one["ended_seq"]]["event_name"] == "ha.drill.round.ended"
                 assert trail[result["drill"]["ended_seq"]]["fields"]["verdict"] == "passed"
                 assert f"{one['began_seq']} (start)" in page and page.count("<polyline") == 3
+                assert re.search("<h1.*kill switch reached 1 host", page) and re.search(r">Test kill switch: \d", page)
                 assert "<b>Q4" not in page and not re.search("<script|src=|href=", page)
         assert drill(env, "--list").count("passed") == 5
         assert "changes waited" in drill(env, "--fault", "freeze", "--for", "2s", "--max-gap", "1ms", "--reason", "test", code=FAILED)
@@ -110,7 +113,7 @@ def test_operator_kill_switch_and_second_failure_each_stop_a_drill():
         assert any(record["text"].startswith(f"During a drill, {target.name} reached no majority") for record in restored), restored
 
         cluster.wait_equal()
-        begin_long_fault(env, target, "freeze")
+        begin_long_fault(env, target, "unplug")
         define_cart(env)
         cli(env, "kill-switch", "define", "STOP", "--flags", "cart")
         cli(env, "kill-switch", "activate", "STOP", "--reason", "test")
@@ -228,4 +231,5 @@ def test_probe_beside_a_rolling_upgrade():
         assert not [record for record in records(cli_env(cluster)).values() if "incident" in record["event_name"]]
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

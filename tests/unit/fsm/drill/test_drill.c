@@ -63,12 +63,39 @@ static void failed_round_is_the_last_and_old_drills_leave_no_rows(void **state)
     assert_int_equal(fixture_rows(*state, 'm'), rows);
 }
 
+/** @return the drill that counts as failed afterwards; 0: none */
+static uint64_t run_drill(struct fixture *self, const char *fault, const char *node, const char *measured)
+{
+    struct drill failed;
+    const char *plan = arena_printf(&self->arena, "{\"rounds\": [{\"fault\": \"%s\", \"targets\": [{\"name\": \"%s\"}]}]}", fault, node);
+    const uint64_t step = report(self, "drill.begin", fixture_run(self, "drill.start", plan).index, 0).index;
+    const char *end = arena_printf(&self->arena, "{\"step\": %" PRIu64 ", \"measurement\": {\"changes\": 9, \"reads\": 9, %s}}", step, measured);
+    assert_result(fixture_run(self, "drill.finish", end), RESULT_OK);
+    struct view *view = view_open(self->fsm);
+    const bool is_found = drill_read_open_failure(view_reader(view), &self->arena, &failed);
+    view_close(view);
+    return is_found ? failed.id : 0;
+}
+
+static void failure_stays_until_the_same_round_passes_with_hosts(void **state)
+{
+    const char *missed = "\"hosts\": 1, \"missed\": \"host a\", \"late\": true", *reached = "\"hosts\": 1";
+    assert_result(fixture_run(*state, "host.report", "{\"hosts\": [{\"host_id\": \"a\"}]}"), RESULT_OK);
+    assert_int_equal(run_drill(*state, "unplug", "n1", missed), 1);
+    assert_int_equal(run_drill(*state, "freeze", "n1", missed), 2);
+    assert_int_equal(run_drill(*state, "freeze", "n1", reached), 1);
+    assert_int_equal(run_drill(*state, "unplug", "n2", reached), 1);
+    assert_int_equal(run_drill(*state, "unplug", "n1", "\"hosts\": 0"), 1);
+    assert_int_equal(run_drill(*state, "unplug", "n1", reached), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(fault_is_claimed_once_and_only_at_its_step),
+        TEST(failure_stays_until_the_same_round_passes_with_hosts),
         TEST(restored_cluster_grants_no_fault),
         TEST(failed_round_is_the_last_and_old_drills_leave_no_rows),
     };

@@ -33,9 +33,10 @@ struct switch_test {
     uint64_t until_ms;   /* the end of the fault; UINT64_MAX: unknown */
     uint64_t index;      /* of the activation; 0: it isn't acknowledged yet */
     json_t *lacking;     /* {a host that hasn't confirmed it: how many nodes missed that host beforehand} */
-    uint32_t down, mute; /* bits of nodes: those down since the activation; see probe_expect_fault() */
+    uint32_t down, mute; /* bits of nodes: those that are down; see probe_expect_fault() */
     struct switch_node {
         bool is_counted, has_lacking_programs;
+        uint64_t answered_ms;
         uint64_t programs, behind; /* before the activation */
     } nodes[NODES_MAX];
     /* Over all tests: */

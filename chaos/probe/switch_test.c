@@ -143,6 +143,8 @@ void switch_test_turn(struct probe *probe)
     struct switch_test *self = &probe->test;
     const uint32_t down = find_down_nodes(probe);
     self->tested &= down;
+    if (self->until_ms == UINT64_MAX) /* a fault may show only after the activation */
+        self->down |= down;
     note_returns(probe, ~down);
     end_if_over(probe);
     if (!self->is_running)
@@ -227,7 +229,7 @@ static void take_confirmations(struct probe *probe, uint32_t number, const json_
     struct switch_test *self = &probe->test;
     struct switch_node *node = &self->nodes[number];
     const json_t *hosts = json_object_get(answer, "hosts");
-    if (!node->is_counted) /* it didn't answer before the activation */
+    if (probe->now_ms > node->answered_ms + DOWN_MS) /* it may answer before it takes changes again */
         note_returns(probe, 1u << number);
     const bool counts = probe->now_ms < self->until_ms && (self->mute & 1u << number) == 0;
     for (size_t i = 0; counts && i < json_array_size(hosts); i++)
@@ -249,6 +251,7 @@ static void take_reach(struct probe *probe, uint32_t number, const struct probe_
         take_count(probe, &self->nodes[number], answer->json);
     else
         take_confirmations(probe, number, answer->json);
+    self->nodes[number].answered_ms = probe->now_ms;
 }
 
 void switch_test_take_answer(struct probe *probe, uint32_t place, const struct probe_answer *answer)

@@ -67,9 +67,12 @@ static void failed_round_is_the_last_and_old_drills_leave_no_rows(void **state)
 static uint64_t run_drill(struct fixture *self, const char *fault, const char *node, const char *measured)
 {
     struct drill failed;
-    const char *plan = arena_printf(&self->arena, "{\"rounds\": [{\"fault\": \"%s\", \"targets\": [{\"name\": \"%s\"}]}]}", fault, node);
+    const char *plan = arena_printf(
+        &self->arena, "{\"rounds\": [{\"fault\": \"%s\", \"targets\": [{\"name\": \"%s\"}]}]}", fault, node);
     const uint64_t step = report(self, "drill.begin", fixture_run(self, "drill.start", plan).index, 0).index;
-    const char *end = arena_printf(&self->arena, "{\"step\": %" PRIu64 ", \"measurement\": {\"changes\": 9, \"reads\": 9, %s}}", step, measured);
+    const char *end = arena_printf(
+        &self->arena, "{\"step\": %" PRIu64 ", \"measurement\": {\"changes\": 9, \"reads\": 9, %s}}", step,
+        measured);
     assert_result(fixture_run(self, "drill.finish", end), RESULT_OK);
     struct view *view = view_open(self->fsm);
     const bool is_found = drill_read_open_failure(view_reader(view), &self->arena, &failed);

@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
+#include "base/log_queue.h"
 #include "base/logger.h"
 #include "base/process/exit_code.h"
 #include "base/process/portable.h"
@@ -177,6 +178,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     keeper_log_export(settings->limits.log_bytes, settings->journal);
     (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
     reaper_start();
+    log_queue_start();
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return EXIT_ENVIRONMENT;
     if (agent_open(settings, &running, error) != ERROR_OK)
@@ -241,7 +243,7 @@ int main(int argc, char **argv)
     else
         code = run(&settings, &error);
     if (error.code != ERROR_OK)
-        fprintf(stderr, "%sedged: %s\n", logger_prefix(LOGGER_ERROR), error.message);
+        log_queue_write_last("%sedged: %s", logger_prefix(LOGGER_ERROR), error.message);
     arena_done(&arena);
     return code;
 }

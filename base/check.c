@@ -4,21 +4,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
+
+#include "base/log_queue.h"
 
 void check_failed(const char *file, int line, const char *condition, const char *format, ...)
 {
-    char text[1024]; /* one write, so that threads and pipes don't tear it */
+    char text[1024] = "";
     va_list arguments;
-    int length = snprintf(text, sizeof(text) - 1, "%s:%d: check failed: %s: ", file, line, condition);
-    size_t used = length < 0 ? 0 : (size_t)length < sizeof(text) - 1 ? (size_t)length : sizeof(text) - 2;
     va_start(arguments, format);
-    vsnprintf(text + used, sizeof(text) - 1 - used, format, arguments);
+    vsnprintf(text, sizeof(text), format, arguments);
     va_end(arguments);
-    used = strlen(text);
-    text[used++] = '\n';
-    ssize_t written = write(STDERR_FILENO, text, used);
-    (void)written; /* the abort says enough */
+    log_queue_write_last("%s:%d: check failed: %s: %s", file, line, condition, text);
     abort();
 }
 

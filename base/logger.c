@@ -12,8 +12,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-
-#define LINE_BYTES_MAX 2048 /* under PIPE_BUF, so that one write stays one line in a pipe, too */
+#include "base/log_queue.h"
 
 static _Atomic int level_max = LOGGER_INFO;
 static bool to_journal;
@@ -62,7 +61,7 @@ void logger_write(enum logger_level level, const char *module, const char *event
     if (!logger_wants(level))
         return;
     int saved_errno = errno;
-    char line[LINE_BYTES_MAX], when[TIME_TEXT_BYTES];
+    char line[LOG_LINE_BYTES_MAX], when[TIME_TEXT_BYTES];
     time_format(clock_utc_ms(), when);
     size_t room = sizeof(line) - 1; /* the last byte is the line's end */
 
@@ -80,8 +79,7 @@ void logger_write(enum logger_level level, const char *module, const char *event
     }
     flatten(line, length);
     line[length++] = '\n';
-    ssize_t written = write(STDERR_FILENO, line, length);
-    (void)written; /* there is nobody left to tell */
+    log_queue_write(line, length);
     errno = saved_errno;
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/document/document.h"
+#include "base/log_queue.h"
 #include "base/logger.h"
 #include "base/process/memory_limit.h"
 #include "base/process/portable.h"
@@ -163,7 +164,7 @@ static void set_log_level(const char *name)
 
 static void complain(const struct error *error)
 {
-    fprintf(stderr, "%sautonomyd: %s\n", logger_prefix(LOGGER_ERROR), error->message);
+    log_queue_write_last("%sautonomyd: %s", logger_prefix(LOGGER_ERROR), error->message);
 }
 
 static void print_config(const char *name, const struct config *config)
@@ -260,6 +261,7 @@ int main(int argc, char **argv)
     }
     set_log_level(config.log_level);
     reaper_start();
+    log_queue_start();
     plan_memory(&config);
     do
         code = run_once(&config, &error);

@@ -23,6 +23,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/log_queue.h"
 #include "base/logger.h"
 #include "base/process/reaper.h"
 #include "base/process/wake.h"
@@ -313,6 +314,7 @@ static _Noreturn void exit_fatal(struct node *self)
     mailbox_close(self->service.mailbox);
     clock_sleep(LAST_ANSWERS_MS);
     log_error("node", "exit", "code=%d error=\"%s\"", self->code, self->error.message);
+    log_queue_flush();
     _exit(self->code);
 }
 

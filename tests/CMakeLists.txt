@@ -71,7 +71,7 @@ add_subdirectory(fuzz)
 
 # What uses threads runs under TSan too (preset tsan): tools/test builds this target and runs the label.
 add_custom_target(tsan_tests)
-foreach(test base/process/test_worker base/process/test_wake base/net/test_resolver
+foreach(test base/test_log_queue base/process/test_worker base/process/test_wake base/net/test_resolver
     fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
     node/http/test_connections node/http/test_waiting node/http/test_stream node/http/test_notices node/http/test_other_clients
     node/client/test_outside node/test_node)

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -58,8 +59,8 @@ static void say_last_words(int number, siginfo_t *info, void *context)
                         "autonomyd recover skip-entry ");
         length = append_number(text, length, index);
         length = append(text, length, " --config FILE --dry-run\n");
-        const ssize_t written = write(STDERR_FILENO, text, length);
-        (void)written;
+        if (poll(&(struct pollfd){.fd = STDERR_FILENO, .events = POLLOUT}, 1, 1000) > 0)
+            (void)!write(STDERR_FILENO, text, length);
     }
     for (size_t i = 0; i < DEADLY_COUNT; i++)
         if (deadly[i] == number)

@@ -1,4 +1,5 @@
-/* Which voter should lead: a healthy one, then the highest leader_priority, then the one that commits fastest.
+/* Which voter should lead: a healthy one, then the highest leader_priority, then the one that commits fastest. A slow disk
+ * overrides the priority; a long link doesn't.
  *
  * Each voter estimates its own commit time in the same way, whether it leads or not (pulse.c). A handover therefore doesn't
  * change the order, and leadership doesn't flap. */
@@ -9,8 +10,9 @@
 
 #define PRIORITY_DEFAULT    1u /* also of an older build, which sends no pulses */
 #define FASTER_FACTOR       3u
-#define SUCCESSOR_MARGIN_MS 5u  /* a smaller difference is noise */
-#define LEADER_MARGIN_MS    25u /* a smaller one isn't worth a handover */
+#define SUCCESSOR_MARGIN_MS 5u   /* a smaller difference is noise */
+#define LEADER_MARGIN_MS    25u  /* a smaller one isn't worth a handover */
+#define SLOW_DISK_MARGIN_MS 250u /* a smaller one doesn't override a priority */
 #define REPORT_AFTER_MS     10000u
 #define MOVE_AFTER_MS       25000u /* with the time to measure, half a minute */
 #define RELUCTANT_AFTER_MS  5000u  /* for a leader with priority 0 */
@@ -40,6 +42,36 @@ static bool is_faster(const struct consensus *self, uint64_t node_id, uint64_t o
            FASTER_FACTOR * pulse->commit_ms + margin_ms <= other->commit_ms && rule_on(self, RULE_PLACEMENT);
 }
 
+/* Does one sync of this node take much longer than a whole change at some other voter? The leader is judged by a typical sync.
+ * Other nodes are judged by their latest, which may be the only slow one that an idle cluster has measured. */
+static bool has_slow_disk(const struct consensus *self, uint64_t node_id)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    const struct pulse *pulse = pulse_of(self, node_id);
+
+    if (pulse == NULL || !rule_on(self, RULE_PLACEMENT))
+        return false;
+    const uint64_t latest_ms = pulse->busy_ms > pulse->last_sync_ms ? pulse->busy_ms : pulse->last_sync_ms;
+    const uint64_t sync_ms = node_id == self->seen.leader_id ? pulse->sync_ms : latest_ms;
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        const uint64_t other_id = configuration->members[i].node_id;
+        const struct pulse *other = pulse_of(self, other_id);
+        if (other != NULL && other_id != node_id && configuration->members[i].role == MEMBER_VOTER &&
+            reports_health(self, other_id) &&
+            FASTER_FACTOR * other->commit_ms + SLOW_DISK_MARGIN_MS <= sync_ms)
+            return true;
+    }
+    return false;
+}
+
+/* The order of priorities, with a slow disk between 0 and 1. */
+static uint64_t rank_of(const struct consensus *self, uint64_t node_id)
+{
+    const uint64_t priority = priority_of(self, node_id);
+
+    return priority == 0 ? 0 : has_slow_disk(self, node_id) ? 1 : priority + 1;
+}
+
 /* Would this node refuse writes for lack of space, or take long to apply its log before it takes office? */
 static bool would_hesitate(const struct consensus *self, uint64_t node_id)
 {
@@ -55,8 +87,8 @@ static bool is_better_successor(const struct consensus *self, uint64_t node_id, 
 {
     if (would_hesitate(self, node_id) != would_hesitate(self, other_id))
         return would_hesitate(self, other_id);
-    if (priority_of(self, node_id) != priority_of(self, other_id))
-        return priority_of(self, node_id) > priority_of(self, other_id);
+    if (rank_of(self, node_id) != rank_of(self, other_id))
+        return rank_of(self, node_id) > rank_of(self, other_id);
     if (is_faster(self, other_id, node_id, SUCCESSOR_MARGIN_MS))
         return false;
     return is_faster(self, node_id, other_id, SUCCESSOR_MARGIN_MS) ||
@@ -131,7 +163,7 @@ static uint64_t find_faster_voter(const struct consensus *self)
         const uint64_t node_id = configuration->members[i].node_id;
         if (configuration->members[i].role == MEMBER_VOTER &&
             is_faster(self, node_id, leader_id, LEADER_MARGIN_MS) &&
-            priority_of(self, node_id) >= priority_of(self, leader_id))
+            rank_of(self, node_id) >= rank_of(self, leader_id))
             return node_id;
     }
     return 0;
@@ -144,8 +176,8 @@ static uint64_t find_better_leader(const struct consensus *self, uint64_t faster
 
     if (best == 0 || would_hesitate(self, best) || !reports_health(self, best))
         return 0;
-    if (priority_of(self, best) != self->options.leader_priority)
-        return priority_of(self, best) > self->options.leader_priority ? best : 0;
+    if (rank_of(self, best) != rank_of(self, self->identity.node_id))
+        return rank_of(self, best) > rank_of(self, self->identity.node_id) ? best : 0;
     if (is_faster(self, best, self->identity.node_id, LEADER_MARGIN_MS))
         return best;
     return would_hesitate(self, faster_id) ? 0 : faster_id;

@@ -276,6 +276,24 @@ static bool play_priorities(uint32_t rules_off, uint64_t seed)
     return cluster_end(self);
 }
 
+static bool play_slow_favourite(uint32_t rules_off, uint64_t seed)
+{
+    struct cluster *self = form_with(
+        (struct cluster_options){.seed = seed, .rules_off = rules_off, .leader_priorities = {2, 1, 1}}, 3);
+
+    slow_down_disk(self, 0, seed % 2 == 1 ? 1200 : 400);
+    (void)keep_writing(self, 35000, 10000);
+    expect(self, cluster_leader(self) != 0, "the preferred node leads with a slow disk");
+    const uint32_t leaders = self->leader_count;
+    cluster_run(self, 40000);
+    (void)keep_writing(self, 30000, FAST_COMMIT_MS);
+    expect(self, self->leader_count == leaders, "leadership returned to the slow disk");
+    slow_down_disk(self, 0, 1);
+    (void)keep_writing(self, 35000, 1000);
+    expect(self, cluster_leader(self) == 0, "leadership didn't return to the repaired node");
+    return cluster_end(self);
+}
+
 static const struct cluster_scenario scenarios[] = {
     {"sick-follower", RULE_KNOWS_STALE, play_sick_follower},
     {"hung-leader", RULE_KNOWS_STALE, play_hung_leader},
@@ -286,6 +304,7 @@ static const struct cluster_scenario scenarios[] = {
     {"slow-leader", RULE_PLACEMENT, play_slow_leader},
     {"far-follower", RULE_PLACEMENT, play_far_follower},
     {"priorities", 0, play_priorities},
+    {"slow-favourite", RULE_PLACEMENT, play_slow_favourite},
 };
 
 const struct cluster_scenario *cluster_lasting_at(uint32_t position)

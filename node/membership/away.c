@@ -155,23 +155,45 @@ static struct census count_voters(struct away *self, uint64_t after_ms)
     return census;
 }
 
+/* The voters that would fail together with this standby. A node without a zone may be in any. */
+static uint32_t count_zone_voters(const struct service *service, const struct consensus_member *standby)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < service->now.member_count; i++) {
+        const struct consensus_member *voter = &service->now.members[i];
+        count +=
+            voter->role == MEMBER_VOTER && is_in_contact(service, voter) &&
+            (standby->zone[0] == '\0' || voter->zone[0] == '\0' || strcmp(voter->zone, standby->zone) == 0);
+    }
+    return count;
+}
+
+static const struct consensus_member *choose_standby(const struct service *service)
+{
+    const struct consensus_member *best = NULL;
+    for (uint32_t i = 0; i < service->now.member_count; i++) {
+        const struct consensus_member *standby = &service->now.members[i];
+        if (standby->role == MEMBER_STANDBY && is_recorded(service, standby->node_id) &&
+            is_well(service, standby) &&
+            (best == NULL || count_zone_voters(service, standby) < count_zone_voters(service, best)))
+            best = standby;
+    }
+    return best;
+}
+
 static bool wish_replacement(struct away *self, struct away_wish *out)
 {
     const struct service *service = self->service;
     const struct absentee *dead = count_voters(self, service->config->replace_dead_after_ms).longest;
-    for (uint32_t i = 0; dead && i < service->now.member_count; i++) {
-        const struct consensus_member *standby = &service->now.members[i];
-        if (standby->role == MEMBER_STANDBY && is_recorded(service, standby->node_id) &&
-            is_well(service, standby)) {
-            *out = (struct away_wish){.kind = MEMBER_CHANGE_REPLACE};
-            snprintf(out->member, sizeof out->member, "%016" PRIx64, dead->node_id);
-            snprintf(out->replacement, sizeof out->replacement, "%016" PRIx64, standby->node_id);
-            snprintf(out->reason, sizeof out->reason, "out of contact for %" PRIu64 " s (replace_dead_after)",
-                     dead->away_ms / 1000);
-            return true;
-        }
-    }
-    return false;
+    const struct consensus_member *standby = dead != NULL ? choose_standby(service) : NULL;
+    if (standby == NULL)
+        return false;
+    *out = (struct away_wish){.kind = MEMBER_CHANGE_REPLACE};
+    snprintf(out->member, sizeof out->member, "%016" PRIx64, dead->node_id);
+    snprintf(out->replacement, sizeof out->replacement, "%016" PRIx64, standby->node_id);
+    snprintf(out->reason, sizeof out->reason, "out of contact for %" PRIu64 " s (replace_dead_after)",
+             dead->away_ms / 1000);
+    return true;
 }
 
 static void wish_removal(uint64_t node_id, const char *id_prefix, struct away_wish *out)

@@ -199,10 +199,29 @@ static void a_wish_that_has_waited_is_judged_again(void **state)
     assert_int_equal(away_check(&played.service, &change, &error), ERROR_OK);
 }
 
+static void replacement_comes_from_the_emptiest_zone(void **state)
+{
+    static const char *const zones[] = {"a", "b", "", "", "a", "c"}; /* a silent node's is unknown */
+    (void)state;
+    lead(6);
+    played.config.replace_dead_after_ms = AFTER_MS;
+    for (uint32_t i = 1; i <= 6; i++) {
+        node(i)->role = i <= 3 ? MEMBER_VOTER : MEMBER_STANDBY;
+        snprintf(node(i)->zone, sizeof node(i)->zone, "%s", zones[i - 1]);
+    }
+    node(3)->connected = false;
+    for (uint32_t best = 6; best >= 4; best--) {
+        assert_int_equal(removed_within(2 * AFTER_MS), 3);
+        assert_int_equal(strtoull(played.wish.replacement, NULL, 16), best);
+        node(best)->fetching = true;
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nobody_goes_unless_it_is_configured),
+        cmocka_unit_test(replacement_comes_from_the_emptiest_zone),
         cmocka_unit_test(three_voters_stay),
         cmocka_unit_test(nobody_goes_while_another_is_unwell),
         cmocka_unit_test(only_watched_time_counts),

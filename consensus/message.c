@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/schema/schema.h"
 
 /* Fuzzed by: message */
@@ -118,7 +119,11 @@ static const struct field pulse_fields[] = {
     YES_NO(pulse.reaches_majority),
     YES_NO(pulse.has_leader),
     YES_NO(pulse.stale),
-    {.name = "zone", .type = FIELD_TEXT, .offset = offsetof(struct record, zone), .max = NAME_BYTES_MAX}};
+    {.name = "zone", .type = FIELD_TEXT, .offset = offsetof(struct record, zone), .max = NAME_BYTES_MAX},
+    {.name = "crowded",
+     .type = FIELD_BOOL,
+     .offset = offsetof(struct record, pulse.crowded),
+     .level = LEVEL_5}};
 
 static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_APPEND] = SCHEMA("append", struct record, append_fields),

@@ -104,6 +104,7 @@ void pulse_describe(const struct consensus *self, struct consensus_member *membe
     member->leader_priority = pulse->leader_priority;
     member->stale = pulse_shows_stale(self, member->node_id);
     member->current = pulse->has_leader && !pulse->stale;
+    member->crowded = pulse->crowded;
     memcpy(member->zone, pulse->zone, sizeof member->zone);
 }
 
@@ -151,7 +152,8 @@ static void measure_self(struct consensus *self)
                           .lag_ms = freshness_lag_ms(&self->freshness, consensus_now(self)),
                           .leader_priority = self->options.leader_priority,
                           .has_leader = self->contact.quorum,
-                          .stale = own->stale};
+                          .stale = own->stale,
+                          .crowded = own->crowded};
     snprintf(own->zone, sizeof own->zone, "%s", self->options.zone != NULL ? self->options.zone : "");
     const struct majority acknowledged = measure_majority(self, acknowledge_ms);
     own->reaches_majority = acknowledged.is_known;
@@ -226,10 +228,17 @@ void pulse_count_bytes(struct consensus *self, uint64_t node_id, size_t bytes)
         heard->link_bytes += bytes;
 }
 
+void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_others)
+{
+    self->pulse.crowded = crowded;
+    self->tells_crowded = tell_others;
+}
+
 static void send_pulse(struct consensus *self, const struct contact_peer *peer, uint64_t now_ms)
 {
     struct message message = {.kind = MESSAGE_PULSE, .pulse = self->pulse};
 
+    message.pulse.crowded &= self->tells_crowded;
     message.pulse.sent_ms = now_ms;
     message.pulse.echo_ms = peer->pulse.said.sent_ms;
     message.pulse.held_ms = now_ms - peer->pulse.heard_ms;

@@ -57,6 +57,9 @@ static void note_clock(struct node *self)
 
 static void run_pass(struct node *self)
 {
+    if (self->http != NULL && self->service.joined && !self->service.consensus_closed)
+        consensus_set_crowded(self->service.consensus, http_server_is_crowded(self->http),
+                              self->service.level >= LEVEL_5);
     status_publish(&self->service);
     drills_turn(self->drills);
     if (self->service.is_frozen) {

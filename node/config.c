@@ -119,7 +119,7 @@ static const struct setting settings[] = {
     SETTING("api.listen", KIND_ADDRESS, api.listen, api_listen, 0, 0, "127.0.0.1:7101", false),
     SETTING("api.advertise_url", KIND_URL, api.advertise_url, api_advertise_url, 0, 0, NULL, false),
     SETTING("api.threads", KIND_U32, api.threads, api_threads, 1, 64, "2", false),
-    SETTING("api.connections", KIND_U32, api.connections, api_connections, 8, 65536, "4096", false),
+    SETTING("api.connections", KIND_U32, api.connections, api_connections, 8, 65536, "16384", false),
     SETTING("api.connections_per_address", KIND_U32, api.connections_per_address, api_connections_per_address,
             0, 65536, "1024", false),
     SETTING("api.body_bytes", KIND_BYTES32, api.body_bytes, api_body_bytes, 65536, 16 * MIB, "1MiB", false),

@@ -251,6 +251,17 @@ static void find_sick_nodes(const struct attention_cluster *cluster, struct aren
     found(context, &finding);
 }
 
+static void find_crowded_nodes(const struct attention_cluster *cluster, struct arena *arena,
+                               finding_fn *found, void *context)
+{
+    for (uint32_t i = 0; i < cluster->node_count; i++) {
+        if (!cluster->nodes[i].is_crowded)
+            continue;
+        const struct finding finding = node_finding(NODE_IS_CROWDED, cluster->nodes[i].name, arena);
+        found(context, &finding);
+    }
+}
+
 static void find_local_switches(const struct attention_cluster *cluster, struct arena *arena,
                                 finding_fn *found, void *context)
 {
@@ -284,6 +295,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
             found(context, &finding);
         find_nodes_away(cluster, &arena, found, context);
         find_sick_nodes(cluster, &arena, found, context);
+        find_crowded_nodes(cluster, &arena, found, context);
     }
     arena_done(&arena);
 }

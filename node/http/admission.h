@@ -1,32 +1,47 @@
-/* Counts the connections of each client address, so that one client can't take them all.
+/* Shares out connections, so that neither one client address nor the fleet can take them all.
  *
- * A connection past the bound is kept for one request, which is answered with 429. Of those, too, an address has
- * only a few; further ones are closed unanswered. A proxy speaks for many clients and isn't counted.
+ * A connection past its address's bound is kept for one request, which is answered with 429. Of those, too, an address has
+ * only a few; further ones are closed unanswered. A proxy speaks for many clients and has no such bound.
  *
- * Threads: any. */
+ * Hosts may use seven eighths of a listener's connections. A connection counts as what its latest request was, also while it is
+ * idle. At each bound, a host's second stream yields to anything but another second stream.
+ *
+ * Threads: any. A ticket's socket is open from admission_enter() to admission_leave(). */
 #pragma once
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 
 #define ADMISSION_REFUSED_MAX 32u /* connections of one address that wait for their 429 */
+#define ADMISSION_LISTENERS   2u
 
 struct admission;
-struct admitted; /* one address */
+struct admission_ticket; /* one connection */
+struct metrics_http;
+struct request;
 
-enum admission_verdict { ADMISSION_SERVE, ADMISSION_REFUSE, ADMISSION_CLOSE, ADMISSION_VERDICTS };
-struct admission_ticket {
-    struct admitted *address; /* NULL: a proxy */
-    enum admission_verdict verdict;
-};
-
-/** @param proxies  as network_parse() takes them; NULL after the last, or NULL */
-struct admission *admission_new(uint32_t connections_max, const char *const *proxies)
-    __attribute__((returns_nonnull));
+/** @param connections_max  of each listener
+ * @param proxies  as network_parse() takes them; NULL after the last, or NULL */
+struct admission *admission_new(uint32_t connections_max, uint32_t per_address_max,
+                                const char *const *proxies) __attribute__((returns_nonnull));
 /** Every connection has left. */
 void admission_free(struct admission *self);
 
-struct admission_ticket admission_enter(struct admission *self, const struct sockaddr *client);
-void admission_leave(struct admission *self, struct admission_ticket ticket);
-/** Connections so far that were past the bound. */
-uint64_t admission_refused_total(const struct admission *self);
+/** Shuts the socket down if its address is far past the bound. */
+struct admission_ticket *admission_enter(struct admission *self, uint32_t listener, int socket,
+                                         const struct sockaddr *client);
+void admission_leave(struct admission *self, struct admission_ticket *ticket);
+/** Answers 429 if the address has too many connections. The request's route may be NULL. */
+void admission_check_address(struct admission *self, struct admission_ticket *ticket,
+                             struct request *request);
+/** Counts the connection as what this authenticated request is. @return false: there is no room, and 503 was answered */
+bool admission_begin_request(struct admission *self, struct admission_ticket *ticket,
+                             struct request *request);
+/** Call it before any request is freed. */
+void admission_end_request(struct admission *self, struct admission_ticket *ticket);
+/** Ends a second stream of a full listener. @return false: it has none */
+bool admission_make_room(struct admission *self, uint32_t listener);
+
+bool admission_is_crowded(struct admission *self);
+void admission_count(struct admission *self, struct metrics_http *out);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/log_queue.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
@@ -119,6 +120,13 @@ static void write_build(struct metric_writer *writer, const struct metrics *metr
     bytes_append_text(writer->out, ",");
     append_label(writer->out, "commit", service_commit());
     bytes_printf(writer->out, ",level=\"%u\",schema=\"%u\"} 1\n", (unsigned)FSM_LEVEL, (unsigned)FSM_SCHEMA);
+}
+
+static void write_dropped_lines(struct metric_writer *writer, const struct metrics *metrics)
+{
+    (void)metrics;
+    bytes_printf(writer->out, "%s %llu\n", writer->metric->name,
+                 (unsigned long long)log_queue_dropped_total());
 }
 
 static void write_requests(struct metric_writer *writer, const struct metrics *metrics)
@@ -406,6 +414,17 @@ static const struct metric table[] = {
     COUNTER("http_connections_displaced_total", "", "",
             "Idle connections closed to make room for a new one at api.connections.",
             FIELD(READ_U64, http.displaced)),
+    GAUGE("http_host_connections", "", "",
+          "Connections of hosts and flag streams, at the listener that has the most.",
+          FIELD(READ_U64, http.of_hosts)),
+    GAUGE("http_host_connections_limit", "", "", "The hosts' share of a listener's connections.",
+          FIELD(READ_U64, http.of_hosts_max)),
+    COUNTER("http_host_connections_refused_total", "", "", "Connections past the hosts' share.",
+            FIELD(READ_U64, http.hosts_refused)),
+    COUNTER("http_second_streams_closed_total", "", "",
+            "Second streams of hosts that were closed to make room.", FIELD(READ_U64, http.streams_yielded)),
+    COUNTER("stderr_lines_dropped_total", "", "", "Log lines dropped while the output was blocked.",
+            BY(write_dropped_lines)),
 
     COUNTER("changes_total", "", "outcome", "Changes sent or forwarded to this node, by outcome.",
             BY(write_changes)),

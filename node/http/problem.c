@@ -38,6 +38,7 @@ static const struct problem_code own_codes[] = {
     {"busy", 429},    /* one address, not the node */
     {"too_big", 500}, /* an answer, not the request */
     {"unknown_coding", 501},
+    {"not_stored", 504},
     {"member_change_refused", 409},
     {"member_leads", 409},
     {"rehearsal_failed", 409},

@@ -45,7 +45,7 @@
 /* Fuzzed by: route */
 
 #define THREADS_DEFAULT             2u
-#define CONNECTIONS_DEFAULT         4096u
+#define CONNECTIONS_DEFAULT         16384u
 #define CONNECTIONS_ADDRESS_DEFAULT 1024u
 #define BODY_BYTES_DEFAULT          (1024u * 1024u)
 #define HEADER_TIMEOUT_DEFAULT_S    10u
@@ -135,7 +135,7 @@ void server_count(const struct http_server *self, struct metrics_http *out)
     out->in_flight = atomic_load(&self->busy);
     out->cut = guard_cut_total(self->guard);
     out->displaced = guard_displaced_total(self->guard);
-    out->refused = admission_refused_total(self->admission);
+    admission_count(self->admission, out);
 }
 
 struct span server_openapi(const struct http_server *self)
@@ -182,7 +182,7 @@ const char *const *server_names(const struct http_server *self)
 
 struct connection {
     struct guarded *guarded;
-    struct admission_ticket ticket;
+    struct admission_ticket *ticket;
     struct tls_socket *tls; /* NULL: plain HTTP */
 };
 
@@ -273,6 +273,11 @@ void server_connection_deadline(struct MHD_Connection *connection, uint64_t seco
     guard_deadline(guarded_of(connection), seconds == 0 ? 0 : clock_monotonic_ms() + seconds * 1000);
 }
 
+static uint32_t listener_number(const struct door *door)
+{
+    return door == &door->server->doors[DOOR_OWN] ? 1 : 0;
+}
+
 static void on_connection(void *context, struct MHD_Connection *connection, void **socket_context,
                           enum MHD_ConnectionNotificationCode code)
 {
@@ -288,9 +293,7 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
                                      clock_monotonic_ms() + (uint64_t)self->options.header_timeout_s * 1000);
         info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
         CHECK(info != NULL, "a connection without an address");
-        fresh->ticket = admission_enter(self->admission, info->client_addr);
-        if (fresh->ticket.verdict == ADMISSION_CLOSE)
-            shutdown(fd, SHUT_RDWR);
+        fresh->ticket = admission_enter(self->admission, listener_number(door), fd, info->client_addr);
         if (door->tls != NULL)
             fresh->tls = secure(door, connection, fd);
         else /* a door with TLS polls, so it sees every end; and it may hand its socket over */
@@ -340,6 +343,7 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
     http_count_request(self->count, request, why == MHD_REQUEST_TERMINATED_COMPLETED_OK);
     if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK && request->delivered != NULL)
         request->delivered(request);
+    admission_end_request(self->admission, connection_of(connection)->ticket);
     request_free(request);
     *slot = NULL;
     guard_rest(guarded_of(connection), clock_monotonic_ms(), self->options.idle_timeout_s * 1000);
@@ -368,15 +372,6 @@ static bool refuse_unread(struct http_server *self, struct request *request)
     return request->body_dropped;
 }
 
-static void refuse_surplus(struct http_server *self, struct request *request)
-{
-    answer_header(request, "Connection", "close");
-    problem_answer(request, 429, "busy",
-                   "your address has %u connections to this node, which is the limit "
-                   "(api.connections_per_address); reuse them, or list a proxy in api.proxies",
-                   self->options.connections_per_address_max);
-}
-
 static void refuse_body(struct http_server *self, struct request *request)
 {
     if (request->answer.ready)
@@ -399,10 +394,9 @@ static enum MHD_Result begin_request(struct http_server *self, struct MHD_Connec
     request_make_id(request, request->request_id);
     if (!headers_read(request, http_target_path(url), version))
         return answer_send(request);
-    if (!request->answer.ready && connection_of(connection)->ticket.verdict != ADMISSION_SERVE)
-        refuse_surplus(self, request);
     if (!request->answer.ready)
         target_find_route(request, http_target_path(url));
+    admission_check_address(self->admission, connection_of(connection)->ticket, request);
     if (!request->answer.ready)
         target_read_query(request);
     /* Last, since access_settle() may have to wait, which a request that has its answer can't. */
@@ -441,7 +435,8 @@ static void serve(struct http_server *self, struct request *request)
         refuse_body(self, request);
     else if (!request->answer.ready && server_quiesced(self))
         problem_answer(request, 503, "closed", "this node is shutting down");
-    else if (!request->answer.ready)
+    else if (!request->answer.ready &&
+             admission_begin_request(self->admission, connection_of(request->connection)->ticket, request))
         route_serve(request);
 }
 
@@ -616,7 +611,8 @@ static bool take_connection(void *context, int fd, const struct sockaddr *addres
 static void make_room(void *context)
 {
     const struct door *door = context;
-    guard_make_room(door->server->guard, door->listener);
+    if (!admission_make_room(door->server->admission, listener_number(door)))
+        guard_make_room(door->server->guard, door->listener);
 }
 
 /* The texts of the options are the caller's. */
@@ -700,7 +696,8 @@ enum error_code http_server_open(const struct http_options *options, struct http
     bytes_init(&self->openapi, 0);
     openapi_write(service_version(), self->options.body_bytes_max, &self->openapi);
     self->guard = guard_new();
-    self->admission = admission_new(self->options.connections_per_address_max, options->proxies);
+    self->admission = admission_new(self->options.connections_max, self->options.connections_per_address_max,
+                                    options->proxies);
     self->count = http_count_new();
     self->evaluator = evaluator_new(options->local_switches);
     self->surveys = surveys_new(options->stale_after_ms);
@@ -723,6 +720,11 @@ uint16_t http_server_port(const struct http_server *self)
 uint32_t http_server_busy(const struct http_server *self)
 {
     return atomic_load(&self->busy);
+}
+
+bool http_server_is_crowded(const struct http_server *self)
+{
+    return admission_is_crowded(self->admission);
 }
 
 void http_server_quiesce(struct http_server *self)

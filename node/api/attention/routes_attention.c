@@ -123,6 +123,7 @@ static void see_nodes(struct arena *arena, const struct service_status *status, 
             .votes = member->role == MEMBER_VOTER,
             .reachable = member->node_id == status->consensus.node_id || member->connected,
             .is_stale = member->stale && member->role != MEMBER_SPARE,
+            .is_crowded = member->crowded,
             .sync_ms = member->sync_ms,
             .commit_ms = member->commit_ms,
             .away_ms =

@@ -330,7 +330,7 @@ const struct route ofrep_routes[] = {
      ANSWERS(&ofrep_answers_shape),
      OFREP_EXAMPLE},
     LOCAL("/ofrep/v1/events", ofrep_stream, .query = "ticket host", .permission = PERMISSION_READ_FLAGS,
-          .id = "follow_flags",
+          .for_hosts = true, .id = "follow_flags",
           .about = "OFREP: announces flag changes as server-sent events; clients then evaluate again.",
           .content = EVENTS_CONTENT_TYPE, ANSWERS(&ofrep_news_shape)),
     {0},

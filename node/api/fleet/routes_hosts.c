@@ -189,7 +189,8 @@ const struct route hosts_routes[] = {
            .about = "Resumes a stopped restart with the hosts that haven't had their turn.",
            EXAMPLE("{\"reason\": \"web-3 is mended\"}")),
     ACT("POST", "/v1/hosts/{host_id}/sync", host_sync, .permission = PERMISSION_REPORT, .query = "wait pause",
-        .id = "sync_host", .about = "An agent reports everything its host has, and gets the changes to make.",
+        .for_hosts = true, .id = "sync_host",
+        .about = "An agent reports everything its host has, and gets the changes to make.",
         .body = &host_sync_schema, ANSWERS(&host_orders_shape),
         EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "
                 "\"2.4.1\", \"offer_id\": \"871\"}]}")),

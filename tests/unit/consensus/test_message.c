@@ -149,6 +149,10 @@ static void small_kinds_arrive_as_they_were_sent(void **state)
     assert_int_equal(round_trip(self, &m), ERROR_OK);
     assert_true(self->decoded.pulse.stale && self->decoded.pulse.echo_ms == 7);
     assert_string_equal(self->decoded.pulse.zone, "eu-1");
+    assert_false(self->decoded.pulse.crowded);
+    m.pulse.crowded = true;
+    assert_int_equal(round_trip(self, &m), ERROR_OK);
+    assert_true(self->decoded.pulse.crowded);
 }
 
 /* Goal: the largest group arrives whole, numbered from prev_index + 1, its data not copied.

@@ -603,6 +603,9 @@ static void verdict_is_not_calm_while_silence_is_unknown(void **state)
 static void sick_nodes_are_named(void **state)
 {
     struct fixture *self = *state;
+    cluster.nodes[2].is_crowded = true;
+    assert_row("node/n3", "waits: Node n3 is running out of connections for hosts | At the limit it refuses "
+                          "further hosts. Raise api.connections, and check its open-file limit.");
     cluster.nodes[2].is_stale = true;
     cluster.nodes[2].sync_ms = 5000;
     assert_row("node/n3", "waits: Node n3 is stale: it lacks recent changes | Its disk is slow, or hangs. "

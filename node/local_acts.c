@@ -17,11 +17,14 @@
 #define TELL_WAIT_MS   2000u
 #define TELL_AGAIN_MS  1000u /* after a node that didn't answer */
 #define COMMIT_WAIT_MS 1000u /* the same for the log */
+#define STORE_AGAIN_MS 1000u /* and for the disk */
 #define LEAVES_MS                                                                                            \
     5000u /* an act stays after it is on record: longer than a question takes that began before */
 #define ACTS_ARENA (256u * 1024u)
 
 struct local_acts {
+    struct worker_job store; /* first, so that the job is the whole */
+    uint64_t store_ms;       /* when it may run again; UINT64_MAX: it runs */
     struct service *service;
     struct local_switches *switches;
     struct told {
@@ -159,6 +162,28 @@ static void let_go(struct local_acts *self, const struct switch_local *act)
     worker_submit(self->service->store_worker, &removal->job);
 }
 
+/* --- a write that failed --- */
+
+static void store_acts(struct worker_job *job)
+{
+    local_switches_store(((struct local_acts *)job)->switches);
+}
+
+static void on_stored(struct worker_job *job)
+{
+    struct local_acts *self = (struct local_acts *)job;
+    self->store_ms = clock_now_ms(&self->service->clock) + STORE_AGAIN_MS;
+}
+
+static void retry_store(struct local_acts *self)
+{
+    if (clock_now_ms(&self->service->clock) < self->store_ms || !local_switches_has_failed(self->switches))
+        return;
+    self->store_ms = UINT64_MAX;
+    self->store = (struct worker_job){.work = store_acts, .done = on_stored};
+    worker_submit(self->service->store_worker, &self->store);
+}
+
 /* --- life --- */
 
 void local_acts_turn(struct local_acts *self)
@@ -185,6 +210,7 @@ void local_acts_turn(struct local_acts *self)
     if (count > 0) {
         tell(self, acts, count, version);
         commit(self, &acts[0]);
+        retry_store(self);
     }
     if (gone.act_id != NULL && leader_is_ready(self->service))
         let_go(self, &gone);

@@ -298,7 +298,7 @@ static bool may_answer(const struct route *route, uint32_t status)
         return route->content != NULL && !has_prefix(route->content, "text/") &&
                strchr(route->path, '{') != NULL;
     case 504:
-        return route->kind != ROUTE_LOCAL;
+        return route->kind != ROUTE_LOCAL || route->stores;
     case 507:
         return changes(route);
     default:

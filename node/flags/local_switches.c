@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
@@ -17,7 +18,12 @@
 #define ADOPTED_ARENA_BYTES (1024u * 1024u)
 #define ACT_ARENA_BYTES     (64u * 1024u)
 
+enum act_state { ACT_STORED, ACT_NEW, ACT_WRITING, ACT_FAILED };
+
 struct act {
+    enum act_state state;
+    uint64_t pass;        /* of local_switches_store(), that last tried to write it */
+    struct error failure; /* of that attempt */
     struct arena arena;
     struct switch_local act;
 };
@@ -32,8 +38,10 @@ struct adopted {
 
 struct local_switches {
     char *folder;
-    pthread_mutex_t disk_lock; /* orders the changes of `acts`, and is held while they wait for the disk */
-    pthread_mutex_t lock;      /* guards what follows; never held while waiting */
+    pthread_mutex_t disk_lock; /* orders the changes of files, and is held while they wait for the disk */
+    uint64_t pass;
+    pthread_mutex_t lock; /* guards what follows; never held while waiting */
+    pthread_cond_t written;
     struct adopted *adopted;
     struct act *acts[LOCAL_ACTS_MAX];
     uint32_t count;
@@ -80,7 +88,7 @@ static bool ends_with(const char *text, const char *end)
     return length >= end_length && strcmp(text + length - end_length, end) == 0;
 }
 
-/* A file .new is one whose first write was cut off: nobody was told that it holds. */
+/* A file .new is one whose first write was cut off: no client was told that it is stored. */
 static void read_act(void *context, const char *name)
 {
     struct local_switches *self = context;
@@ -110,6 +118,7 @@ enum error_code local_switches_open(const char *folder, struct local_switches **
     struct local_switches *self = memory_zero(1, sizeof *self);
     self->folder = text_copy(folder);
     pthread_mutex_init(&self->lock, NULL);
+    pthread_cond_init(&self->written, NULL);
     pthread_mutex_init(&self->disk_lock, NULL);
     enum error_code code = disk_list(folder, read_act, self, error);
     if (code == ERROR_OK && self->unread.code != ERROR_OK)
@@ -134,13 +143,14 @@ void local_switches_close(struct local_switches *self)
         act_free(self->acts[i]);
     while (self->adopted != NULL)
         drop_adopted(&self->adopted);
+    pthread_cond_destroy(&self->written);
     pthread_mutex_destroy(&self->disk_lock);
     pthread_mutex_destroy(&self->lock);
     free(self->folder);
     free(self);
 }
 
-/* --- changes, under disk_lock --- */
+/* --- in memory --- */
 
 static uint32_t find(const struct local_switches *self, const char *act_id)
 {
@@ -150,65 +160,44 @@ static uint32_t find(const struct local_switches *self, const char *act_id)
     return i;
 }
 
-static bool repeats(const struct switch_local *a, const struct switch_local *b)
+/* Is `a` the same activation as `b`, or a repeat that makes `b` needless? */
+static bool covers(const struct switch_local *a, const struct switch_local *b)
 {
-    return strcmp(a->name, b->name) == 0 && strcmp(a->actor, b->actor) == 0 &&
-           strcmp(a->reason, b->reason) == 0;
+    return strcmp(a->act_id, b->act_id) == 0 ||
+           (strcmp(a->name, b->name) == 0 && strcmp(a->actor, b->actor) == 0 &&
+            strcmp(a->reason, b->reason) == 0 && a->at_ms >= b->at_ms);
 }
 
-static uint32_t find_repeated(const struct local_switches *self, const struct switch_local *given)
+static void forget_act(struct local_switches *self, uint32_t at)
 {
-    uint32_t i = 0;
-    while (i < self->count && !repeats(&self->acts[i]->act, given))
-        i++;
-    return i;
-}
-
-/* @return false: its file can't be deleted */
-static bool drop(struct local_switches *self, uint32_t at)
-{
-    char path[PATH_BYTES];
-    struct error error;
-    path_of(self, self->acts[at]->act.act_id, path);
-    if (disk_remove(path, &error) != ERROR_OK)
-        return false;
-    pthread_mutex_lock(&self->lock);
     act_free(self->acts[at]);
     self->acts[at] = self->acts[--self->count];
-    pthread_mutex_unlock(&self->lock);
-    atomic_fetch_add(&self->version, 1);
-    return true;
+    local_switches_touch(self);
 }
 
-static enum error_code keep(struct local_switches *self, const struct switch_local *given,
-                            struct error *error)
+static enum error_code insert_act(struct local_switches *self, const struct switch_local *given,
+                                  struct error *error)
 {
-    char path[PATH_BYTES];
     struct bytes packed;
-    const uint32_t before = find_repeated(self, given);
-    if (before < self->count && self->acts[before]->act.at_ms >= given->at_ms)
-        return ERROR_OK;
+    for (uint32_t i = 0; i < self->count; i++)
+        if (covers(&self->acts[i]->act, given))
+            return ERROR_OK;
+    for (uint32_t i = self->count; i-- > 0;) /* one with a file stays until this one is stored */
+        if ((self->acts[i]->state == ACT_NEW || self->acts[i]->state == ACT_FAILED) &&
+            covers(given, &self->acts[i]->act))
+            forget_act(self, i);
     if (self->count == LOCAL_ACTS_MAX)
         return error_set(error, ERROR_BUSY, "%u activations wait to be put on record; no more fit",
                          LOCAL_ACTS_MAX);
     bytes_init(&packed, 0);
     schema_pack(&switch_local_schema, given, &packed);
-    path_of(self, given->act_id, path);
-    enum error_code code = disk_folder_make(self->folder, error);
-    if (code == ERROR_OK)
-        code = disk_small_write(path, bytes_span(&packed), error);
-    struct act *act = code == ERROR_OK ? act_read(bytes_span(&packed), error) : NULL;
-    CHECK(act != NULL || code != ERROR_OK, "an act that was packed can't be read: %s", error->message);
-    if (act != NULL) {
-        pthread_mutex_lock(&self->lock);
-        self->acts[self->count++] = act;
-        pthread_mutex_unlock(&self->lock);
-        atomic_fetch_add(&self->version, 1);
-    }
+    struct act *act = act_read(bytes_span(&packed), error);
+    CHECK(act != NULL, "an act that was packed can't be read: %s", error->message);
     bytes_done(&packed);
-    if (act != NULL && before < self->count - 1)
-        (void)drop(self, before); /* else both hold */
-    return code;
+    act->state = ACT_NEW;
+    self->acts[self->count++] = act;
+    local_switches_touch(self);
+    return ERROR_OK;
 }
 
 enum error_code local_switches_add(struct local_switches *self, const struct switch_local *act,
@@ -216,19 +205,145 @@ enum error_code local_switches_add(struct local_switches *self, const struct swi
 {
     if (self == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "this node keeps no activations");
-    pthread_mutex_lock(&self->disk_lock);
-    const enum error_code code = find(self, act->act_id) < self->count ? ERROR_OK : keep(self, act, error);
-    pthread_mutex_unlock(&self->disk_lock);
+    pthread_mutex_lock(&self->lock);
+    const enum error_code code = insert_act(self, act, error);
+    pthread_mutex_unlock(&self->lock);
     return code;
+}
+
+/* --- on the disk. Only the holder of disk_lock frees an act that is stored or being written. --- */
+
+/* @return false: its file can't be deleted, so it stays */
+static bool delete_act(struct local_switches *self, const char *act_id)
+{
+    char path[PATH_BYTES];
+    struct error error;
+    path_of(self, act_id, path);
+    if (disk_remove(path, &error) != ERROR_OK)
+        return false;
+    pthread_mutex_lock(&self->lock);
+    const uint32_t at = find(self, act_id);
+    if (at < self->count)
+        forget_act(self, at);
+    pthread_mutex_unlock(&self->lock);
+    return true;
+}
+
+static void delete_replaced(struct local_switches *self, const struct act *stored)
+{
+    const char *act_id;
+    do {
+        act_id = NULL;
+        pthread_mutex_lock(&self->lock);
+        for (uint32_t i = 0; i < self->count; i++)
+            if (self->acts[i] != stored && self->acts[i]->state == ACT_STORED &&
+                covers(&stored->act, &self->acts[i]->act))
+                act_id = self->acts[i]->act.act_id;
+        pthread_mutex_unlock(&self->lock);
+    } while (act_id != NULL && delete_act(self, act_id));
+}
+
+static struct act *claim_unstored(struct local_switches *self)
+{
+    struct act *act = NULL;
+    pthread_mutex_lock(&self->lock);
+    for (uint32_t i = 0; i < self->count && act == NULL; i++)
+        if (self->acts[i]->state != ACT_STORED && self->acts[i]->pass != self->pass)
+            act = self->acts[i];
+    if (act != NULL) {
+        act->state = ACT_WRITING;
+        act->pass = self->pass;
+    }
+    pthread_mutex_unlock(&self->lock);
+    return act;
+}
+
+static enum error_code write_act(const struct local_switches *self, const struct act *act,
+                                 struct error *error)
+{
+    char path[PATH_BYTES];
+    struct bytes packed;
+    const bool is_retry = act->failure.code != ERROR_OK;
+    bytes_init(&packed, 0);
+    schema_pack(&switch_local_schema, &act->act, &packed);
+    path_of(self, act->act.act_id, path);
+    enum error_code code = disk_folder_make(self->folder, error);
+    if (code == ERROR_OK && is_retry) /* a name that the failure left behind may not be synced */
+        code = disk_remove(path, error);
+    if (code == ERROR_OK)
+        code = disk_small_write(path, bytes_span(&packed), error);
+    bytes_done(&packed);
+    if (code != ERROR_OK && !is_retry)
+        log_error("flags", "a kill switch is in force, but can't be stored", "switch=%s why=\"%s\"",
+                  act->act.name, error->message);
+    return code;
+}
+
+void local_switches_store(struct local_switches *self)
+{
+    if (self == NULL)
+        return;
+    pthread_mutex_lock(&self->disk_lock);
+    self->pass++;
+    for (struct act *act; (act = claim_unstored(self)) != NULL;) {
+        struct error error = {0};
+        const bool is_stored = write_act(self, act, &error) == ERROR_OK;
+        pthread_mutex_lock(&self->lock);
+        act->state = is_stored ? ACT_STORED : ACT_FAILED;
+        act->failure = error;
+        pthread_cond_broadcast(&self->written);
+        pthread_mutex_unlock(&self->lock);
+        if (is_stored)
+            delete_replaced(self, act);
+    }
+    pthread_mutex_unlock(&self->disk_lock);
 }
 
 void local_switches_remove(struct local_switches *self, const char *act_id)
 {
     pthread_mutex_lock(&self->disk_lock);
-    const uint32_t at = find(self, act_id);
-    if (at < self->count)
-        (void)drop(self, at); /* else it is tried again */
+    (void)delete_act(self, act_id); /* else it is tried again */
     pthread_mutex_unlock(&self->disk_lock);
+}
+
+/* --- reading --- */
+
+bool local_switches_has_failed(struct local_switches *self)
+{
+    bool has_failed = false;
+    pthread_mutex_lock(&self->lock);
+    for (uint32_t i = 0; i < self->count; i++)
+        has_failed |= self->acts[i]->state == ACT_FAILED;
+    pthread_mutex_unlock(&self->lock);
+    return has_failed;
+}
+
+static enum error_code check_stored(const struct local_switches *self, const struct switch_local *given,
+                                    struct error *error)
+{
+    (void)error_set(error, ERROR_TIMEOUT, "its disk is slow, or hangs");
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct act *act = self->acts[i];
+        if (act->state == ACT_STORED && covers(&act->act, given))
+            return ERROR_OK;
+        if (act->state == ACT_FAILED && covers(&act->act, given))
+            *error = act->failure;
+    }
+    return error->code;
+}
+
+enum error_code local_switches_await_stored(struct local_switches *self, const struct switch_local *act,
+                                            uint64_t wait_ms, struct error *error)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + wait_ms;
+    struct error why = {0};
+    enum error_code code;
+    pthread_mutex_lock(&self->lock);
+    do
+        code = check_stored(self, act, &why);
+    while (code == ERROR_TIMEOUT && wait_ms > 0 && clock_wait(&self->written, &self->lock, until_ms));
+    pthread_mutex_unlock(&self->lock);
+    return code == ERROR_OK ? ERROR_OK : error_set(error, code, "%s", why.message);
 }
 
 uint64_t local_switches_version(const struct local_switches *self)
@@ -368,4 +483,16 @@ bool local_switches_has_adopted(struct local_switches *self, const char *name, u
     struct search search = {.name = name};
     local_switches_each_adopted(self, index, match_name, &search);
     return search.found;
+}
+
+uint64_t local_switches_adopted_index(struct local_switches *self)
+{
+    uint64_t index = 0;
+    if (self == NULL)
+        return 0;
+    pthread_mutex_lock(&self->lock);
+    for (const struct adopted *adopted = self->adopted; adopted != NULL; adopted = adopted->next)
+        index = adopted->index > index ? adopted->index : index;
+    pthread_mutex_unlock(&self->lock);
+    return index;
 }

@@ -59,3 +59,5 @@ void local_switches_each_adopted(struct local_switches *self, uint64_t index,
                                  void (*visit)(void *context, const struct switch_define *definition),
                                  void *context);
 bool local_switches_has_adopted(struct local_switches *self, const char *name, uint64_t index);
+/** The highest index of an adopted switch; 0: there is none. */
+uint64_t local_switches_adopted_index(struct local_switches *self);

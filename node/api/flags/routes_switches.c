@@ -15,10 +15,13 @@
 #include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
+#include "node/http/server_internal.h"
 #include "node/http/status.h"
 #include "node/http/stream.h"
 
 #define SWITCH_ARENA_BYTES (1024u * 1024u)
+#define ACT_ID_BYTES       16u
+#define STORED_LOOK_MS     20u /* between two looks at the deadline and the record */
 
 struct local_activation {
     const char *name, *reason;
@@ -111,48 +114,131 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
     return exists;
 }
 
-static void activate(struct request *request)
+/* --- activating at this node: obey, tell the others, and only then store --- */
+
+static void store_acts(void *server)
 {
-    const struct local_activation *given = request->parsed;
+    local_switches_store(server_local_switches(server));
+    server_call_end(server);
+}
+
+static void spread_and_store(struct request *request)
+{
+    stream_hub_walk(server_streams(request->server));
+    service_wake(request->service);
+    server_call_begin(request->server);
+    if (!lane_push(server_lane(request->server, LANE_SWITCH_STORE), store_acts, request->server))
+        server_call_end(request->server); /* each job that waits there stores all of them */
+}
+
+static bool is_on_record(struct request *request, const struct switch_local *act)
+{
+    struct error error = {0};
+    struct view *view = NULL;
+    struct kill_switch found;
+    struct arena arena;
+    if (service_view(request->service, &view, &error) != ERROR_OK)
+        return false;
+    arena_init(&arena, SWITCH_ARENA_BYTES);
+    const bool is_known = kill_switch_read(view_reader(view), act->name, &arena, &found) &&
+                          !switch_local_counts(view_reader(view), act);
+    arena_done(&arena);
+    service_view_close(request->service, view);
+    return is_known;
+}
+
+static void answer_activated(struct request *request, const struct switch_local *act)
+{
+    answer_json(request, 200,
+                json_pack("{s:s, s:s, s:o}", "name", act->name, "act_id", act->act_id, "activated_at",
+                          status_time(act->at_ms)));
+}
+
+static void wait_for_disk(void *context)
+{
+    struct request *request = context;
+    struct error error = {0};
+    (void)!local_switches_await_stored(server_local_switches(request->server), request->parsed,
+                                       STORED_LOOK_MS, &error);
+    request_resume(request);
+}
+
+/* The switch is in force by now, so no answer may be a refusal. */
+static void answer_when_stored(struct request *request)
+{
+    const struct switch_local *act = request->parsed;
+    struct error error = {0};
+    const enum error_code code =
+        local_switches_await_stored(server_local_switches(request->server), act, 0, &error);
+    if (code == ERROR_OK || is_on_record(request, act)) {
+        answer_activated(request, act);
+    } else if (code != ERROR_TIMEOUT || service_now_ms(request->service) >= request->deadline_ms ||
+               server_quiesced(request->server)) {
+        problem_answer(request, 504, "not_stored",
+                       "kill switch %s is in force at %s, but not stored, so a restart may lose it: %s",
+                       act->name, status_take(request)->name, error.message);
+    } else {
+        request_suspend(request, answer_when_stored);
+        if (lane_push(server_lane(request->server, LANE_SWITCH_WAIT), wait_for_disk, request))
+            return;
+        request->deadline_ms = 0;
+        request_resume(request);
+    }
+}
+
+/* The command line sends one request to several nodes. A frozen node may read it after the reset, and must not activate the
+ * switch again, so all of them give it the same id. For other clients, each request is an activation. */
+static const char *make_act_id(struct request *request, const struct local_activation *given)
+{
+    uint8_t digest[DIGEST_BYTES];
+    char *act_id = arena_new(&request->arena, 2 * ACT_ID_BYTES + 1);
+    const char *text = arena_printf(&request->arena, "%s\n%s\n%s\n%s", request->request_id,
+                                    request->principal, given->name, given->reason);
+    if (request->source == AUDIT_CLI)
+        hash_once(text, strlen(text), digest);
+    else
+        random_bytes(digest, ACT_ID_BYTES);
+    hex_encode(digest, ACT_ID_BYTES, act_id);
+    return act_id;
+}
+
+static void switch_activate_here(struct request *request)
+{
+    const struct local_activation *given = body_take(request, &local_activation_schema);
     struct seen seen;
     struct error error = {0};
+    if (given == NULL)
+        return;
+    struct switch_local *act = arena_new(&request->arena, sizeof *act);
+    *act = (struct switch_local){.act_id = make_act_id(request, given),
+                                 .name = given->name,
+                                 .reason = given->reason,
+                                 .actor = request->principal};
+    const bool is_repeat = is_on_record(request, act); /* first, so that `seen` is no older */
     if (!read_switch(request, given->name, true, &seen) ||
         !access_covers(request, &switch_activate_command, &(struct switch_activate){.name = given->name}))
         return;
+    const uint64_t now_ms = service_wall_ms(request->service);
+    /* A slow clock here mustn't put it before a reset that is known. */
+    act->at_ms = now_ms > seen.reset_asked_ms ? now_ms : seen.reset_asked_ms;
+    request->parsed = act;
     if (seen.level < LEVEL_2) {
         problem_answer(request, 409, "level_not_reached",
                        "this cluster is at level %u; a kill switch can be activated without a quorum from "
                        "level 2 on",
                        seen.level);
-        return;
-    }
-    const uint64_t now_ms = service_wall_ms(request->service);
-    char act_id[33];
-    random_id(act_id);
-    const struct switch_local act = {.act_id = act_id,
-                                     .name = given->name,
-                                     .reason = given->reason,
-                                     .actor = request->principal,
-                                     /* a slow clock here mustn't put it before a reset that is known */
-                                     .at_ms = now_ms > seen.reset_asked_ms ? now_ms : seen.reset_asked_ms};
-    if (local_switches_add(server_local_switches(request->server), &act, &error) != ERROR_OK) {
+    } else if (is_repeat && seen.active) {
+        answer_activated(request, act);
+    } else if (is_repeat) {
+        problem_answer(request, 409, "conflict",
+                       "kill switch %s was reset after this request; activate it with a new request id",
+                       act->name);
+    } else if (local_switches_add(server_local_switches(request->server), act, &error) != ERROR_OK) {
         problem_error(request, &error);
-        return;
+    } else {
+        spread_and_store(request);
+        answer_when_stored(request);
     }
-    stream_hub_walk(server_streams(request->server));
-    service_wake(request->service);
-    json_t *answer = schema_to_json(&switch_local_schema, &act);
-    answer_json(request, 200,
-                json_pack("{s:s, s:s, s:O}", "name", act.name, "act_id", act.act_id, "activated_at",
-                          json_object_get(answer, "at")));
-    json_decref(answer);
-}
-
-static void switch_activate_here(struct request *request)
-{
-    request->parsed = body_take(request, &local_activation_schema);
-    if (request->parsed != NULL)
-        request_lane(request, LANE_SCAN, activate);
 }
 
 /* What this state has on record already is no news. */
@@ -170,25 +256,21 @@ static enum error_code take_news(struct request *request, struct error *error)
     return code;
 }
 
-static void take_told(struct request *request)
-{
-    const struct told_acts *told = request->parsed;
-    struct error error = {0};
-    if (take_news(request, &error) != ERROR_OK) {
-        problem_error(request, &error);
-        return;
-    }
-    stream_hub_walk(server_streams(request->server));
-    service_wake(request->service);
-    answer_json(request, 200, json_pack("{s:I}", "taken", (json_int_t)told->act_count));
-}
-
 static void internal_switches(struct request *request)
 {
-    request->parsed = body_take(request, &told_acts_schema);
-    if (request->parsed != NULL)
-        request_lane(request, LANE_SCAN, take_told);
+    const struct told_acts *told = request->parsed = body_take(request, &told_acts_schema);
+    struct error error = {0};
+    if (told == NULL)
+        return;
+    const enum error_code code = take_news(request, &error);
+    spread_and_store(request); /* also the ones before a failure */
+    if (code == ERROR_OK)
+        answer_json(request, 200, json_pack("{s:I}", "taken", (json_int_t)told->act_count));
+    else
+        problem_error(request, &error);
 }
+
+/* --- reading --- */
 
 static void ask_hosts(struct request *request);
 
@@ -348,6 +430,7 @@ const struct route switches_routes[] = {
      .path = "/v1/kill-switches/{name}/activate-here",
      .kind = ROUTE_LOCAL,
      .serve = switch_activate_here,
+     .stores = true,
      .body = &local_activation_schema,
      .permission = PERMISSION_ACTIVATE_SWITCHES,
      .id = "activate_kill_switch_here",

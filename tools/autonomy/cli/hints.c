@@ -76,6 +76,8 @@ static const struct {
     {"unhealthy", "wait for 15 minutes without an unhealthy check, or add --force"},
     {"records_pruned", "start again from the beginning: the remaining records are complete"},
     {"request_reused", "remove --request-id, or repeat the command exactly as before"},
+    {"not_stored", "repeat the command until it succeeds, ideally at a node with a working disk; until then, "
+                   "restart no node"},
     {"request_too_old", "look for the request id in the audit trail: autonomy audit query --output json"},
     {"requests_full",
      "wait: old requests expire after 24 hours. Halts, rollbacks and kill switches still work"},

@@ -111,6 +111,7 @@ void cluster_answer_done(struct cluster_answer *answer)
 /* --- failover --- */
 
 #define PATIENCE_MAX_MS (2 * TIMEOUT_MAX_MS) /* by then a node hangs */
+#define HURRY_MS        250u /* of silence, until a client that hurries asks the next node too */
 
 static uint64_t share_ms(uint64_t left_ms, uint32_t nodes_left)
 {
@@ -142,7 +143,9 @@ struct round {
     bool anyone;       /* somebody answered, if only with 503 or 504 */
     bool retry;        /* another round may help */
     bool last;         /* the next node that hears the request is the last one */
+    bool not_stored;   /* a node has answered so, and `unknown_why` has its words */
     char unknown_why[1024];
+    struct cluster_answer late; /* the best failure of the nodes that a hurrying client has passed */
     uint64_t began_ms;
     struct transfer asked
         [CLUSTER_CLIENT_URLS_MAX]; /* in the order of the URLs; those of slow nodes are still under way */
@@ -180,6 +183,33 @@ static bool takes_long(const struct cluster_client *self, const char *method, co
     return self->watches || transfer_is_change(method, path);
 }
 
+static void note_unknown(struct round *round, const struct cluster_answer *answer)
+{
+    round->unknown = true;
+    if (round->not_stored)
+        return;
+    round->not_stored = strcmp(answer->code, CODE_NOT_STORED) == 0;
+    snprintf(round->unknown_why, sizeof round->unknown_why, "%s", answer->message);
+}
+
+/* A slow node's attempt has ended without settling the request. Unless the client hurries, it was counted as silence before. */
+static void note_late_end(struct cluster_client *self, struct round *round, struct transfer *ended)
+{
+    if (!self->hurries) {
+        cluster_answer_done(&ended->answer);
+        return;
+    }
+    if (ended->kind != ATTEMPT_UNSENT && ended->kind != ATTEMPT_NOTHING &&
+        transfer_is_change(ended->method, ended->path))
+        note_unknown(round, &ended->answer);
+    self->closed += ended->kind == ATTEMPT_CLOSED;
+    round->anyone = round->anyone || ended->answer.status != 0;
+    if (ended->kind == ATTEMPT_ANSWERED)
+        cluster_answer_done(&ended->answer);
+    else
+        keep(&round->late, &ended->answer);
+}
+
 /* Takes over the attempt as the outcome: it was the second node to close the connection. */
 static void stop_asking(struct round *round, struct cluster_answer *answer, struct cluster_answer *out)
 {
@@ -188,13 +218,13 @@ static void stop_asking(struct round *round, struct cluster_answer *answer, stru
              ", as has happened a moment before; not asked elsewhere, because the request may end other "
              "nodes, too");
     if (round->unknown)
-        snprintf(round->unknown_why, sizeof round->unknown_why, "%s", answer->message);
+        note_unknown(round, answer);
     round->retry = false;
     cluster_answer_done(out);
     *out = *answer;
 }
 
-/* Waits until `own` (may be NULL) has ended, or a slow node has given a definite answer after all. Other outcomes of slow nodes have been counted as silence already.
+/* Waits until `own` (may be NULL) has ended, or a slow node has given a definite answer after all.
  * @return that one, with its answer; NULL: neither has happened by then */
 static struct transfer *await_answer(struct cluster_client *self, struct round *round,
                                      const struct transfer *own, uint64_t until_ms)
@@ -204,7 +234,7 @@ static struct transfer *await_answer(struct cluster_client *self, struct round *
         transfer_end(ended);
         if (ended == own || ended->kind == ATTEMPT_ANSWERED)
             return ended;
-        cluster_answer_done(&ended->answer);
+        note_late_end(self, round, ended);
     }
     return NULL;
 }
@@ -218,8 +248,14 @@ static enum attempt ask_node(struct cluster_client *self, struct round *round, s
     transfer_begin(own, self);
     do {
         arrived = own->response.length;
-        ended = await_answer(self, round, own, clock_monotonic_ms() + own->timeout_ms);
+        ended = await_answer(self, round, own,
+                             clock_monotonic_ms() + (self->hurries ? HURRY_MS : own->timeout_ms));
     } while (!ended && !self->stopped && own->response.length > arrived);
+    if (!ended && !self->stopped && self->hurries) { /* note_late_end() counts its outcome */
+        *out = (struct cluster_answer){.exit = CLI_UNREACHABLE};
+        snprintf(out->message, sizeof out->message, "%s hasn't answered yet", own->url);
+        return ATTEMPT_NOTHING;
+    }
     if (!ended && (self->stopped || !transfer_was_sent(own))) {
         transfer_end(own);
         ended = own;
@@ -249,7 +285,7 @@ static void drop_slow(struct cluster_client *self, struct round *round)
         if (!slow->curl)
             continue;
         transfer_end(slow);
-        cluster_answer_done(&slow->answer);
+        note_late_end(self, round, slow);
     }
 }
 
@@ -266,7 +302,8 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
         uint64_t now = clock_monotonic_ms();
         struct transfer *own = &round->asked[url - self->urls];
         round->retry = round->retry || own->curl != NULL;
-        if ((url->refused && (!url->busy || round->anyone)) || own->curl != NULL)
+        if ((url->refused && (!url->busy || round->anyone)) || own->curl != NULL ||
+            (url->is_second && round->asked[0].curl == NULL))
             continue;
         if (now + round->least_ms > round->deadline_ms)
             return false;
@@ -277,13 +314,14 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
             continue;
         }
         struct cluster_answer answer;
+        const uint64_t patience_ms = share_ms(round->deadline_ms - now, 1);
         *own = (struct transfer){.url = url->url,
                                  .method = method,
                                  .path = path,
                                  .body = body,
-                                 .timeout_ms = share,
-                                 .patience_ms = share_ms(round->deadline_ms - now, 1),
-                                 .waits_for_handshake = url->busy};
+                                 .timeout_ms = self->hurries ? patience_ms : share,
+                                 .patience_ms = patience_ms,
+                                 .waits_for_handshake = url->busy || self->hurries};
         enum attempt kind = ask_node(self, round, own, &answer);
         const bool closed = answer.closed = kind == ATTEMPT_CLOSED,
                    last = round->last && kind != ATTEMPT_UNSENT;
@@ -295,10 +333,8 @@ static bool one_round(struct cluster_client *self, struct round *round, const ch
                                                      : now + CLUSTER_CLIENT_AVOID_MS;
         round->anyone = round->anyone || answer.status != 0;
         round->retry = round->retry || answer.busy || kind == ATTEMPT_NOTHING || kind >= ATTEMPT_CLOSED;
-        if (kind >= ATTEMPT_CLOSED && change) {
-            round->unknown = true;
-            snprintf(round->unknown_why, sizeof round->unknown_why, "%s", answer.message);
-        }
+        if (kind >= ATTEMPT_CLOSED && change)
+            note_unknown(round, &answer);
         self->closed += closed;
         if (closed && self->closed > 1) {
             stop_asking(round, &answer, out);
@@ -340,9 +376,12 @@ static void refresh_members(struct cluster_client *self, const char *url)
     cluster_answer_done(&answer);
 }
 
-/* Would every attempt have got this answer? A 401, 403 or 500, or a proxy's refusal, says nothing about the others. */
-static bool settles_all_attempts(const struct cluster_answer *answer)
+/* Would every attempt have got this answer? A 401, 403 or 500, or a proxy's refusal, says nothing about the others. Nor does
+ * any refusal of a local activation, which each node decides alone. */
+static bool settles_all_attempts(const struct cluster_answer *answer, const char *path)
 {
+    if (strstr(path, "/activate-here") != NULL)
+        return answer->exit == CLI_DONE;
     return answer->exit == CLI_DONE || answer->exit == CLI_UNKNOWN ||
            (answer->exit != CLI_DENIED && answer->status < 500 && refusal_is_ours(answer->json));
 }
@@ -353,6 +392,16 @@ static void doubt_refusal(struct cluster_client *self, const struct round *round
     out->exit = CLI_UNKNOWN;
     snprintf(out->message, sizeof out->message, "%.500s; a later attempt was refused: %.480s",
              round->unknown_why, refusal);
+}
+
+/* A sole URL may be a load balancer, which gives a second connection to another node. */
+static void double_sole_url(struct cluster_client *self)
+{
+    if (self->url_count == 0 || self->url_count == CLUSTER_CLIENT_URLS_MAX ||
+        (self->url_count > 1 && !self->urls[1].remembered))
+        return;
+    memmove(&self->urls[1], &self->urls[0], self->url_count++ * sizeof self->urls[0]);
+    self->urls[1].is_second = true;
 }
 
 void cluster_client_send(struct cluster_client *self, const char *method, const char *path, const char *body,
@@ -366,6 +415,8 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
     round.unknown = self->unknown_why != NULL;
     if (round.unknown)
         snprintf(round.unknown_why, sizeof round.unknown_why, "%s", self->unknown_why);
+    if (self->hurries)
+        double_sole_url(self);
     if (takes_long(self, method, path))
         self->closed = 0;
     for (uint32_t i = 0; i < self->url_count; i++)
@@ -383,17 +434,23 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
     }
     answered = answered || await_slow(self, &round, round.deadline_ms, out);
     drop_slow(self, &round);
+    if (!answered && round.late.message[0] != '\0')
+        keep(out, &round.late);
+    else
+        cluster_answer_done(&round.late);
     if (answered) {
         self->answered_url = out->url;
         if (out->exit == CLI_DONE)
             refresh_members(self, out->url);
-        if (round.unknown && !settles_all_attempts(out))
+        if (round.unknown && !settles_all_attempts(out, path))
             doubt_refusal(self, &round, out);
         return;
     }
     if (round.unknown) {
         out->exit = CLI_UNKNOWN;
         snprintf(out->message, sizeof out->message, "%s", round.unknown_why);
+        if (round.not_stored)
+            snprintf(out->code, sizeof out->code, CODE_NOT_STORED);
     } else if (self->stopped) {
         out->exit = CLI_INTERRUPTED;
     } else if (!round.anyone || out->closed)

@@ -98,7 +98,8 @@ static void explain_unreachable(struct cli *cli, const struct cluster_client *cl
     }
     cli_fail(cli, answer->exit, "no server answered; the last one tried: %s", answer->message);
     for (uint32_t i = 0; i < client->url_count; i++)
-        fprintf(cli->err, "  tried %s\n", client->urls[i].url);
+        if (!client->urls[i].is_second)
+            fprintf(cli->err, "  tried %s\n", client->urls[i].url);
     hint_say(cli, "check the service on one of these nodes (systemctl status autonomyd), or use another "
                   "node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
 }
@@ -116,7 +117,7 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
             cli_fail(cli, answer->exit, "interrupted; nothing was changed");
         break;
     case CLI_UNKNOWN:
-        if (strcmp(answer->code, CODE_REQUEST_TOO_OLD) == 0) {
+        if (strcmp(answer->code, CODE_REQUEST_TOO_OLD) == 0 || strcmp(answer->code, CODE_NOT_STORED) == 0) {
             cli_fail(cli, answer->exit, "%s", answer->message);
             hint_say(cli, "%s", next);
             break;

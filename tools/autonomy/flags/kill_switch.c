@@ -7,6 +7,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
@@ -124,6 +125,9 @@ static const struct command kill_switch_list_row = {
 
 static enum cli_exit run_switch_activate(struct cli *cli)
 {
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
+    cli->client->hurries = true;
     const enum cli_exit exit = send_and_warn(
         cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
         json_pack("{s:s, s:s*}", "reason", cli_value(cli, "reason"), "until", cli_value(cli, "until")));

@@ -389,6 +389,47 @@ static void too_old_id_is_an_unknown_outcome_at_once(void **state)
     fake_free(server);
 }
 
+/* Goal: a silent node gets no share of a kill switch's time. Method: with shares, this would take minutes. */
+static void kill_switch_passes_a_silent_node(void **state)
+{
+    static const struct fake_reply silence = {0, "", FAKE_SILENT},
+                                   done = {200, "{\"name\":\"stop\",\"items\":[]}", 0};
+    char first_key[160], second_key[160];
+    (void)state;
+    struct fake_server *first = fake_start(&silence, 1), *second = fake_start(&done, 1);
+    struct ran ran = run("kill-switch", "activate", "stop", "--reason=r", "--operator=ann", "--timeout=1h",
+                         "--orchestrator-url", two_urls(first->url, second->url), NULL);
+    fake_stop(first);
+    fake_stop(second);
+    assert_int_equal(ran.exit, CLI_DONE);
+    if (first->request_count > 0)
+        assert_string_equal(header(first->requests[0], "Idempotency-Key", first_key, sizeof first_key),
+                            header(second->requests[0], "Idempotency-Key", second_key, sizeof second_key));
+    ran_done(&ran);
+    fake_free(first);
+    fake_free(second);
+}
+
+/* Goal: a switch that is in force is never reported as refused. Method: the second node refuses it. */
+static void unstored_switch_outweighs_a_refusal(void **state)
+{
+    static const struct fake_reply unstored = {504, PROBLEM("not_stored", "in force"), 0};
+    static const struct fake_reply refusals[] = {{503, PROBLEM("busy", "no"), 0},
+                                                 {404, PROBLEM("kill_switch_not_found", "no"), 0}};
+    (void)state;
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        struct fake_server *first = fake_start(&unstored, 1), *second = fake_start(&refusals[i], 1);
+        struct ran ran = run("kill-switch", "activate", "stop", "--local", "--reason=r", "--operator=ann",
+                             "--orchestrator-url", two_urls(first->url, second->url), NULL);
+        fake_stop(first);
+        fake_stop(second);
+        assert_int_equal(ran.exit, CLI_UNKNOWN);
+        ran_done(&ran);
+        fake_free(first);
+        fake_free(second);
+    }
+}
+
 /* Goal: with nobody reachable the exit is 3, at once, and every URL tried is named.
  * Method: two ports nobody listens on. */
 static void nobody_reachable_exits_3(void **state)
@@ -647,6 +688,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_a_decision_settles_an_unknown_outcome, operator_set_up,
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(too_old_id_is_an_unknown_outcome_at_once, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test_setup_teardown(kill_switch_passes_a_silent_node, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test_setup_teardown(unstored_switch_outweighs_a_refusal, operator_set_up,
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(nobody_reachable_exits_3, operator_set_up, operator_tear_down),
         cmocka_unit_test_setup_teardown(url_order_is_flag_environment_file, operator_set_up,

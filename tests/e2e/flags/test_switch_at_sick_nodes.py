@@ -1,0 +1,131 @@
+"""A kill switch gets through nodes that are frozen or full, or whose disk or log output hangs."""
+import contextlib
+import fcntl
+import json
+import os
+import re
+import signal
+
+from harness import Cluster, cli, cli_env, main, wait_for
+from cluster.test_sick_nodes import HANGS_MS, SickCluster, cart_at, conditions, host_at, set_sync_ms
+
+SWITCH = "/v1/kill-switches/DISABLE_NEW"
+ACTIVATE = ("kill-switch", "activate", "DISABLE_NEW", "--reason", "test")
+RESET = {"reason": "fixed", "approver": "lead@example.com", "root_cause": "an index"}
+EXIT_UNKNOWN = 5
+
+
+def metric(node, name):
+    return float(re.search(rf"^autonomy_{name} (\S+)$", node.ask("GET", "/metrics").body.decode(), re.M)[1])
+
+
+def stored_acts(node):
+    return list((node.data / "switches").glob("*.act"))
+
+
+def with_api(cluster, setting):
+    for node in cluster.nodes:
+        node.config.write_text(node.config.read_text().replace("api:\n", f"api:\n  {setting}\n"))
+    return cluster
+
+
+def connect_agent(stack, node):
+    """The answer to an agent's request; its connection stays open and idle."""
+    connection = stack.enter_context(contextlib.closing(node.connect()))
+    connection.request("GET", "/v1/health", headers={"User-Agent": "edged/0.4.0"})
+    answer = connection.getresponse()
+    answer.read()
+    return answer
+
+
+def test_hung_disks_hold_up_only_the_answer():
+    with SickCluster(extra="") as cluster, host_at(cluster, cluster.nodes[1:2]) as programs:
+        env = cli_env(cluster)
+        try:
+            for node in cluster.nodes:
+                set_sync_ms(node, HANGS_MS)
+
+            def says_not_stored():
+                run = cli(env, *ACTIVATE, "--local", check=False)
+                assert run.returncode != 0, run
+                return run.returncode == EXIT_UNKNOWN and "but not stored" in run.stderr
+            wait_for("a node's answer", says_not_stored)
+            wait_for("every node to obey", lambda: all(cart_at(node)["value"] is False for node in cluster.nodes))
+            wait_for("the host to obey", lambda: programs.value("cart", {}) is False)
+            set_sync_ms(cluster.nodes[2], 0)
+            cli(env, *ACTIVATE, "--local")
+            assert stored_acts(cluster.nodes[2])
+        finally:
+            for node in cluster.nodes:
+                set_sync_ms(node, 0)
+
+
+def test_failed_write_is_forwarded_and_retried():
+    with SickCluster(extra="") as cluster:
+        cluster.wait_equal()
+        node, hung, dead = cluster.nodes
+        dead.kill()
+        set_sync_ms(hung, HANGS_MS)
+        try:
+            (node.data / "switches").touch()  # a file in the folder's place
+            for _ in range(40):  # more than a node has room for
+                answer = node.ask("POST", f"{SWITCH}/activate-here", {"reason": "test"})
+                assert (answer.status, answer.json()["code"]) == (504, "not_stored"), answer
+            assert cart_at(node)["value"] is False
+            wait_for("the other node to obey", lambda: cart_at(hung)["value"] is False)
+            (node.data / "switches").unlink()
+            wait_for("the retry", lambda: stored_acts(node))
+        finally:
+            set_sync_ms(hung, 0)
+
+
+def test_request_at_a_frozen_leader_does_not_undo_the_reset():
+    with SickCluster() as cluster:
+        frozen, other, _ = cluster.nodes
+        cluster.make_leader(frozen)
+        cluster.wait_equal()
+        env, local = cli_env(cluster), (*ACTIVATE, "--local", "--request-id", "once")
+        without_frozen = {**env, "AUTONOMY_ORCHESTRATOR_URL": other.url}
+        frozen.kill(signal.SIGSTOP)
+        try:
+            for command in (ACTIVATE, local):
+                cli(env, *command, "--timeout", "10m")  # a third of that would outlast the test
+                wait_for("the record", lambda: (now := other.ask("GET", SWITCH).json()).get("active") and "local" not in now)
+                cluster.change("POST", f"{SWITCH}/reset", RESET)
+        finally:
+            frozen.kill(signal.SIGCONT)
+        cluster.wait_equal()
+        assert cli(without_frozen, *local, "--timeout", "30s", check=False).returncode != 0
+        wait_for("the flag to be on", lambda: all(cart_at(node)["value"] is True for node in cluster.nodes))
+
+
+def test_hosts_leave_room_for_people():
+    with with_api(Cluster(2), "connections: 80") as cluster:
+        full, other = cluster.nodes
+        with contextlib.ExitStack() as stack:
+            assert all(connect_agent(stack, full).status == 200 for _ in range(60))
+            wait_for("a warning at the other node", lambda: ("node/n1", "node_crowded") in conditions(other))
+            assert all(connect_agent(stack, full).status == 200 for _ in range(10))
+            refused = connect_agent(stack, full)
+            assert (refused.status, refused.will_close) == (503, True)
+            cli(cli_env(cluster, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS=""), *ACTIVATE)
+        wait_for("the warning to end", lambda: ("node/n1", "node_crowded") not in conditions(other))
+
+
+def test_blocked_log_stops_no_node():
+    with Cluster(1, "log_level: debug\n") as cluster:
+        node = cluster.nodes[0]
+        node.stop()
+        file, node.log_path = node.log_path, node.folder / "pipe"
+        os.mkfifo(node.log_path)
+        with open(node.log_path, "r+b", buffering=0) as pipe:
+            pipe.write(bytes(fcntl.fcntl(pipe, fcntl.F_GETPIPE_SZ)))
+            node.start()
+            node.log_path = file
+            cluster.wait_ready()
+            cli(cli_env(cluster), *ACTIVATE)
+            node.stop()
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -14,6 +14,7 @@
 #pragma once
 
 #include "agent/core/report.h"
+#include "agent/core/stuck_reader.h"
 #include "agent/settings.h"
 #include "agent/worker/keepers.h"
 
@@ -141,6 +142,7 @@ struct unit_event {
     uint64_t lost_ms;      /* since when no node answers; 0: one does */
     bool has_staged_flags; /* that came after the core's `up_ms` */
     bool is_window_closed;
+    uint64_t flag_staged_ms, flag_withdrawn_ms; /* of the last staged change that was taken back; 0: none */
     uint32_t window_opens_minute;
 
     struct error error;            /* ERROR_CLOSED: it was cancelled */
@@ -172,6 +174,7 @@ struct unit_core {
     struct release prepared; /* of that offer, or of the one that waits */
     bool is_prepared;        /* it is checked, and on disk */
     struct hold hold;
+    struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
     bool was_applied;        /* the failed switch got as far as the worker */
     pid_t answered;          /* the starting worker that has passed its probe */

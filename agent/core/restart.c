@@ -117,6 +117,8 @@ static enum unit_state finish_restart(struct unit_core *self, const struct unit_
         report_outcome(self, "", reason ? detail : NULL);
         return watch_begin(self, event);
     }
+    if (!restart_is_open(&self->restart.record)) /* it was a stuck reader, whose health tells the result */
+        return watch_begin(self, event);
     self->restart.watched_ms = event->now_ms;
     return reason ? end_order(self, RESTART_FAILED, detail) : watch_begin(self, event);
 }
@@ -188,13 +190,24 @@ static enum unit_state fail_order(struct unit_core *self, const struct unit_even
     return end_order(self, RESTART_FAILED, detail);
 }
 
+static enum unit_state watch_reader(struct unit_core *self, const struct unit_event *event)
+{
+    if (!stuck_reader_needs_restart(&self->stuck_reader, event, self->settings->name))
+        return STATE_RESTING;
+    log_warn("unit", "the worker is still unhealthy after a staged flag was taken back",
+             "artifact=%s why=\"%s\"", self->report.name, self->report.why);
+    return restart_begin(self, event);
+}
+
 enum unit_state restart_watch(struct unit_core *self, const struct unit_event *event)
 {
     struct restart *restart = &self->restart;
     const struct restart_record *record = &restart->record;
     const struct unit_report *report = &self->report;
-    if (!restart_is_open(record) || event->wishes->is_stopping)
+    if (event->wishes->is_stopping)
         return STATE_RESTING;
+    if (!restart_is_open(record))
+        return watch_reader(self, event);
     if (strcmp(record->sha256, self->journal.now.sha256) != 0)
         return end_order(self, RESTART_FAILED,
                          "it got another version before its worker had run well for long enough");

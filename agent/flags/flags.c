@@ -24,6 +24,7 @@ struct edge_flags {
 
     pthread_mutex_t changing; /* of these, and of the file on the disk */
     struct flags_state state;
+    struct withdrawn_flags withdrawn;
     uint64_t noted_ms; /* when somebody was heard, as far as the disk knows: it is the file's time */
 
     pthread_mutex_t lock; /* of these, which others read; never held while the disk works */
@@ -81,6 +82,8 @@ static void keep(struct edge_flags *self, enum flags_change change, struct span 
     /* The time of the file is that of the lease. */
     const bool keeps_time =
         (change == FLAGS_RECOMPOSED || change == FLAGS_CANARY_DROPPED) && stat(self->path, &before) == 0;
+    withdrawn_flags_follow(&self->withdrawn, self->state.host.staged, self->state.file,
+                           clock_now_ms(&self->clock));
     show(self, file, self->state.file);
     if (own != NULL || change != FLAGS_REPLACED)
         flags_file_text(file, &text);
@@ -181,6 +184,16 @@ void edge_flags_forget_last_run(struct edge_flags *self)
     pthread_mutex_lock(&self->changing);
     keep(self, flags_state_forget_last_run(&self->state), (struct span){0});
     pthread_mutex_unlock(&self->changing);
+}
+
+struct flag_exposure edge_flags_find_withdrawn(struct edge_flags *self, const char *artifact)
+{
+    pthread_mutex_lock(&self->changing);
+    const struct flag_exposure exposure = self->state.write_ms == 0
+                                              ? withdrawn_flags_find(&self->withdrawn, artifact)
+                                              : (struct flag_exposure){0};
+    pthread_mutex_unlock(&self->changing);
+    return exposure;
 }
 
 bool edge_flags_were_staged_since(struct edge_flags *self, uint64_t since_ms)
@@ -336,6 +349,7 @@ void edge_flags_close(struct edge_flags *self)
         return;
     flag_snapshot_release(self->snapshot);
     flags_state_done(&self->state);
+    withdrawn_flags_done(&self->withdrawn);
     json_decref(self->unread);
     pthread_mutex_destroy(&self->changing);
     pthread_mutex_destroy(&self->lock);

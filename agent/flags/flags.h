@@ -11,6 +11,7 @@
 #include <stdbool.h>
 
 #include "agent/flags/flags_state.h"
+#include "agent/flags/withdrawn.h"
 #include "agent/settings.h"
 #include "base/clock.h"
 
@@ -52,6 +53,8 @@ void edge_flags_note_versions(struct edge_flags *self, const char *artifact, con
                               const char *next);
 /** All artifacts have done that. Until then, the versions of the last run count for the others. */
 void edge_flags_forget_last_run(struct edge_flags *self);
+/** The last staged change that was taken back from this reader; none while flags.json may still have it. */
+struct flag_exposure edge_flags_find_withdrawn(struct edge_flags *self, const char *artifact);
 /** Has a staged change come since then, by the steady clock? */
 bool edge_flags_were_staged_since(struct edge_flags *self, uint64_t since_ms);
 /** Could flags.json not be written when this artifact switched? */

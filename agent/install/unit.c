@@ -149,6 +149,11 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
     event->lost_ms = *self->owner.lost_ms;
     event->has_staged_flags =
         self->core.journal.on_trial && edge_flags_were_staged_since(self->owner.flags, self->core.up_ms);
+    if (self->core.stuck_reader.failed_ms != 0) {
+        const struct flag_exposure exposure = edge_flags_find_withdrawn(self->owner.flags, self->name);
+        event->flag_staged_ms = exposure.from_ms;
+        event->flag_withdrawn_ms = exposure.until_ms;
+    }
     if (wishes->offer.name[0] || wishes->restart.id[0]) {
         struct hours_time opens = hours_time_at(event->wall_ms);
         event->is_window_closed = hold_waits_for_window(settings->window, settings->window_count, &opens);

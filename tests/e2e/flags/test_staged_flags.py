@@ -3,7 +3,7 @@ import json
 import random
 import time
 
-from edge import Archive, Host, edgectl, text_of
+from edge import Archive, Host, edgectl, steady, text_of
 from harness import Cluster, cli, cli_env, main, wait_for
 from network import free_port
 from released import last_released
@@ -131,6 +131,22 @@ def test_import_of_the_old_definition_ends_a_staged_one():
         plan = begin(cluster, "mode=new")
         assert "2 flags unchanged" in define(cluster, staged_only=True)
         assert stored(cluster)["staged_by"] == plan, "an import leaves values alone"
+
+
+def test_reader_that_stays_unhealthy_is_restarted_after_the_rollback():
+    """Both workers hang for good on the bad value, but only one is named as a reader."""
+    script = f'touch $EDGED_DATA/up; until [ "$({READ})" = bad ]; do sleep 0.5; done; rm $EDGED_DATA/up; exec sleep 600'
+    worker = {"command": ["sh", "-c", script], "probe": {"command": ["sh", "-c", "test -e $EDGED_DATA/up"], "every": "500ms"}, "start_within": "8s"}
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        define(cluster)
+        for name in "shop", "mail":
+            run(cluster, "release", Archive(cluster.folder, {"name": name, "version": "1", "worker": worker}).path, "--prove", "1s")
+        other = host.wait_well("mail")["worker"]["pid"]
+        begin(cluster, "mode=bad", "--readers", "shop")
+        wait_for("the harm", lambda: not host.about("shop")["well"] and not host.about("mail")["well"])
+        run(cluster, "flags", "undo", "mode")
+        host.wait_well("shop")
+        assert steady(lambda: host.about("mail")["worker"]["pid"] == other)
 
 
 def test_undo_and_staged_only():

@@ -16,8 +16,6 @@ bool host_told_same(const struct host_told *a, const struct host_told *b);
 bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told);
 /** @return NULL: the host says nothing of it */
 const struct host_told *host_told_of(const struct host_report *report, const char *artifact);
-/** Has it an unfinished offer of another version? */
-bool host_row_has_offer(const struct host_artifact *row);
 
 /** Does it name a healthy version, and no trouble? */
 bool host_told_is_plain(const struct host_told *told);
@@ -47,8 +45,6 @@ void host_relay_take(struct apply *apply, struct host *host, const struct host_r
                      struct host_relay_troubles *troubles);
 /** No order that it still had will be done. */
 void host_relay_drop(struct apply *apply, const struct host *host);
-/** Was it changed on the host since the newest offer? */
-bool host_row_is_by_hand(const struct host_artifact *row);
 /** It neither has a version of this artifact nor should have one. */
 bool host_row_is_empty(const struct host_artifact *row);
 /** What the host should do that it hasn't done. @return a new reference; NULL: nothing */

@@ -445,6 +445,8 @@ static bool note_one_silent(struct apply *apply, const char *host_id)
         host.silent_ms = apply->time_ms;
         restart_note_silent(apply, &host);
         host_write(apply, &host);
+        if (apply->level >= LEVEL_5) /* its slot, its partners and the pace depend on it */
+            plan_host_settle_all(apply, host_id);
     }
     apply_part_end(apply, &part);
     return is_new;
@@ -453,12 +455,14 @@ static bool note_one_silent(struct apply *apply, const char *host_id)
 static void note_silent(struct apply *apply, const void *body)
 {
     const struct host_silent *request = body;
+    struct plan_errands *errands = plan_errands_open(apply);
     const char *names = "";
     uint64_t count = 0;
     for (size_t i = 0; i < request->host_count; i++)
         if (note_one_silent(apply, request->hosts[i]) && count++ < SILENT_NAMED_MAX)
             names =
                 arena_printf(apply->arena, "%s%s%s", names, names[0] == '\0' ? "" : ", ", request->hosts[i]);
+    plan_errands_close(apply, errands);
     if (count == 0)
         return;
     struct field_pair fields[] = {{"hosts", apply_number(apply, count)}, {"host_ids", names}};

@@ -50,3 +50,7 @@ struct host_status host_last_status(const struct host_artifact *row);
 bool host_activity_is_switch(enum artifact_activity activity);
 /** Is it neither NULL nor HOST_UNKNOWN_VERSION? */
 bool host_version_is_known(const char *version);
+/** Has it an unfinished offer of another version? */
+bool host_row_has_offer(const struct host_artifact *row);
+/** Was it changed on the host since the newest offer? */
+bool host_row_is_by_hand(const struct host_artifact *row);

@@ -8,6 +8,9 @@
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/fleet/restart_budget.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -34,7 +37,7 @@ static void record_event(struct apply *apply, const struct restart *self, const 
 static bool has_turn_to_give(const struct restart *self)
 {
     const uint64_t most = self->restarted == 0 ? 1 : self->request.max_parallel;
-    return self->phase == RESTART_RUNNING && !self->all_seen && self->turn_count < most;
+    return self->phase == RESTART_RUNNING && !self->all_seen && !self->is_blocked && self->turn_count < most;
 }
 
 static void save(struct apply *apply, struct restart *self)
@@ -110,27 +113,97 @@ void restart_name(struct restart_hosts *hosts, const char *host_id, const char *
     hosts->named = named;
 }
 
+/* --- slots --- */
+
+static bool has_name(const char *const *names, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+static void drop_name(const char **names, size_t *count, const char *name)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < *count; i++)
+        if (strcmp(names[i], name) != 0)
+            names[kept++] = names[i];
+    *count = kept;
+}
+
+static const char **make_room(const char **names, size_t count, struct arena *arena)
+{
+    const char **all = arena_new(arena, (RESTART_PARALLEL_MAX + 1) * sizeof *all);
+    if (count > 0)
+        memcpy(all, names, count * sizeof *all);
+    return all;
+}
+
+/* The caller has made room in `out`, and writes the host. */
+static struct restart_verdict claim_slot(struct restart_budget *budget, struct restart *self,
+                                         const struct host *host)
+{
+    if (budget->apply->level < LEVEL_5)
+        return (struct restart_verdict){.may_go = true};
+    const struct restart_verdict verdict = restart_budget_judge(budget, self, host);
+    self->is_blocked |= !verdict.may_go;
+    if (!verdict.may_go)
+        return verdict;
+    host_artifact(host, self->request.artifact)->holds_restart = false;
+    self->out[self->out_count++] = arena_printf(&budget->arena, "%s", host->host_id);
+    restart_budget_note(budget, host);
+    return verdict;
+}
+
+/* A host needs its slot neither while it waits for its window, nor once its new worker serves. */
+static void follow_turn(struct apply *apply, struct host *host, struct host_artifact *row)
+{
+    const bool waits = host_waits(row) != NULL, is_back = row->evidence.healthy_ms == apply->time_ms &&
+                                                          row->told.facts.activity != ACTIVITY_RESTARTING;
+    struct restart_budget budget;
+    struct restart self;
+    if (apply->level < LEVEL_5 || (row->holds_restart ? waits : !waits && !is_back) ||
+        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
+        return;
+    drop_name(self.out, &self.out_count, host->host_id);
+    restart_budget_tell(apply, &self, &host->host_id, 1);
+    if (!row->holds_restart || self.phase != RESTART_RUNNING) {
+        row->holds_restart |= waits;
+        save(apply, &self);
+        return;
+    }
+    self.out = make_room(self.out, self.out_count, apply->arena);
+    restart_budget_init(&budget, apply, &self);
+    (void)claim_slot(&budget, &self, host);
+    save(apply, &self);
+    restart_budget_done(&budget);
+}
+
 /* --- the end of a turn --- */
+
+static void stop_because(struct apply *apply, struct restart *self, const char *why)
+{
+    self->phase = RESTART_STOPPED;
+    self->why_stopped = why;
+    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
+    restart_budget_tell(apply, self, self->out, self->out_count);
+}
 
 static void note_failure(struct apply *apply, struct restart *self, const char *host_id, const char *detail)
 {
     const char *why = arena_printf(apply->arena, "it failed on %s: %s", host_id, detail);
     restart_name(&self->failed, host_id, detail, apply->arena);
-    if (self->phase != RESTART_RUNNING)
-        return;
-    self->phase = RESTART_STOPPED;
-    self->why_stopped = why;
-    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
+    if (self->phase == RESTART_RUNNING)
+        stop_because(apply, self, why);
 }
 
 static void count_turn(struct apply *apply, struct restart *self, const char *host_id,
                        enum host_restart_outcome outcome, const char *detail)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < self->turn_count; i++)
-        if (strcmp(self->turns[i], host_id) != 0)
-            self->turns[kept++] = self->turns[i];
-    self->turn_count = kept;
+    drop_name(self->turns, &self->turn_count, host_id);
+    drop_name(self->out, &self->out_count, host_id);
+    restart_budget_tell(apply, self, &host_id, 1);
     if (outcome == HOST_RESTARTED)
         self->restarted++;
     else if (outcome == HOST_RESTART_SKIPPED)
@@ -151,6 +224,7 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
                    text_given(detail) ? detail : "it gave no reason");
     apply_part_end(apply, &part);
     row->restart_id = NULL;
+    row->holds_restart = false;
 }
 
 void restart_hear(struct apply *apply, struct host *host, const struct host_report *report)
@@ -166,6 +240,8 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
             end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
         else if (restart_obstacle(host) != NULL)
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, restart_obstacle(host));
+        else
+            follow_turn(apply, host, row);
     }
 }
 
@@ -174,7 +250,7 @@ void restart_note_silent(struct apply *apply, struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        if (row->restart_id != NULL && host_waits(row) != NULL)
+        if (row->restart_id != NULL && (host_waits(row) != NULL || row->holds_restart))
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it fell silent while it waited");
         else if (row->restart_id != NULL)
             end_turn(apply, host, row, HOST_RESTART_FAILED, "it fell silent, and its worker may be down");
@@ -223,39 +299,111 @@ static struct first_name host_after(struct reader reader, const char *after)
     return first;
 }
 
+struct meeting {
+    struct restart_verdict verdict; /* `may_go` also for a host that gets no turn */
+    const char *obstacle;
+    bool has_turn;
+};
+
 /* @param host_id  outlives the restart in memory */
-static void meet_host(struct apply *apply, struct restart *self, const char *host_id)
+static struct meeting meet_host(struct restart_budget *budget, struct restart *self, const char *host_id,
+                                bool is_early)
 {
+    struct apply *apply = budget->apply;
     struct apply_part part;
     struct host host;
     apply_part_begin(apply, &part);
-    const bool is_meant = host_read(apply_reader(apply), host_id, apply->arena, &host) &&
+    const bool is_meant = !has_name(self->early, self->early_count, host_id) &&
+                          host_read(apply_reader(apply), host_id, apply->arena, &host) &&
                           restart_concerns(&self->request, &host);
-    const char *obstacle = is_meant ? restart_obstacle(&host) : NULL;
-    if (is_meant && obstacle == NULL) {
-        host_artifact(&host, self->request.artifact)->restart_id = self->restart_id;
+    struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
+    struct meeting meeting = {.verdict.may_go = true, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
+    if (is_meant && meeting.obstacle == NULL && !(is_early && row->evidence.asked != 0)) {
+        meeting.verdict = claim_slot(budget, self, &host);
+        meeting.has_turn = meeting.verdict.may_go;
+    }
+    if (meeting.has_turn) {
+        row->restart_id = self->restart_id;
         host_write(apply, &host);
         self->turns[self->turn_count++] = host_id;
     }
     apply_part_end(apply, &part);
-    if (obstacle != NULL)
-        restart_name(&self->skipped, host_id, obstacle, apply->arena);
-    self->after = host_id;
+    return meeting;
 }
 
-static void give_turns(struct apply *apply, struct restart *self, uint32_t *budget)
+/* The host that is in the way goes first, since a restart may be its cure. Otherwise a person decides. */
+static void clear_way(struct restart_budget *budget, struct restart *self, struct restart_verdict verdict)
 {
-    const char **turns = arena_new(apply->arena, RESTART_PARALLEL_MAX * sizeof *turns);
-    if (self->turn_count > 0)
-        memcpy(turns, self->turns, self->turn_count * sizeof *turns);
-    self->turns = turns;
-    for (; *budget > 0 && has_turn_to_give(self) && !plan_wrote_enough(apply); --*budget) {
+    struct arena *arena = budget->apply->arena;
+    if (verdict.culprit == NULL || has_name(self->turns, self->turn_count, verdict.culprit))
+        return;
+    if ((self->after == NULL || strcmp(verdict.culprit, self->after) > 0) &&
+        self->early_count < RESTART_PARALLEL_MAX && self->turn_count < self->request.max_parallel &&
+        meet_host(budget, self, verdict.culprit, true).has_turn) {
+        self->early[self->early_count++] = verdict.culprit;
+        return;
+    }
+    self->excused = verdict.label == NULL ? budget->down : self->excused;
+    stop_because(
+        budget->apply, self,
+        verdict.label != NULL
+            ? arena_printf(
+                  arena,
+                  "%s is down or doesn't answer, and one_per allows only one host of each %s to be out",
+                  verdict.culprit, verdict.label)
+            : arena_printf(
+                  arena,
+                  "%s is down after a rollout, and max_parallel allows no more; resuming continues past it",
+                  verdict.culprit));
+}
+
+/* Hosts whose wait has ended while there was no slot. */
+static void admit_held_hosts(struct restart_budget *budget, struct restart *self)
+{
+    struct apply *apply = budget->apply;
+    self->is_blocked = false;
+    for (size_t i = 0; i < self->turn_count && !self->is_blocked; i++) {
+        struct restart_verdict verdict = {.may_go = false};
+        struct apply_part part;
+        struct host host;
+        apply_part_begin(apply, &part);
+        const struct host_artifact *row = host_read(apply_reader(apply), self->turns[i], apply->arena, &host)
+                                              ? host_artifact(&host, self->request.artifact)
+                                              : NULL;
+        if (row != NULL && row->holds_restart && host_waits(row) == NULL)
+            verdict = claim_slot(budget, self, &host);
+        if (verdict.may_go)
+            host_write(apply, &host);
+        apply_part_end(apply, &part);
+        clear_way(budget, self, verdict);
+    }
+}
+
+static void give_turns(struct apply *apply, struct restart *self, uint32_t *looks)
+{
+    struct restart_budget budget;
+    restart_budget_init(&budget, apply, self);
+    *looks -= budget.count < *looks ? budget.count : *looks - 1;
+    self->turns = make_room(self->turns, self->turn_count, apply->arena);
+    self->out = make_room(self->out, self->out_count, apply->arena);
+    self->early = make_room(self->early, self->early_count, apply->arena);
+    self->excused = self->excused < budget.down ? self->excused : budget.down;
+    if (self->is_blocked)
+        admit_held_hosts(&budget, self);
+    for (; *looks > 0 && has_turn_to_give(self) && !plan_wrote_enough(apply); --*looks) {
         const struct first_name next = host_after(apply_reader(apply), self->after);
         self->all_seen = !next.found;
-        if (next.found)
-            meet_host(apply, self, arena_printf(apply->arena, "%s", next.name));
+        if (!next.found)
+            continue;
+        const char *host_id = arena_printf(apply->arena, "%s", next.name);
+        const struct meeting meeting = meet_host(&budget, self, host_id, false);
+        if (meeting.obstacle != NULL)
+            restart_name(&self->skipped, host_id, meeting.obstacle, apply->arena);
+        self->after = meeting.verdict.may_go ? host_id : self->after;
+        clear_way(&budget, self, meeting.verdict);
     }
     save(apply, self);
+    restart_budget_done(&budget);
 }
 
 void restart_tick(struct apply *apply)
@@ -285,8 +433,13 @@ bool restart_wants_tick(struct view *view)
 /* --- commands --- */
 
 /* Whatever is written wakes the host. @param restart_id  NULL: their turns are over */
-static void write_turns(struct apply *apply, const struct restart *self, const char *restart_id)
+static void write_turns(struct apply *apply, struct restart *self, const char *restart_id)
 {
+    /* While it was stopped, plans may have taken its slots. */
+    const bool yields = apply->level >= LEVEL_5 && self->phase == RESTART_RUNNING &&
+                        plan_newest(apply_reader(apply), self->request.artifact, apply->arena) != NULL;
+    self->is_blocked |= yields;
+    restart_budget_tell(apply, self, self->turns, self->turn_count);
     for (size_t i = 0; i < self->turn_count; i++) {
         struct apply_part part;
         struct host host;
@@ -296,6 +449,10 @@ static void write_turns(struct apply *apply, const struct restart *self, const c
                                         : NULL;
         if (row != NULL) {
             row->restart_id = restart_id;
+            row->holds_restart =
+                restart_id != NULL && (row->holds_restart || (yields && budget_host_is_up(&host, row)));
+            if (row->holds_restart)
+                drop_name(self->out, &self->out_count, host.host_id);
             host_write(apply, &host);
         }
         apply_part_end(apply, &part);
@@ -345,6 +502,7 @@ static void start_restart(struct apply *apply, const void *body)
                                   {"max_parallel", apply_number(apply, request.max_parallel)},
                                   {"restart_id", restart.restart_id}};
     apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    restart_budget_survey(apply, &restart);
     save(apply, &restart);
     answer_with(&restart, apply_created(apply));
 }
@@ -393,6 +551,9 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
     write_turns(apply, &restart, restart.restart_id);
     record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
     save(apply, &restart);
+    if (!stops)
+        restart_budget_survey(apply, &restart);
+    restart_wake(apply, verb->artifact);
     answer_with(&restart, apply_answer(apply));
 }
 

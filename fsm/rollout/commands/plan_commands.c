@@ -1,10 +1,12 @@
 /* Handlers of the rollout commands: name what is tried, load, do, answer. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -209,8 +211,24 @@ static void expose_node(struct apply *apply, struct plan *plan, const char *node
     if (!plan_node_read(apply_reader(apply), plan, node_id, apply->arena, &node) ||
         (node.state == NODE_ACTIVATED && !host_read(apply_reader(apply), node_id, apply->arena, &host)))
         return;
+    if (budget_applies(plan) && host_read(apply_reader(apply), node_id, apply->arena, &host)) {
+        if (!node.exposed)
+            plan_lineup_settle(apply, apply->lineup, node_id);
+        return;
+    }
     plan_node_expose(apply, plan, &node, true);
     plan_node_save(apply, plan, &node);
+}
+
+/* Withdrawing the destination of a stalled rollback gives it another one to try. */
+static void renew_later_rollbacks(struct lineup *lineup, const struct plan *plan)
+{
+    uint32_t count;
+    for (struct plan *newer = plan_lineup_plans(lineup, &count); plan->pool != NULL && newer < plan; newer++)
+        if (plan_is_withdrawn(plan) && budget_is_shared(plan, newer)) {
+            newer->budget.failed = NULL;
+            newer->budget.arrived_ms = 0;
+        }
 }
 
 static void begin_wave(struct apply *apply, struct plan *plan, struct plan_verdict *verdict)
@@ -222,6 +240,8 @@ static void begin_wave(struct apply *apply, struct plan *plan, struct plan_verdi
         if (verdict->previous_phase == PLAN_ROLLED_BACK) {
             each_in_state(apply, open, NODE_ACTIVATED, expose_node, &budget);
             each_in_state(apply, open, NODE_REVERT_FAILED, expose_node, &budget);
+        } else {
+            renew_later_rollbacks(lineup, open);
         }
         plan_wave_run(apply, open, &budget);
         plan_wave_follow(apply, open);
@@ -261,13 +281,47 @@ static void offer_again(struct apply *apply, struct plan *plan, struct plan_verd
     plan_lineup_close(apply, lineup);
 }
 
+static void roll_back_other(struct apply *apply, const struct plan_recover *request, const struct plan *first,
+                            const char *plan_id)
+{
+    struct plan plan;
+    struct plan_verdict verdict;
+    if (request->strategy != RECOVER_ROLLBACK || !name_valid(plan_id)) {
+        apply_refuse_with(apply, RESULT_INVALID, "path", "with_plans",
+                          "with_plans: give ids of plans, and the strategy rollback");
+        return;
+    }
+    if (!plan_load(apply, plan_id, &plan) || plan.budget.undo == apply->index) /* named twice */
+        return;
+    if (strcmp(plan.artifact.name, first->artifact.name) != 0 || plan_stages_flags(&plan))
+        apply_refuse_with(apply, RESULT_INVALID, "path", "with_plans",
+                          "with_plans: plan \"%s\" isn't a release of %s", plan_id, first->artifact.name);
+    else
+        (void)plan_recover_with(apply, &plan, request, &verdict);
+}
+
+/* All are withdrawn before any host gets an offer, so that each host switches once. Ticks begin their waves.
+ * @return false after a refusal, which undoes the whole entry */
+static bool roll_back_others(struct apply *apply, const struct plan_recover *request,
+                             const struct plan *first)
+{
+    for (size_t i = 0; i < request->with_plan_count && !apply_refused(apply); i++) {
+        struct apply_part part;
+        apply_part_begin(apply, &part);
+        roll_back_other(apply, request, first, request->with_plans[i]);
+        apply_part_end(apply, &part);
+    }
+    return !apply_refused(apply);
+}
+
 static void recover_plan(struct apply *apply, const void *body)
 {
     const struct plan_recover *request = body;
     struct plan plan;
     struct plan_verdict verdict;
     name_attempt(apply, PLAN_EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
-    if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
+    if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict) ||
+        !roll_back_others(apply, request, &plan))
         return;
     if (apply->level >= LEVEL_3 && plan.phase == PLAN_ROLLED_BACK && !plan_stages_flags(&plan))
         begin_wave(apply, &plan, &verdict);

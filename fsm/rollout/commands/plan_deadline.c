@@ -52,8 +52,10 @@ void plan_deadline_follow(struct apply *apply, struct plan *plan)
         return;
     const char *reason =
         arena_printf(apply->arena, "at the deadline of stage %s: %s", stage->spec.stage_id, detail);
-    const struct plan_recover request = {
-        .plan_id = plan->plan_id, .strategy = RECOVER_ROLLBACK, .reason = reason};
+    const struct plan_recover request = {.plan_id = plan->plan_id,
+                                         .strategy = RECOVER_ROLLBACK,
+                                         .reason = reason,
+                                         .pace = plan->one_per != NULL ? REVERT_STAGED : REVERT_IMMEDIATE};
     if (stage->spec.on_deadline == DEADLINE_HALTS)
         (void)plan_halt_stage(apply, plan, NULL, reason, &verdict);
     else

@@ -68,7 +68,8 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (whole) {
         const struct candidate who = candidate_host(counting->plan, &host);
         snprintf(counting->count->after, sizeof counting->count->after, "%s", host.host_id);
-        add(counting->count, counting->plan, &who);
+        if (host.silent_ms == 0 || counting->plan->level < LEVEL_5)
+            add(counting->count, counting->plan, &who);
     }
     arena_done(&one);
     return whole && --counting->left > 0;

@@ -100,6 +100,7 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
     if (plan->phase == PLAN_PUBLISHED && plan->start_ms <= apply_wall_ms(apply))
         start_scheduled(apply, plan);
     plan_guard_run(apply, plan);
+    plan_lists_run(apply, plan, wave_budget);
     if (plan->phase == PLAN_ACTIVE) {
         plan_leaving_run(apply, plan, wave_budget);
         plan_hosts_run(apply, plan, wave_budget);

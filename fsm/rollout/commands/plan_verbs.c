@@ -6,6 +6,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/flag_release.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
@@ -59,10 +60,26 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
     return true;
 }
 
+/* The plan keeps the name and the reason of its rollback. */
+static bool hold_rollback(struct apply *apply, struct plan *plan, enum plan_event event, const char *reason,
+                          struct plan_verdict *verdict)
+{
+    *verdict = (struct plan_verdict){.previous_phase = plan->phase};
+    plan->budget.is_paused = event == PLAN_EVENT_PAUSE;
+    plan_enter(apply, plan, event);
+    plan_move(apply, plan);
+    plan_begin_survey(apply, plan);
+    record_phase(apply, plan, event, plan_event_info(event)->name, reason, plan->phase);
+    plan_save(apply, plan);
+    return true;
+}
+
 bool plan_pause(struct apply *apply, struct plan *plan, const char *reason, struct plan_verdict *verdict)
 {
     if (!plan_permit(apply, plan, PLAN_EVENT_PAUSE))
         return false;
+    if (plan->phase == PLAN_ROLLED_BACK)
+        return hold_rollback(apply, plan, PLAN_EVENT_PAUSE, reason, verdict);
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, PLAN_EVENT_PAUSE);
     plan_move(apply, plan);
@@ -75,8 +92,11 @@ bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, str
 {
     if (!plan_permit(apply, plan, PLAN_EVENT_RESUME))
         return false;
+    if (plan->phase == PLAN_ROLLED_BACK)
+        return hold_rollback(apply, plan, PLAN_EVENT_RESUME, reason, verdict);
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, PLAN_EVENT_RESUME);
+    plan_begin_survey(apply, plan);
     plan_move(apply, plan);
     record_phase(apply, plan, PLAN_EVENT_RESUME, "resume", reason, verdict->previous_phase);
     if (plan->level >= LEVEL_2)
@@ -284,9 +304,37 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
     return false;
 }
 
+/* An override given to a release doesn't extend to its rollback. */
+static void take_overrides(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    struct plan_budget *budget = &plan->budget;
+    if (!budget_applies(plan))
+        return;
+    budget->despite_one_per &= request->strategy != RECOVER_ROLLBACK || plan_is_withdrawn(plan);
+    budget->despite_one_per |= request->despite_one_per;
+    budget->changed_ms = apply->time_ms;
+    if (request->with_plan_count > 0)
+        budget->undo = apply->index;
+    if (!request->despite_down && request->strategy != RECOVER_SKIP_FAILED)
+        return;
+    budget->excused_ms = plan_moment(apply);
+    budget->failed = NULL;
+}
+
+/* Repeating it would send the host that has failed once more. */
+static bool only_amends(const struct plan *plan, const struct plan_recover *request)
+{
+    return (request->despite_down || request->despite_one_per) && request->policy != REVERT_KEEP &&
+           (plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE);
+}
+
 static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
     plan->despite_no_rollback |= request->despite_no_rollback;
+    if (only_amends(plan, request)) {
+        plan->revision++;
+        return;
+    }
     if (plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED) {
         (plan->level < LEVEL_3 ? change_revert : repeat_rollback)(apply, plan, request);
         return;
@@ -332,7 +380,8 @@ static void record_recovery(struct apply *apply, struct plan *plan, const struct
                 "stage_id", stage_id, "nodes", rollback ? apply_number(apply, plan->revert.nodes) : NULL,
                 "policy", rollback ? revert_policy_names[plan->revert.policy] : NULL, "pace",
                 rollback && sends ? revert_pace_names[plan->revert.pace] : NULL, "previous_version", version,
-                "destinations", detail, NULL);
+                "destinations", detail, "despite_down", request->despite_down ? "true" : NULL,
+                "despite_one_per", request->despite_one_per ? "true" : NULL, NULL);
 }
 
 static const char *cancelled_message(struct apply *apply, const struct plan *plan)
@@ -370,6 +419,7 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
     const char *stage_id = plan_current_stage_id(plan);
     const uint64_t wave_seconds =
         request->wave_seconds != 0 ? request->wave_seconds : plan->revert.wave_seconds;
+    take_overrides(apply, plan, request);
     if (request->strategy == RECOVER_ROLLBACK)
         roll_back(apply, plan, request);
     else

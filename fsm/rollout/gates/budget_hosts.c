@@ -19,15 +19,16 @@ bool budget_host_is_down(const struct host *host, const struct host_artifact *ro
 }
 
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
-static bool is_out(struct reader reader, const struct restart *restart, const char *host_id)
+static bool is_out(struct reader reader, const struct restart *restart, const char *host_id, bool has_turn)
 {
     struct arena one;
     struct host host;
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
-    const bool is = row != NULL && host.silent_ms == 0 && row->pin == NULL &&
-                    row->offered_ms <= restart->updated_ms && budget_host_is_down(&host, row);
+    const bool is = row != NULL && host.silent_ms == 0 && row->offered_ms <= restart->updated_ms &&
+                    (has_turn && host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
+                                                            : budget_host_is_down(&host, row));
     arena_done(&one);
     return is;
 }
@@ -43,9 +44,10 @@ struct budget_restart budget_read_restart(struct reader reader, const char *arti
         .label_count = restart.request.label_count,
         .hosts = arena_new(arena, (restart.out_count + restart.failed.named_count + 1) * sizeof *sum.hosts)};
     for (size_t i = 0; i < restart.out_count; i++)
-        sum.hosts[sum.switching++] = restart.out[i];
+        if (restart.phase == RESTART_RUNNING || is_out(reader, &restart, restart.out[i], true))
+            sum.hosts[sum.switching++] = restart.out[i];
     for (size_t i = 0; restart.phase == RESTART_STOPPED && i < restart.failed.named_count; i++)
-        if (is_out(reader, &restart, restart.failed.named[i].host_id))
+        if (is_out(reader, &restart, restart.failed.named[i].host_id, false))
             sum.hosts[sum.switching + sum.down++] = restart.failed.named[i].host_id;
     return sum;
 }

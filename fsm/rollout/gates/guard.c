@@ -59,7 +59,7 @@ static struct totals add_stages(const struct plan *plan)
     for (size_t i = 0; i < plan->stage_count; i++) {
         const struct plan_counts *counts = &plan->stages[i].counts;
         sum.reached += count_reached(counts);
-        sum.switching += plan->stages[i].forced ? 0 : counts->state[NODE_OFFERED];
+        sum.switching += plan->stages[i].forced ? 0 : counts->state[NODE_OFFERED] - counts->parked;
         sum.called += counts->called;
         sum.queued += counts->queued;
         sum.proven += counts->state[NODE_ACTIVATED] - counts->unproven;

@@ -1,5 +1,6 @@
 /* When a plan next needs a tick. */
 #include "fsm/fsm.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
@@ -41,5 +42,5 @@ static uint64_t find_due_ms(const struct plan *plan, uint64_t now_ms)
 
 uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
 {
-    return plan_earlier(find_due_ms(plan, now_ms), guard_due_ms(plan));
+    return plan_earlier(find_due_ms(plan, now_ms), plan_earlier(guard_due_ms(plan), budget_due_ms(plan)));
 }

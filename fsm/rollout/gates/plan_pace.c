@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -14,8 +15,8 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
     const uint64_t most = plan->stages[stage].spec.max_parallel;
     const struct plan_counts *counts = &plan->stages[stage].counts;
     const bool holds = plan->level < LEVEL_3 || plan->stages[stage].spec.healthy_seconds != 0;
-    const uint64_t offered = counts->state[NODE_OFFERED] + (holds ? counts->unproven : 0);
-    if (plan->phase == PLAN_COMPLETED) /* hosts that come late come one by one */
+    const uint64_t offered = counts->state[NODE_OFFERED] - counts->parked + (holds ? counts->unproven : 0);
+    if (plan->phase == PLAN_COMPLETED) /* only the budget limits hosts that come late */
         return UINT64_MAX;
     if (plan_is_guarded(plan))
         return guard_room(plan);
@@ -32,12 +33,20 @@ bool plan_has_place_again(const struct plan *plan, uint64_t stage)
     return plan_is_guarded(plan) || plan_has_place(plan, stage);
 }
 
+bool plan_queue_has_room(const struct plan *plan, uint64_t stage)
+{
+    const struct plan_counts *counts = &plan->stages[stage].counts;
+    const uint64_t held = counts->waiting[CLAIM_PARTNER];
+    return (held == 0 || counts->queued > held) && plan_room(plan, stage) > 0 &&
+           budget_room(plan, stage, CLAIM_SERVING) > 0;
+}
+
 bool plan_queue_ready(const struct plan *plan)
 {
     if (plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan))
         return false;
     for (uint64_t i = 0; i < plan_count_live_stages(plan); i++)
-        if (plan->stages[i].counts.queued > 0 && plan_room(plan, i) > 0)
+        if (plan->stages[i].counts.queued > 0 && plan_queue_has_room(plan, i))
             return true;
     return false;
 }
@@ -50,18 +59,47 @@ bool plan_wave_is_paced(const struct plan *plan, uint64_t stage)
 
 bool plan_wave_has_room(const struct plan *plan, uint64_t stage)
 {
+    if (budget_applies(plan))
+        return budget_room(plan, stage, CLAIM_SERVING) > 0;
     return !plan_wave_is_paced(plan, stage) || stage < plan->revert.given_up ||
            plan->stages[stage].counts.reverting < plan->stages[stage].spec.max_parallel;
+}
+
+static bool has_hosts_to_offer(const struct plan_counts *counts)
+{
+    return counts->exposed > counts->waiting[CLAIM_PARTNER];
+}
+
+/* Since level 5, only while a host is switching: those that are down count against the budget instead. */
+static bool awaits_answers(const struct plan *plan, size_t position, const struct plan_counts *counts)
+{
+    const uint64_t *slots = plan->budget.slots;
+    const bool has_only_idle =
+        slots[SLOT_SWITCHING] == 0 &&
+        counts->state[NODE_REVERT_OFFERED] <= budget_count_unserved(plan) + slots[SLOT_AWAY];
+    return plan->revert.pace == REVERT_STAGED && counts->state[NODE_REVERT_OFFERED] > 0 &&
+           position >= plan->revert.given_up && !has_only_idle;
+}
+
+bool plan_wave_has_come(const struct plan *plan, uint64_t stage)
+{
+    const struct plan_counts *counts;
+    uint64_t earlier;
+    for (size_t i = 0; plan->revert.pace == REVERT_STAGED && plan_wave_stage_at(plan, i, &earlier, &counts) &&
+                       earlier < stage;
+         i++)
+        if (has_hosts_to_offer(counts) || awaits_answers(plan, i, counts))
+            return false;
+    return true;
 }
 
 bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage)
 {
     const struct plan_counts *counts;
     for (size_t i = 0; plan_wave_stage_at(plan, i, stage, &counts); i++) {
-        if (counts->exposed > 0)
+        if (has_hosts_to_offer(counts))
             return plan_wave_has_room(plan, *stage);
-        if (plan->revert.pace == REVERT_STAGED && counts->state[NODE_REVERT_OFFERED] > 0 &&
-            i >= plan->revert.given_up)
+        if (awaits_answers(plan, i, counts))
             return false;
     }
     return false;

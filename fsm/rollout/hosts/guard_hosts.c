@@ -9,6 +9,7 @@
 #include "fsm/fleet/host_guess.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/wanted/seat.h"
@@ -98,8 +99,23 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, str
     plan->guard.misses = 0;
 }
 
-bool guard_call_host(struct apply *apply, const struct seats *seats, struct seat *seat)
+/* A host that is down makes a poor canary, but may be the only one that the budget allows. */
+static bool may_call(struct slots *slots, struct seat *seat)
 {
+    const struct plan *plan = seat->plan;
+    const bool has_place = guard_room(plan) > 0;
+    if (has_place && plan->current == 0 &&
+        rank_canary(slots->apply, slots->seats, plan) > plan->guard.searches &&
+        (slots_find_claim(slots, seat) == CLAIM_SERVING || plan->budget.is_surveying ||
+         budget_room(plan, seat->node.stage, CLAIM_SERVING) > 0))
+        return plan->budget.is_surveying && slots_admit(slots, seat, false);
+    return slots_admit(slots, seat, has_place);
+}
+
+bool guard_call_host(struct slots *slots, struct seat *seat)
+{
+    struct apply *apply = slots->apply;
+    const struct seats *seats = slots->seats;
     const struct evidence *evidence = evidence_of(seats);
     struct plan *plan = seat->plan;
     struct plan_node *node = &seat->node;
@@ -111,11 +127,14 @@ bool guard_call_host(struct apply *apply, const struct seats *seats, struct seat
         return false;
     }
     if (node->called && evidence->asked == 0) {
-        begin_turn(apply, seats, plan);
-        return true;
+        const bool is_admitted = slots_admit(slots, seat, true);
+        if (is_admitted)
+            begin_turn(apply, seats, plan);
+        else
+            set_called(apply, seat, false);
+        return is_admitted;
     }
-    if (!node->called && (guard_room(plan) == 0 ||
-                          (plan->current == 0 && rank_canary(apply, seats, plan) > plan->guard.searches)))
+    if (!node->called && !may_call(slots, seat))
         return false;
     if (evidence->asked == 0)
         evidence_ask(apply, node->node_id, plan->artifact.name);

@@ -9,13 +9,14 @@ struct host;
 struct lineup;
 struct seat;
 struct seats;
+struct slots;
 
 /* --- guard_hosts.c: for the seat of a running guarded plan, and a host in its scope --- */
 
 /** Takes the turn from a host that can't begin, so that the hosts of one window don't all switch when it opens. */
 void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat);
 /** Calls a waiting host if there is room. @return whether it has answered, and gets its offer now */
-bool guard_call_host(struct apply *apply, const struct seats *seats, struct seat *seat);
+bool guard_call_host(struct slots *slots, struct seat *seat);
 /** May a waiting host be called? */
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** Counts a failure of the version on this host, and decides whether that rolls the plan back. */

@@ -9,6 +9,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
@@ -21,7 +22,9 @@ struct party {
     uint64_t raised_ms; /* the host is compared for the first time since the level was raised; 0: it isn't */
     struct seats seats;
     struct wanted wanted;
-    bool is_asked; /* it has just got another offer */
+    struct slots slots;
+    bool is_behind_wave; /* its rollback has no turn for it yet. Since level 5 */
+    bool is_asked;       /* it has just got another offer */
 };
 
 static struct wanted_plan *plan_of(const struct party *self, const struct seat *seat)
@@ -107,7 +110,8 @@ static void note_refusal(struct party *self)
             plan = &self->seats.plans[i];
     struct seat *seat = seat_of(&self->seats, plan);
     const bool is_known =
-        seat != NULL && seat->there && seat->node.state == NODE_FAILED && seat->node.failed_ms != 0 &&
+        seat != NULL && seat->there && (seat->node.state == NODE_FAILED || self->slots.applies) &&
+        seat->node.failed_ms != 0 &&
         row->offered_ms <= seat->node.failed_ms; /* else it was offered again, after a retry */
     if (seat != NULL && !is_known) {
         note_failure(self, seat, row->told.detail);
@@ -185,6 +189,17 @@ static void seat_stage(struct party *self, struct seat *seat)
     seat->changed = true;
 }
 
+/* The budget has its say at the offer if the plan has completed, or is only the destination of a rollback. */
+static bool has_room(struct party *self, struct seat *seat)
+{
+    const struct wanted_plan *home = decider(self, self->seats.is.on);
+    const bool has_place = plan_room(seat->plan, seat->node.stage) > 0;
+    if (seat->plan->phase == PLAN_COMPLETED ||
+        (home != NULL && wanted_taken_back(home) && plan_of(self, seat) > home))
+        return has_place;
+    return slots_admit(&self->slots, seat, has_place);
+}
+
 static void give_turn(struct party *self)
 {
     struct seat *seat = seat_of(&self->seats, self->wanted.waits_for);
@@ -192,9 +207,8 @@ static void give_turn(struct party *self)
         seat_is_late(seat))
         return;
     seat_stage(self, seat);
-    if (is_guarded(seat)
-            ? !guard_call_host(self->apply, &self->seats, seat)
-            : seat->node.stage == PLAN_STAGE_NONE || plan_room(seat->plan, seat->node.stage) == 0)
+    if (is_guarded(seat) ? !guard_call_host(&self->slots, seat)
+                         : seat->node.stage == PLAN_STAGE_NONE || !has_room(self, seat))
         return;
     if (host_is_full(&self->seats.host, self->artifact)) {
         note_failure(self, seat,
@@ -225,24 +239,24 @@ static bool skips_wave(const struct party *self, const struct seat *seat)
             (seat->node.state == NODE_REVERT_FAILED && !seat->node.exposed) || !is_serving(self));
 }
 
-/* A repeated rollback keeps its pace: after an outage, every host may have failed the first one. */
-static bool rejoins_wave(const struct party *self, const struct seat *seat)
-{
-    return self->apply->level >= LEVEL_5 && seat->node.state == NODE_REVERT_FAILED && is_serving(self) &&
-           plan_wave_is_paced(seat->plan, seat->node.stage) && seat->plan->revert.state != REVERT_NO_TARGET &&
-           !seats_offered(&self->seats, &self->wanted);
-}
-
-/* In a rollback stage by stage hosts wait for the wave, unless a newer plan has them. */
-static bool waits_for_wave(const struct party *self)
+/* The seat of the plan whose rollback moves the host. NULL: there is none, or a newer plan has the host */
+static struct seat *find_rollback(const struct party *self)
 {
     const struct wanted_plan *home = decider(self, self->seats.is.on);
-    const struct seat *seat = seat_of(&self->seats, home);
     const struct wanted *wanted = &self->wanted;
-    return home != NULL && wanted_taken_back(home) && seat->there &&
-           (wanted->why == WANTED_TAKEN_BACK || wanted->by > home) &&
-           (rejoins_wave(self, seat) ||
-            (!plan_wave_reaches(seat->plan, seat->node.stage) && !skips_wave(self, seat)));
+    return home != NULL && wanted_taken_back(home) && (wanted->why == WANTED_TAKEN_BACK || wanted->by > home)
+               ? seat_of(&self->seats, home)
+               : NULL;
+}
+
+/* In a rollback stage by stage hosts wait for the wave. */
+static bool waits_for_wave(const struct party *self)
+{
+    if (self->slots.applies)
+        return self->is_behind_wave;
+    const struct seat *seat = find_rollback(self);
+    return seat != NULL && seat->there && !plan_wave_reaches(seat->plan, seat->node.stage) &&
+           !skips_wave(self, seat);
 }
 
 /* A host that has nothing can't go back to a version by itself: some plan must say where its file is. */
@@ -256,24 +270,82 @@ static bool is_on_record(const struct party *self, const char *version)
 
 /* The host goes on with what it runs. Nobody is to see it as lacking a version that isn't offered any more, or that it has left
  * and that was taken back since. */
-static void renew_offer(const struct party *self)
+static void renew_offer(struct party *self)
 {
     const struct host_artifact *row = self->seats.row;
     const struct wanted *wanted = &self->wanted;
     const bool is_well = wanted->version != NULL && version_same(row->told.version, wanted->version);
     const struct wanted_plan *plan = decider(self, row->version);
     if (host_end_of(row, &row->told) == HOST_UNDECIDED ||
-        (plan != NULL && wanted_taken_back(plan) && (is_well || wanted->version == NULL)))
+        (plan != NULL && wanted_taken_back(plan) && (is_well || wanted->version == NULL))) {
         (void)host_offer(self->apply, self->seats.host.host_id, self->artifact,
                          is_well ? wanted->version : NULL, is_well ? wanted->by->plan_id : NULL,
                          seats_action(&self->seats, wanted));
+        slots_recall(&self->slots);
+    }
+}
+
+static void send_offer(struct party *self)
+{
+    const struct wanted *wanted = &self->wanted;
+    self->is_asked = host_offer(self->apply, self->seats.host.host_id, self->artifact, wanted->version,
+                                wanted->by->plan_id, seats_action(&self->seats, wanted));
+    self->slots.holds_offer = false;
+}
+
+/* A host that had to return from its destination tries once more when another has arrived there. */
+static bool may_try_again(const struct party *self, const struct seat *home)
+{
+    return home != NULL && has_failed_to_revert(self) &&
+           self->seats.row->offered_ms < home->plan->budget.arrived_ms &&
+           self->seats.row->offered_ms > home->plan->budget.excused_ms;
+}
+
+static bool is_admitted(struct party *self, struct seat *seat, bool joins_wave)
+{
+    struct plan *plan = seat->plan;
+    if (!joins_wave)
+        return slots_admit(&self->slots, seat, plan_has_place_again(plan, seat->node.stage));
+    if (plan->revert.state == REVERT_NO_TARGET)
+        plan_revert_open_wave(plan, 0);
+    self->is_behind_wave =
+        !slots_admit(&self->slots, seat,
+                     slots_find_claim(&self->slots, seat) != CLAIM_SERVING || slots_is_away(&self->slots) ||
+                         plan_wave_has_come(plan, seat->node.stage));
+    return !self->is_behind_wave;
+}
+
+/* Every switch that a plan orders passes here. */
+static void offer_within_budget(struct party *self)
+{
+    const struct host_artifact *row = self->seats.row;
+    struct seat *home = find_rollback(self),
+                *seat = home != NULL ? home : seat_of(&self->seats, self->wanted.by);
+    const bool is_new = !seats_offered(&self->seats, &self->wanted) || may_try_again(self, home);
+    if (!is_new && !slots_must_reenter(&self->slots))
+        return;
+    const bool has_returned = home == NULL && is_new && !budget_host_is_up(&self->seats.host, row) &&
+                              seats_action(&self->seats, &self->wanted) == HOST_REVERT;
+    if (has_returned ||
+        !take_seat(self, seat)) { /* its agent is on the way back already, or the plan is full */
+        send_offer(self);
+        return;
+    }
+    seat_stage(self, seat);
+    if (is_admitted(self, seat, home != NULL && is_new)) {
+        if (is_new)
+            send_offer(self);
+        slots_take(&self->slots, seat);
+    } else if (is_new && row != NULL && host_row_has_offer(row)) {
+        (void)host_offer(self->apply, self->seats.host.host_id, self->artifact, NULL, NULL, HOST_ACTIVATE);
+        slots_recall(&self->slots);
+    }
 }
 
 static void offer(struct party *self)
 {
     const struct wanted *wanted = &self->wanted;
     const struct host_artifact *row = self->seats.row;
-    const char *host_id = self->seats.host.host_id, *artifact = self->artifact;
     if (wanted->version == NULL || version_same(wanted->version, self->seats.is.on)) {
         if (row != NULL && row->version != NULL && !version_same(row->version, self->seats.is.on))
             renew_offer(self);
@@ -281,9 +353,10 @@ static void offer(struct party *self)
     }
     if (waits_for_wave(self) || (self->seats.is.on == NULL && !is_on_record(self, wanted->version)))
         return;
-    if (!seats_offered(&self->seats, wanted))
-        self->is_asked = host_offer(self->apply, host_id, artifact, wanted->version, wanted->by->plan_id,
-                                    seats_action(&self->seats, wanted));
+    if (self->slots.applies)
+        offer_within_budget(self);
+    else if (!seats_offered(&self->seats, wanted))
+        send_offer(self);
 }
 
 /* --- its rows --- */
@@ -320,12 +393,13 @@ static void note_restarts(const struct party *self, struct seat *seat)
     seat->node.detail = detail;
 }
 
-/* A serving host takes one of the places of a staged rollback until it is back, has failed, or is silent. */
+/* At level 4, a serving host takes one of the places of a staged rollback until it is back, has failed, or is silent. */
 static void seat_leave(struct party *self, struct seat *seat, bool has_failed)
 {
     struct plan_node *node = &seat->node;
     const bool begins = node->state != NODE_REVERT_OFFERED;
-    const bool takes_place = !has_failed && plan_wave_is_paced(seat->plan, node->stage) &&
+    const bool takes_place = !self->slots.applies && !has_failed &&
+                             plan_wave_is_paced(seat->plan, node->stage) &&
                              (begins ? is_serving(self) : node->reverting && self->seats.host.silent_ms == 0);
     seat_move(self, seat, has_failed ? NODE_REVERT_FAILED : NODE_REVERT_OFFERED);
     seat->changed |= node->reverting != takes_place;
@@ -374,6 +448,20 @@ static bool goes_past(const struct wanted *wanted, const struct wanted_plan *pla
            (wanted->why != WANTED_TAKEN_BACK || !version_same(wanted->version, plan->version));
 }
 
+/* It has left a withdrawn version, and is back only once it serves. */
+static enum node_state find_state_after_leaving(const struct party *self, struct seat *seat)
+{
+    const struct plan_node *node = &seat->node;
+    if (!node->ran) /* the guard's evidence stays visible */
+        return node->has_failed && node->state == NODE_FAILED ? NODE_FAILED : NODE_SUPERSEDED;
+    if (node->budget.slot == SLOT_NONE || node->state == NODE_REVERTED)
+        return NODE_REVERTED;
+    if (!has_failed_to_revert(self))
+        return NODE_REVERT_OFFERED;
+    seat->node.detail = self->seats.row->told.detail;
+    return NODE_REVERT_FAILED;
+}
+
 static void seat_idle(struct party *self, struct seat *seat)
 {
     const struct wanted *wanted = &self->wanted;
@@ -391,9 +479,9 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
         if (seat->plan->level >= LEVEL_4 && node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
-        const bool has_failed =
-            node->has_failed && node->state == NODE_FAILED; /* the guard's evidence stays visible */
-        seat_move(self, seat, node->ran ? NODE_REVERTED : has_failed ? NODE_FAILED : NODE_SUPERSEDED);
+        seat_move(self, seat, find_state_after_leaving(self, seat));
+        if (self->slots.applies && node->state == NODE_REVERTED)
+            node->detail = NULL;
     } else if (wanted->why == WANTED_BY_HAND && by == plan) {
         seat_move(self, seat, NODE_FAILED);
         seat->changed |= node->ran;
@@ -441,6 +529,7 @@ static void place(struct party *self, size_t i)
         guard_judge_host(self->apply, &self->seats, seat);
     if (seat->plan->current == 0 && (seat->node.stage != 0 || seat->node.state == NODE_PENDING))
         plan_flags_drop_canary(seat->plan, seat->node.node_id);
+    slots_place(&self->slots, seat);
     if (seat->changed)
         plan_node_save(self->apply, seat->plan, &seat->node);
 }
@@ -491,12 +580,14 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
         return;
     }
     if (!seats_read(apply_reader(apply), apply->arena, party.artifact, plans, count, host_id, &party.seats)) {
+        slots_release(apply, plans, count, host_id);
         for (uint32_t i = 0; i < count; i++)
             release(apply, &plans[i], host_id);
         return;
     }
     for (uint32_t i = 0; i < count; i++)
         meet(&party, &plans[i]);
+    party.slots = slots_begin(apply, &party.seats, party.artifact);
     note_refusal(&party);
     date_failures(&party);
     stay(&party);
@@ -508,4 +599,5 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     offer(&party);
     for (uint32_t i = 0; i < count; i++)
         place(&party, i);
+    slots_end(&party.slots);
 }

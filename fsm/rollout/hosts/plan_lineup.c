@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -25,6 +27,7 @@ struct lineup {
     uint32_t plan_count;
     bool waited; /* hosts were still to be compared */
     bool has_fleet;
+    struct budget_pool pool;
     uint64_t raised_ms; /* hosts are compared for the first time since the level was raised; 0: they aren't */
 };
 
@@ -49,6 +52,36 @@ static void see_others(struct lineup *self, struct plan *plan, bool waits)
         plan->doubted |= plan_doubted_by(plan, &self->plans[other]);
 }
 
+static void open_pool(struct lineup *self, struct reader reader)
+{
+    if (self->plan_count == 0 || !budget_applies(self->plans))
+        return;
+    self->pool =
+        (struct budget_pool){.plans = self->plans,
+                             .count = self->plan_count,
+                             .overlaps = arena_new(&self->arena, (size_t)self->plan_count * self->plan_count),
+                             .restart = budget_read_restart(reader, self->artifact, &self->arena)};
+    for (uint32_t i = 0; i < self->plan_count; i++)
+        self->plans[i].pool = &self->pool;
+}
+
+/* A plan with waiting hosts records what the others take. So it is saved, and falls due, when they free a slot. */
+static void close_budget(struct apply *apply, const struct lineup *self, struct plan *plan)
+{
+    struct plan_budget *budget = &plan->budget;
+    const struct budget_others before = budget->others;
+    budget->others = budget_has_waiting(plan) ? budget_count_others(plan) : (struct budget_others){0};
+    if (before.down != budget->others.down || before.is_moving != budget->others.is_moving)
+        budget->changed_ms = apply->time_ms;
+    if (budget_count_switching(plan) == 0 && plan->one_per == NULL)
+        budget->look_ms = 0;
+    if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->artifact))
+        return;
+    budget->is_surveying = false;
+    budget->changed_ms = apply->time_ms;
+    budget->look_ms = plan_earlier(budget->look_ms, apply->time_ms + BUDGET_ANSWER_MS);
+}
+
 struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
 {
     const char *plan_ids[PLAN_STARTED_MAX];
@@ -71,6 +104,7 @@ struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
     }
     for (uint32_t i = 0; i < self->plan_count; i++)
         see_others(self, &self->plans[i], self->waited);
+    open_pool(self, reader);
     apply->lineup = self;
     return self;
 }
@@ -99,6 +133,9 @@ bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
     const struct host_artifact *row = host_artifact(host, self->artifact);
     if (row != NULL && row->version != NULL)
         return true;
+    for (uint32_t i = 0; row != NULL && i < self->plan_count; i++)
+        if (self->plans[i].one_per != NULL) /* a partner needn't be in the plan */
+            return true;
     const struct candidate who = {.node_id = host->host_id,
                                   .labels = host->labels,
                                   .label_count = host->label_count,
@@ -158,6 +195,12 @@ static void close_plan(struct apply *apply, struct lineup *self, struct plan *pl
 void plan_lineup_close(struct apply *apply, struct lineup *self)
 {
     const bool settled = self->waited && !plan_round_waits(apply_reader(apply), self->artifact);
+    for (uint32_t i = 0; i < self->pool.count; i++) {
+        plan_wave_follow(apply, &self->plans[i]);
+        close_budget(apply, self, &self->plans[i]);
+    }
+    if (self->pool.restart.hosts != NULL)
+        restart_wake(apply, self->artifact);
     for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
         if (settled || self->kept[i].used ||
             (plan_stages_flags(&self->plans[i]) && plan_phase_terminal(self->plans[i].phase)) ||

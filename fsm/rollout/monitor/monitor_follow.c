@@ -83,10 +83,11 @@ static bool switch_on(struct apply *apply, const char *name, const char *reason,
 static bool roll_back(struct apply *apply, struct plan *plan, const char *reason)
 {
     struct plan_verdict verdict;
-    const struct plan_recover request = {.plan_id = plan->plan_id,
-                                         .strategy = RECOVER_ROLLBACK,
-                                         .reason = reason,
-                                         .pace = plan_is_guarded(plan) ? REVERT_STAGED : REVERT_IMMEDIATE};
+    const struct plan_recover request = {
+        .plan_id = plan->plan_id,
+        .strategy = RECOVER_ROLLBACK,
+        .reason = reason,
+        .pace = plan_is_guarded(plan) || plan->one_per != NULL ? REVERT_STAGED : REVERT_IMMEDIATE};
     plan->guard.harm = plan_is_guarded(plan) ? reason : NULL;
     return plan_recover_with(apply, plan, &request, &verdict);
 }

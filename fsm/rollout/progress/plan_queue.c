@@ -1,9 +1,10 @@
 /* Gives waiting hosts their turn when their stage has room again. Since level 3. */
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/stages/stages.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/slot_store.h"
 
 /* Each is rechecked, and gets its turn if the plan is still what it waits for. A plan so old that it decides nothing any
  * more lets its hosts wait no longer. */
@@ -32,7 +33,7 @@ static void settle_queued(struct apply *apply, struct plan *plan, uint64_t stage
                            limit = store_key_after(&all);
     struct store_key first = all;
     const uint32_t count_max = *budget;
-    if (plan_room(plan, stage) == 0)
+    if (!plan_queue_has_room(plan, stage))
         return;
     const char **node_ids = arena_new(apply->arena, count_max * sizeof *node_ids);
     plan->guard.searches += plan_is_guarded(plan) && plan->current == 0 && !goes_on;
@@ -43,7 +44,7 @@ static void settle_queued(struct apply *apply, struct plan *plan, uint64_t stage
     const uint32_t count =
         plan_node_ids(apply, &first, &limit, all.length, apply->arena, count_max, node_ids);
     uint32_t done = 0;
-    while (done<count && * budget> 0 && plan_room(plan, stage) > 0)
+    while (done<count && * budget> 0 && plan_queue_has_room(plan, stage))
         settle_one(apply, plan, node_ids[done++], budget);
     plan->hosts_seen = stage;
     plan->hosts_after =
@@ -55,4 +56,49 @@ void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget)
     for (uint64_t i = 0; plan_queue_ready(plan) && i < plan_count_live_stages(plan); i++)
         if (plan->stages[i].counts.queued > 0 && *budget > 0)
             settle_queued(apply, plan, i, budget);
+}
+
+static void settle_listed(struct apply *apply, struct plan *plan, const char *host_id, uint32_t *budget)
+{
+    struct plan_node node;
+    if (plan->pool != NULL) {
+        plan_lineup_settle_for(apply, apply->lineup, host_id, budget);
+    } else if (plan_node_read(apply_reader(apply), plan, host_id, apply->arena,
+                              &node)) { /* too old, as above */
+        (void)slot_set_list(apply, plan, &node, CLAIM_NONE, 0);
+        plan_node_save(apply, plan, &node);
+    }
+}
+
+static void run_timers(struct apply *apply, struct plan *plan)
+{
+    struct plan_budget *own = &plan->budget;
+    if (plan->pool == NULL) /* no round would end its waits */
+        own->others = (struct budget_others){0};
+    if (own->canary_ms != 0 && own->canary_ms <= apply->time_ms) {
+        own->canary = NULL;
+        own->canary_ms = 0;
+    }
+    if (own->look_ms == 0 || own->look_ms > apply->time_ms)
+        return;
+    own->look_ms = 0;
+    if (budget_count_switching(plan) > 0)
+        plan_round_begin(apply, plan->artifact.name);
+}
+
+void plan_lists_run(struct apply *apply, struct plan *plan, uint32_t *budget)
+{
+    enum claim list;
+    uint64_t stage;
+    run_timers(apply, plan);
+    while (*budget > 0 && budget_find_ready_list(plan, &stage, &list)) {
+        struct apply_part part;
+        apply_part_begin(apply, &part);
+        const struct slot_hosts hosts =
+            slot_find_waiting(apply_reader(apply), plan, list, stage, apply->arena);
+        for (uint32_t i = 0; i < hosts.count && budget_room(plan, stage, list) > 0; i++)
+            settle_listed(apply, plan, hosts.ids[i], budget);
+        apply_part_end(apply, &part);
+        *budget -= *budget > 0;
+    }
 }

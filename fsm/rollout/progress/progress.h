@@ -29,6 +29,9 @@ void plan_node_let_go(struct apply *apply, struct plan *plan, struct plan_node *
 /** Offers the version to hosts that wait for their turn, as far as there is room. Only from level 3 on. */
 void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget);
 
+/** The budget's part of a tick: its timers, and the hosts in its waiting lists. */
+void plan_lists_run(struct apply *apply, struct plan *plan, uint32_t *budget);
+
 /* --- plan_wave.c --- */
 
 /** Offers the previous version to as many nodes as `budget` allows and the pace asks for; notes when all have

@@ -18,6 +18,8 @@ static const struct plan_rule rules[] = {
     {PLAN_EVENT_PAUSE,         PLAN_ACTIVE,      PLAN_PAUSED,      NEED_NOTHING,          SINCE_LEVEL_2},
     {PLAN_EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_STAGE_NOT_HALTED, AT_LEVEL_1},
     {PLAN_EVENT_RESUME,        PLAN_PAUSED,      PLAN_ACTIVE,      NEED_NOTHING,          SINCE_LEVEL_2},
+    {PLAN_EVENT_PAUSE,         PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_REVERT_UNPAUSED,  SINCE_LEVEL_5},
+    {PLAN_EVENT_RESUME,        PLAN_ROLLED_BACK, PLAN_ROLLED_BACK, NEED_REVERT_PAUSED,    SINCE_LEVEL_5},
     {PLAN_EVENT_HALT,          PLAN_ACTIVE,      PLAN_ACTIVE,      NEED_NOTHING,          AT_EVERY_LEVEL},
     {PLAN_EVENT_HALT,          PLAN_PAUSED,      PLAN_PAUSED,      NEED_NOTHING,          AT_EVERY_LEVEL},
     {PLAN_EVENT_HALT,          PLAN_COMPLETED,   PLAN_COMPLETED,   NEED_NOTHING,          SINCE_LEVEL_2},
@@ -114,7 +116,8 @@ bool plan_rule_holds(const struct plan_rule *rule, uint32_t level)
                  [AT_LEVEL_1] = {0, 1},
                  [AT_LEVEL_2] = {2, 2},
                  [SINCE_LEVEL_2] = {2, UINT32_MAX},
-                 [SINCE_LEVEL_3] = {3, UINT32_MAX}};
+                 [SINCE_LEVEL_3] = {3, UINT32_MAX},
+                 [SINCE_LEVEL_5] = {5, UINT32_MAX}};
     return level >= spans[rule->levels].first && level <= spans[rule->levels].last;
 }
 
@@ -188,6 +191,9 @@ static bool rule_fits(const struct plan *plan, const struct plan_rule *rule)
 {
     if (rule->need == NEED_HALTED)
         return plan_halted(plan);
+    if (rule->need == NEED_REVERT_UNPAUSED || rule->need == NEED_REVERT_PAUSED)
+        return plan->revert.state == REVERT_RUNNING &&
+               plan->budget.is_paused == (rule->need == NEED_REVERT_PAUSED);
     if (rule->need == NEED_REVERT_RUNNING)
         return plan->revert.state == REVERT_RUNNING && plan->revert.pace == REVERT_STAGED;
     return true;

@@ -70,6 +70,12 @@ void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called
     node->called = called;
 }
 
+void plan_node_set_parked(struct plan *plan, struct plan_node *node, bool parked)
+{
+    plan_counts_of(plan, node->stage)->parked += (uint64_t)parked - node->parked;
+    node->parked = parked;
+}
+
 void plan_node_set_reverting(struct plan *plan, struct plan_node *node, bool reverting)
 {
     plan_counts_of(plan, node->stage)->reverting += (uint64_t)reverting - node->reverting;
@@ -102,6 +108,7 @@ void plan_node_restage(struct apply *apply, struct plan *plan, struct plan_node 
     plan_node_queue(plan, node, false);
     plan_node_set_called(plan, node, false);
     plan_node_set_reverting(plan, node, false);
+    plan_node_set_parked(plan, node, false);
     plan_proof_end(apply, plan, node);
     plan_counts_of(plan, node->stage)->state[node->state]--;
     plan_counts_of(plan, to)->state[node->state]++;
@@ -131,6 +138,7 @@ void plan_node_count(struct apply *apply, struct plan *plan, struct plan_node *n
     plan_node_queue(plan, node, false);
     plan_node_set_called(plan, node, false);
     plan_node_set_reverting(plan, node, false);
+    plan_node_set_parked(plan, node, false);
     plan_proof_end(apply, plan, node);
     counts->state[node->state]--;
     counts->state[to]++;

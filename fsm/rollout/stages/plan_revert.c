@@ -12,6 +12,11 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
           "plan %s is %s, and brings nodes back", plan->plan_id, plan_phase_names[plan->phase]);
     if (plan_stages_flags(plan)) /* nothing has to be offered */
         return;
+    plan->budget.is_paused = false;
+    plan->budget.failed = NULL;
+    plan->budget.arrived_ms = 0; /* the destination may be another one now */
+    if (policy != REVERT_KEEP && request->pace == REVERT_STAGED)
+        plan_begin_survey(apply, plan);
     plan->revert = (struct plan_revert){
         .state = policy == REVERT_KEEP                          ? REVERT_KEPT
                  : !text_given(plan->artifact.previous_version) ? REVERT_NO_TARGET
@@ -47,7 +52,8 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
                                plan_sum(plan, NODE_REVERTED) + plan_sum(plan, NODE_REVERT_FAILED);
     if (plan->level >= LEVEL_4 && revert->state == REVERT_NO_TARGET &&
         plan_sum(plan, NODE_REVERT_OFFERED) > 0) {
-        revert->pace = REVERT_IMMEDIATE; /* hosts have begun to leave without a wave */
+        if (plan->level < LEVEL_5) /* hosts have begun to leave without a wave */
+            revert->pace = REVERT_IMMEDIATE;
         plan_revert_open_wave(plan, 0);
     }
     if (revert->state != REVERT_RUNNING && revert->state != REVERT_DONE)
@@ -55,6 +61,7 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
     revert->nodes =
         concerned > revert->nodes ? concerned : revert->nodes; /* some had activated it meanwhile */
     revert->state = plan_wave_is_answered(plan) ? REVERT_DONE : REVERT_RUNNING;
+    plan->budget.is_paused &= revert->state == REVERT_RUNNING;
     if (revert->state == REVERT_RUNNING)
         revert->ended_ms = 0;
     else if (revert->ended_ms == 0)

@@ -65,13 +65,22 @@ static void monitor_stage_opened(struct plan *plan)
 static void guard_stage_opened(struct plan *plan)
 {
     struct plan_guard *guard = &plan->guard;
-    plan->stages[plan->current].spec.max_parallel = guard_pace(&guard->spec, guard_count_scope(plan));
+    plan->stages[plan->current].spec.max_parallel = guard_pace(&guard->spec, guard_count_live(plan));
     guard->score.doubt = DOUBT_NONE;
     if (plan->current == 0 || !plan->stages[plan->current - 1].forced)
         return;
     guard->score.points = 0;
     if (guard->misses >= GUARD_MISSES_MAX)
         guard->misses = guard->look_ms = 0;
+}
+
+void plan_begin_survey(struct apply *apply, struct plan *plan)
+{
+    if (plan->one_per == NULL || !plan->started)
+        return;
+    plan->budget.is_surveying = true;
+    plan->budget.surveyed_ms = apply->time_ms;
+    plan_round_begin(apply, plan->artifact.name);
 }
 
 static void open_stage(struct apply *apply, struct plan *plan, size_t index)
@@ -82,6 +91,7 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
     plan->current = index;
     plan->started = true;
     monitor_stage_opened(plan);
+    plan_begin_survey(apply, plan);
     if (plan_is_guarded(plan))
         guard_stage_opened(plan);
     stage->phase = STAGE_OPEN;

@@ -17,6 +17,8 @@ void plan_enter(struct apply *apply, struct plan *plan, enum plan_event event);
 void plan_move(const struct apply *apply, struct plan *plan);
 /** The open stage's hosts are known from now on, if all of it is: its soak begins. */
 void plan_stage_begin(const struct apply *apply, struct plan *plan);
+/** With one_per, has all hosts asked for a fresh report before the next one switches. */
+void plan_begin_survey(struct apply *apply, struct plan *plan);
 void plan_open_first(struct apply *apply, struct plan *plan);
 /** Promotes as long as all gates of the open stage pass; completes after the last. @return promoted how many
  */
@@ -60,6 +62,7 @@ bool plan_node_meet(struct apply *apply, struct plan *plan, const struct candida
 void plan_node_resettle(struct apply *apply, struct plan *plan, struct plan_node *node);
 /** Counts a host among those that a staged rollback waits for before it offers to more, or no longer. */
 void plan_node_set_reverting(struct plan *plan, struct plan_node *node, bool reverting);
+void plan_node_set_parked(struct plan *plan, struct plan_node *node, bool parked);
 void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called);
 /** Lets a host wait until others of its stage have answered, or no longer. */
 void plan_node_queue(struct plan *plan, struct plan_node *node, bool queued);

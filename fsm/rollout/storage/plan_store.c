@@ -240,9 +240,10 @@ static void move_unmoved_key(struct apply *apply, struct plan *plan)
 {
     const struct plan_place *was = &plan->stored;
     const uint64_t since_ms = plan_still_since_ms(plan);
-    plan->unmoved = (plan->phase == PLAN_ACTIVE && !plan->was_frozen) ||
-                    (plan->level < LEVEL_2 && plan->phase == PLAN_PUBLISHED) ||
-                    (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING);
+    plan->unmoved =
+        (plan->phase == PLAN_ACTIVE && !plan->was_frozen) ||
+        (plan->level < LEVEL_2 && plan->phase == PLAN_PUBLISHED) ||
+        (plan->level >= LEVEL_2 && plan->revert.state == REVERT_RUNNING && !plan->budget.is_paused);
     if (!was->unmoved || was->stuck_recorded != plan->stuck_recorded || plan->filed_ms > since_ms)
         plan->filed_ms = since_ms;
     if (was->unmoved == plan->unmoved && was->filed_ms == plan->filed_ms &&

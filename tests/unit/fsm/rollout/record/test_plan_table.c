@@ -80,7 +80,10 @@ static bool has_command(enum plan_event event)
 static const struct plan_rule *rule_of(enum plan_event event, enum plan_phase from, uint32_t level)
 {
     const struct plan_rule *rule = plan_rule_find(event, from, level);
-    return rule == NULL || rule->need == NEED_HALTED || rule->need == NEED_REVERT_RUNNING ? NULL : rule;
+    return rule == NULL || rule->need == NEED_HALTED || rule->need == NEED_REVERT_RUNNING ||
+                   rule->need >= NEED_REVERT_UNPAUSED
+               ? NULL
+               : rule;
 }
 
 /* A completed plan's stage has left the state in which it could be offered or approved; its table rows hold

@@ -1,0 +1,343 @@
+/* Follows a host's slot through its switch, and a rollback's canary with it. */
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/slot_store.h"
+
+#define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+
+/* --- the host --- */
+
+static bool is_switching(const struct seats *seats)
+{
+    return host_activity_is_switch(host_last_status(seats->row).activity);
+}
+
+static bool is_down(const struct seats *seats)
+{
+    return budget_host_is_down(&seats->host, seats->row);
+}
+
+static bool is_overdue(const struct slots *self, uint64_t patience_ms)
+{
+    const struct host_artifact *row = self->seats->row;
+    return self->seats->host.silent_ms != 0 ||
+           (self->seats->host.answers && row != NULL && row->evidence.asked != 0 &&
+            self->apply->time_ms >= row->evidence.asked_ms + patience_ms);
+}
+
+bool slots_is_away(const struct slots *self)
+{
+    return is_overdue(self, BUDGET_ANSWER_MS);
+}
+
+void slots_ask_host(const struct slots *self)
+{
+    evidence_ask(self->apply, self->seats->host.host_id, self->artifact);
+    self->seats->row->evidence.asked = self->apply->index;
+    self->seats->row->evidence.asked_ms = self->apply->time_ms;
+}
+
+/* A host is asked halfway through the wave timeout, so that a slow download isn't taken for absence. */
+static uint64_t find_patience_ms(const struct seat *seat)
+{
+    const uint64_t half_ms = plan_wave_ms(seat->plan) / 2;
+    return seat->node.budget.slot == SLOT_RECALLED && half_ms > RECALL_MS ? RECALL_MS : half_ms;
+}
+
+static bool is_unreachable(const struct slots *self)
+{
+    const struct seat *seat = self->holder;
+    return is_overdue(self, find_patience_ms(seat)) ||
+           (!self->seats->host.answers && host_row_has_offer(self->seats->row) &&
+            self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
+}
+
+/* An operator or a deadline has let a plan continue past the host. */
+static bool is_excused(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const struct seat *holder = self->holder;
+    const struct node_budget *own = &holder->node.budget;
+    const uint64_t since_ms = own->since_ms != 0 ? own->since_ms : seats->row->offered_ms;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
+            return true;
+    return seat_is_late(holder) && !is_switching(seats) && !is_down(seats);
+}
+
+/* --- the canary of a rollback --- */
+
+static bool has_canary(const struct plan *plan)
+{
+    return plan_is_withdrawn(plan) && plan->revert.pace == REVERT_STAGED;
+}
+
+static void set_canary(struct plan *plan, const char *host_id, uint64_t until_ms)
+{
+    plan->budget.canary = host_id == NULL ? NULL : arena_printf(plan->arena, "%s", host_id);
+    plan->budget.canary_ms = until_ms;
+}
+
+/* A destination may die just after its start, so serving hosts wait a little longer. */
+static void note_first_arrival(const struct slots *self, struct plan *plan)
+{
+    const uint64_t proof_ms = stage_healthy_seconds(&plan->stages[plan->current]) * 1000;
+    plan->budget.arrived_ms = plan_moment(self->apply);
+    plan->budget.failed = NULL;
+    set_canary(plan, NULL, 0);
+    if (self->seats->row->evidence.has_worker)
+        set_canary(plan, self->seats->host.host_id,
+                   self->apply->time_ms + (proof_ms < BUDGET_ANSWER_MS ? proof_ms : BUDGET_ANSWER_MS));
+    if (plan_sum(plan, NODE_REVERT_FAILED) > 0) /* the round lets them try again */
+        plan->revision++;
+}
+
+static void follow_canary(const struct slots *self, enum slot from, enum slot to)
+{
+    struct plan *plan = self->holder->plan;
+    struct plan_budget *budget = &plan->budget;
+    const struct host_artifact *row = self->seats->row;
+    const bool is_canary = version_same(budget->canary, self->seats->host.host_id);
+    if (!has_canary(plan) || (budget->arrived_ms != 0 && !is_canary))
+        return;
+    if (is_canary && to == SLOT_SWITCHING && is_switching(self->seats))
+        budget->canary_ms = 0;
+    if (from == to || to == SLOT_SWITCHING)
+        return;
+    if (is_canary)
+        set_canary(plan, NULL, 0);
+    if (row == NULL || row->action != HOST_REVERT || !self->holder->node.ran)
+        return;
+    const enum host_end end = host_end_of(row, &row->told);
+    if (to == SLOT_NONE && end == HOST_DONE) {
+        note_first_arrival(self, plan);
+    } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
+        budget->arrived_ms = 0;
+        budget->failed = arena_printf(plan->arena, "%s", self->seats->host.host_id);
+        budget->has_given_up = end == HOST_GAVE_UP;
+    }
+}
+
+/* --- from slot to slot --- */
+
+static void move_slot(struct slots *self, enum slot to)
+{
+    struct seat *seat = self->holder;
+    if (seat->node.budget.slot != to) {
+        slot_set(self->apply, seat->plan, &seat->node, to);
+        plan_node_set_parked(seat->plan, &seat->node, to == SLOT_PARKED && seat->node.state == NODE_OFFERED);
+        seat->changed = true;
+    }
+    self->holder = to == SLOT_NONE ? NULL : seat;
+}
+
+static bool is_under_way(const struct plan *plan)
+{
+    return !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING;
+}
+
+/* No later operation could take a silent host first, so it would lock all of them out. */
+static enum slot find_silent_slot(const struct seat *seat)
+{
+    const struct node_budget *own = &seat->node.budget;
+    const bool is_inherited = own->since_ms != 0 && own->since_ms < seat->plan->ended_ms;
+    return is_under_way(seat->plan) && !is_inherited && !own->was_down ? SLOT_LOST : SLOT_EXCUSED;
+}
+
+static enum slot find_final_slot(const struct slots *self)
+{
+    if (!is_down(self->seats))
+        return SLOT_NONE;
+    return self->holder->node.budget.was_down ? SLOT_EXCUSED : SLOT_DOWN;
+}
+
+static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
+{
+    const struct seats *seats = self->seats;
+    const struct host_artifact *row = seats->row;
+    if (seats->host.silent_ms != 0)
+        return SLOT_AWAY;
+    if (slot == SLOT_AWAY && host_row_has_offer(row) && (row->evidence.asked != 0 || !seats->host.answers))
+        return SLOT_AWAY;
+    if (is_switching(seats) && (!row->holds_offer || host_has_facts(&row->told)))
+        return SLOT_SWITCHING;
+    return host_row_has_offer(row) ? SLOT_PARKED : find_final_slot(self);
+}
+
+static enum slot find_next_slot(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const struct host_artifact *row = seats->row;
+    const enum slot slot = self->holder->node.budget.slot;
+    if (seats->is.on == NULL)
+        return SLOT_NONE;
+    if (slot == SLOT_PARKED || slot == SLOT_AWAY)
+        return follow_waiting_host(self, slot);
+    const bool has_begun = is_switching(seats), has_offer = host_row_has_offer(row);
+    const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
+    if (!is_open && !is_down(seats))
+        return SLOT_NONE;
+    if (has_offer && host_waits(row) != NULL && (!is_down(seats) || self->holder->node.budget.was_down))
+        return SLOT_PARKED;
+    if (slot == SLOT_EXCUSED || is_excused(self))
+        return SLOT_EXCUSED;
+    if (!is_unreachable(self))
+        return !is_open || (!has_begun && host_waits(row) != NULL) ? find_final_slot(self)
+               : slot == SLOT_RECALLED                             ? slot
+                                                                   : SLOT_SWITCHING;
+    if (slot == SLOT_RECALLED)
+        return has_begun ? SLOT_EXCUSED : SLOT_NONE;
+    return has_offer && !has_begun ? SLOT_AWAY : find_silent_slot(self->holder);
+}
+
+/* A host that has served since its switch is out again when it fails, until the operation ends. An offer without a slot was made
+ * before the level was raised. */
+static bool must_take_again(const struct seats *seats, const struct seat *seat)
+{
+    const struct host_artifact *row = seats->row;
+    const struct plan *plan = seat->plan;
+    const bool is_its_offer = version_same(row->plan_id, plan->plan_id) && row->action == HOST_ACTIVATE;
+    if (host_row_has_offer(row))
+        return seat->node.state == NODE_REVERT_OFFERED ? row->action == HOST_REVERT
+                                                       : is_its_offer && seat->node.state == NODE_OFFERED;
+    if (is_its_offer)
+        return is_switching(seats) ||
+               (!plan_phase_terminal(plan->phase) &&
+                (seat->node.state == NODE_ACTIVATED || seat->node.state == NODE_FAILED));
+    return plan->revert.state == REVERT_RUNNING &&
+           (plan_exposed(plan) > 0 || budget_count_switching(plan) > 0) &&
+           seat->node.state == NODE_REVERTED && row->action == HOST_REVERT &&
+           row->offered_ms > plan->ended_ms;
+}
+
+static struct seat *find_holder(const struct seats *seats)
+{
+    for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (seat->there && seat->node.budget.slot != SLOT_NONE)
+            return seat;
+    if (seats->is.on == NULL || seats->is.ran_count == 0 || host_row_is_by_hand(seats->row) ||
+        !(is_down(seats) || host_row_has_offer(seats->row)))
+        return NULL;
+    for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (seat->there && must_take_again(seats, seat))
+            return seat;
+    return NULL;
+}
+
+static void watch_holder(const struct slots *self)
+{
+    const struct seat *seat = self->holder;
+    if (seat == NULL || seat->node.budget.slot > SLOT_RECALLED ||
+        (seat->node.budget.slot == SLOT_SWITCHING && !budget_is_limited(seat->plan, seat->node.stage)))
+        return;
+    const struct evidence *evidence = &self->seats->row->evidence;
+    const uint64_t patience_ms = find_patience_ms(seat), now_ms = self->apply->time_ms;
+    uint64_t look_ms = patience_ms + (evidence->asked != 0 || evidence->asked_ms > seat->node.updated_ms
+                                          ? evidence->asked_ms
+                                          : seat->node.updated_ms);
+    if (!self->seats->host.answers)
+        look_ms = seat->node.updated_ms + plan_wave_ms(seat->plan);
+    else if (evidence->asked == 0 && look_ms <= now_ms)
+        slots_ask_host(self);
+    seat->plan->budget.look_ms =
+        plan_earlier(seat->plan->budget.look_ms, look_ms > now_ms ? look_ms : now_ms + patience_ms);
+}
+
+/* A machine that has just died looks healthy for minutes, so one_per trusts only fresh answers. */
+static void survey_host(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (seat->plan->budget.is_surveying && seats->is.on != NULL && seats->host.answers &&
+            !slots_is_away(self) && seats->row->evidence.asked_ms < seat->plan->budget.surveyed_ms &&
+            group_of(&seats->host, seat->plan->one_per) != 0)
+            slots_ask_host(self);
+}
+
+struct slots slots_begin(struct apply *apply, struct seats *seats, const char *artifact)
+{
+    struct slots self = {.apply = apply,
+                         .seats = seats,
+                         .artifact = artifact,
+                         .applies = seats->count > 0 && budget_applies(seats->all->plan),
+                         .holds_offer = seats->row != NULL && seats->row->holds_offer};
+    if (!self.applies)
+        return self;
+    self.holder = find_holder(seats);
+    if (self.holder != NULL) {
+        const enum slot next = find_next_slot(&self);
+        follow_canary(&self, self.holder->node.budget.slot, next);
+        move_slot(&self, next);
+        watch_holder(&self);
+    }
+    survey_host(&self);
+    return self;
+}
+
+bool slots_must_reenter(const struct slots *self)
+{
+    return self->holder != NULL && self->holder->node.budget.slot == SLOT_PARKED &&
+           host_waits(self->seats->row) == NULL;
+}
+
+static void give_up_slot(struct slots *self, enum slot to)
+{
+    if (version_same(self->holder->plan->budget.canary, self->seats->host.host_id))
+        set_canary(self->holder->plan, NULL, 0);
+    move_slot(self, to);
+}
+
+void slots_take(struct slots *self, struct seat *seat)
+{
+    const struct seats *seats = self->seats;
+    const struct node_budget before =
+        self->holder != NULL ? self->holder->node.budget : (struct node_budget){0};
+    const bool was_out = before.slot != SLOT_NONE && before.slot <= SLOT_LOST;
+    const bool is_up = budget_host_is_up(&seats->host, seats->row);
+    struct plan *plan = seat->plan;
+    if (!self->applies || (!is_up && !was_out && host_row_has_nothing(seats->row)))
+        return;
+    if (self->holder != NULL && self->holder != seat)
+        give_up_slot(self, SLOT_NONE);
+    self->holder = seat;
+    const bool may_be_out = was_out && before.slot != SLOT_LOST;
+    move_slot(self, slots_is_away(self) && !may_be_out ? SLOT_AWAY : SLOT_SWITCHING);
+    seat->node.budget.was_down = !is_up && (!was_out || before.was_down);
+    seat->changed = true;
+    if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
+        return;
+    plan->budget.look_ms =
+        self->apply->time_ms + (seats->host.answers ? find_patience_ms(seat) : plan_wave_ms(plan));
+    if (has_canary(plan))
+        plan->revert.offered_ms = self->apply->time_ms;
+    if (has_canary(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)
+        set_canary(plan, seats->host.host_id, self->apply->time_ms + BUDGET_ANSWER_MS);
+}
+
+void slots_recall(struct slots *self)
+{
+    const struct seat *seat = self->holder;
+    self->holds_offer = false;
+    if (seat == NULL)
+        return;
+    const enum slot slot = seat->node.budget.slot;
+    const bool has_begun = is_switching(self->seats);
+    if (slot == SLOT_PARKED || slot == SLOT_AWAY ||
+        (slot == SLOT_EXCUSED && !has_begun && !is_down(self->seats)))
+        give_up_slot(self, SLOT_NONE);
+    if (slot != SLOT_SWITCHING)
+        return;
+    const bool must_ask = self->seats->host.answers &&
+                          (seat->plan->one_per != NULL || budget_limit(seat->plan, seat->node.stage) != 0);
+    if (is_overdue(self, RECALL_MS)) {
+        give_up_slot(self, has_begun ? SLOT_EXCUSED : SLOT_NONE);
+        return;
+    }
+    if (must_ask)
+        slots_ask_host(self);
+    give_up_slot(self, must_ask || has_begun ? SLOT_RECALLED : find_final_slot(self));
+    watch_holder(self);
+}

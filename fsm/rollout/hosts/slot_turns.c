@@ -1,0 +1,183 @@
+/* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/slot_store.h"
+
+static enum slot find_slot(const struct slots *self)
+{
+    return self->holder != NULL ? self->holder->node.budget.slot : SLOT_NONE;
+}
+
+static bool is_on_its_way(const struct slots *self)
+{
+    return find_slot(self) == SLOT_SWITCHING || find_slot(self) == SLOT_RECALLED;
+}
+
+/* --- admission --- */
+
+enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
+{
+    if (!self->applies)
+        return CLAIM_SERVING;
+    if (budget_host_is_up(&self->seats->host, self->seats->row))
+        return find_slot(self) == SLOT_DOWN ? CLAIM_OUT : CLAIM_SERVING;
+    /* A worker that is being restarted is about to serve. */
+    const bool is_dead =
+        plan_is_withdrawn(seat->plan) && host_last_status(self->seats->row).activity != ACTIVITY_RESTARTING;
+    return is_dead || host_row_has_nothing(self->seats->row) ? CLAIM_DEAD : CLAIM_OUT;
+}
+
+static bool refuse_host(struct slots *self, const struct seat *seat, enum claim list, uint64_t group)
+{
+    self->refusals[self->refusals[0].seat != NULL] = (struct refusal){seat, list, group};
+    return false;
+}
+
+static bool needs_no_slot(const struct slots *self, const struct seat *seat, enum claim claim)
+{
+    if (seat->plan->budget.is_paused)
+        return false;
+    if (is_on_its_way(self))
+        return claim != CLAIM_SERVING;
+    return find_slot(self) != SLOT_DOWN && slots_is_away(self);
+}
+
+bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
+{
+    const struct plan *plan = seat->plan;
+    const struct host *host = &self->seats->host;
+    if (!self->applies)
+        return has_place;
+    if (self->admitted == seat || (self->holder == seat && find_slot(self) == SLOT_SWITCHING))
+        return true;
+    const enum claim claim = slots_find_claim(self, seat);
+    if (!has_place) { /* the stage's queue finds a first installation, unless the budget has stopped it */
+        const bool is_ordinary =
+            claim == CLAIM_DEAD && budget_room(plan, seat->node.stage, CLAIM_SERVING) > 0;
+        return refuse_host(self, seat, is_ordinary ? CLAIM_SERVING : claim, 0);
+    }
+    if (!needs_no_slot(self, seat, claim)) {
+        if (budget_room(plan, seat->node.stage, claim) == 0)
+            return refuse_host(self, seat, claim, 0);
+        const uint64_t group =
+            budget_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
+        if (group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
+                            self->apply->arena) != NULL)
+            return refuse_host(self, seat, CLAIM_PARTNER, group);
+    }
+    self->admitted = seat;
+    return true;
+}
+
+static bool set_silent(struct plan *plan, struct plan_node *node, bool is_silent)
+{
+    const bool was_silent = node->budget.is_silent;
+    plan->budget.silent += (uint64_t)is_silent - was_silent;
+    node->budget.is_silent = is_silent;
+    return is_silent != was_silent;
+}
+
+void slots_place(const struct slots *self, struct seat *seat)
+{
+    struct plan *plan = seat->plan;
+    struct plan_node *node = &seat->node;
+    if (!self->applies)
+        return;
+    struct refusal refusal = self->refusals[self->refusals[1].seat == seat];
+    const bool is_refused = refusal.seat == seat,
+               is_queued = plan_is_withdrawn(plan) ? node->exposed : node->queued;
+    const bool parked = node->state == NODE_OFFERED && (is_refused || node->budget.slot == SLOT_PARKED);
+    if (!is_refused || (refusal.list == CLAIM_SERVING && is_queued))
+        refusal = (struct refusal){.list = CLAIM_NONE};
+    else if (refusal.list == CLAIM_PARTNER && !is_queued)
+        refusal.list = CLAIM_PARTNER_LATE;
+    seat->changed |=
+        slot_set_list(self->apply, plan, node, refusal.list, refusal.group) || node->parked != parked;
+    plan_node_set_parked(plan, node, parked);
+    seat->changed |= set_silent(plan, node,
+                                plan_is_guarded(plan) && node->stage != PLAN_STAGE_NONE &&
+                                    self->seats->host.silent_ms != 0);
+}
+
+/* --- partners --- */
+
+static bool is_busy(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const struct budget_restart *restart = &seats->all->plan->pool->restart;
+    if (seats->is.on == NULL || version_same(seats->is.on, HOST_NO_VERSION))
+        return false;
+    for (uint64_t i = 0; seats->row->restart_id != NULL && i < restart->switching; i++)
+        if (version_same(restart->hosts[i], seats->host.host_id))
+            return true;
+    return is_on_its_way(self) || budget_host_is_down(&seats->host, seats->row) ||
+           seats->row->told.facts.activity >= ACTIVITY_SWITCHING ||
+           (seats->host.answers && seats->row->evidence.asked != 0);
+}
+
+/* The first few are enough: one of them will switch, and wake the next when it is done. */
+static void wake_group(struct apply *apply, const struct budget_pool *pool, uint64_t group)
+{
+    for (const struct plan *plan = pool->plans; group != 0 && plan < pool->plans + pool->count; plan++) {
+        if (plan->one_per == NULL || !budget_has_waiting(plan))
+            continue;
+        const struct slot_hosts waiting =
+            slot_find_waiting(apply_reader(apply), plan, CLAIM_PARTNER, group, apply->arena);
+        for (uint32_t i = 0; i < waiting.count; i++)
+            plan_settle_ask(apply->errands, waiting.ids[i], plan->artifact.name);
+    }
+}
+
+/* @param slots  NULL: the host was removed */
+static void tell_partners(struct apply *apply, const struct budget_pool *pool, const char *host_id,
+                          const struct slots *slots)
+{
+    const char *label = NULL;
+    for (const struct plan *plan = pool->plans; plan < pool->plans + pool->count; plan++) {
+        if (plan->one_per == NULL || version_same(plan->one_per, label))
+            continue;
+        label = plan->one_per;
+        const uint64_t group = slots != NULL && is_busy(slots) ? group_of(&slots->seats->host, label) : 0;
+        wake_group(apply, pool, group_set_busy(apply, plan->artifact.name, label, host_id, group));
+    }
+}
+
+/* --- the end --- */
+
+void slots_end(const struct slots *self)
+{
+    const enum slot slot = find_slot(self);
+    struct host host;
+    if (!self->applies)
+        return;
+    const bool holds = (slot == SLOT_PARKED || (slot == SLOT_AWAY && self->seats->host.answers)) &&
+                       budget_is_limited(self->holder->plan, self->holder->node.stage);
+    if (holds != self->holds_offer &&
+        host_read(apply_reader(self->apply), self->seats->host.host_id, self->apply->arena, &host)) {
+        host_add_artifact(&host, self->artifact, self->apply->arena)->holds_offer = holds;
+        host_write(self->apply, &host);
+    }
+    tell_partners(self->apply, self->seats->all->plan->pool, self->seats->host.host_id, self);
+}
+
+void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id)
+{
+    struct plan_node node;
+    if (count == 0 || !budget_applies(plans))
+        return;
+    for (struct plan *plan = plans; plan < plans + count; plan++) {
+        if (!plan_node_read(apply_reader(apply), plan, host_id, apply->arena, &node))
+            continue;
+        if (node.budget.slot != SLOT_NONE)
+            slot_set(apply, plan, &node, SLOT_NONE);
+        (void)slot_set_list(apply, plan, &node, CLAIM_NONE, 0);
+        (void)set_silent(plan, &node, false);
+        plan_node_save(apply, plan, &node);
+        plan->budget.canary = version_same(plan->budget.canary, host_id) ? NULL : plan->budget.canary;
+        plan->budget.failed = version_same(plan->budget.failed, host_id) ? NULL : plan->budget.failed;
+    }
+    tell_partners(apply, plans->pool, host_id, NULL);
+}

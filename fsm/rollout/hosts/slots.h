@@ -1,0 +1,48 @@
+/* One host's use of the budget (gates/budget.h), while it is compared with its plans. Below level 5, and for flags, every host is
+ * admitted and nothing is recorded. */
+#pragma once
+
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/wanted/seat.h"
+
+struct slots {
+    struct apply *apply;
+    struct seats *seats;
+    const char *artifact;
+    bool applies;
+    struct seat *holder;   /* that has the host's slot; NULL: none */
+    struct seat *admitted; /* that has just given it a turn */
+    bool holds_offer;      /* as its record has it now */
+    struct refusal {
+        const struct seat *seat;
+        enum claim list;
+        uint64_t group;
+    } refusals[2]; /* it may wait for a fix and for a rollback */
+};
+
+/* --- slot_state.c --- */
+
+/** Brings the host's slot up to date with its reports. */
+struct slots slots_begin(struct apply *apply, struct seats *seats, const char *artifact);
+/** The host has been admitted, and has its offer. */
+void slots_take(struct slots *self, struct seat *seat);
+/** Its offer was withdrawn. */
+void slots_recall(struct slots *self);
+/** Does it have an offer that it would begin, and no slot for it? */
+bool slots_must_reenter(const struct slots *self);
+/** Has it let a question go unanswered, or is it silent? Then it takes no slot until it is back. */
+bool slots_is_away(const struct slots *self);
+void slots_ask_host(const struct slots *self);
+
+/* --- slot_turns.c --- */
+
+enum claim slots_find_claim(const struct slots *self, const struct seat *seat);
+/** May the seat's plan switch the host now? If not, the host will wait in one of its lists.
+ * @param has_place  by the stage's own rules */
+bool slots_admit(struct slots *self, struct seat *seat, bool has_place);
+/** Files the seat as waiting or not, once its state is final. */
+void slots_place(const struct slots *self, struct seat *seat);
+/** Holds back an offer that has no slot, and tells the host's partners. */
+void slots_end(const struct slots *self);
+/** The host was removed. */
+void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id);

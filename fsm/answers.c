@@ -131,6 +131,10 @@ static const struct field plan_fields[] = {
     SHAPE_COUNT("revision"),
     SHAPE_STRUCT("guard", plan_guard_shape, .help = "only of a guarded release", OR_LEFT_OUT),
     SHAPE_TEXTS("flags", .help = "only of a staged flag change", OR_LEFT_OUT),
+    SHAPE_TEXTS("remedies", .help = "commands that help, each after its purpose", OR_LEFT_OUT),
+    SHAPE_TEXT("one_per", .help = "a label; of the hosts with one value, only one may be out", OR_LEFT_OUT),
+    SHAPE_TEXTS("with_plans", .help = "other plans of its undo that are still being rolled back",
+                OR_LEFT_OUT),
     SHAPE_TEXT("superseded_by", .help = "the later plan that has replaced this cancelled one", OR_LEFT_OUT),
     SHAPE_TEXT("rollback_to",
                .help = "where a rollback would take all hosts now; null: they differ, some would stay, or "
@@ -150,7 +154,7 @@ static const struct field plan_fields[] = {
     SHAPE_YES_NO("pending", .help = PENDING_HELP),
     SHAPE_TEXTS("actions",
                 .help = "that the plan allows now: rollback, pause, halt, cancel, approve, acknowledge, "
-                        "resume, retry, skip_failed"),
+                        "resume, retry, skip_failed, repeat, despite_down, despite_one_per, give_up"),
     SHAPE_WORD("outcome", release_outcome_names, .help = "null: the plan or its hosts haven't finished",
                OR_NULL),
     SHAPE_TEXT("awaited", .help = "in words: the first hosts that haven't finished, or that it has none",

@@ -196,7 +196,19 @@ static const char *plan_beyond(const struct touch *self, const char *plan_id)
 
 static const char *one_plan(const struct touch *self)
 {
-    return plan_beyond(self, text_of(self, "plan_id"));
+    const struct plan_recover *recover = self->type == &rollout_recover_command ? self->body : NULL;
+    const char *beyond = plan_beyond(self, text_of(self, "plan_id"));
+    for (size_t i = 0; recover != NULL && i < recover->with_plan_count && beyond == NULL; i++) {
+        struct arena one;
+        struct touch other = *self;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        other.arena = &one;
+        if (name_valid(recover->with_plans[i]) &&
+            (beyond = plan_beyond(&other, recover->with_plans[i])) != NULL)
+            beyond = arena_printf(self->arena, "%s (plan %s)", beyond, recover->with_plans[i]);
+        arena_done(&one);
+    }
+    return beyond;
 }
 
 /** A monitor that rolls back activates a kill switch. The one that is named like the artifact is there for that. */

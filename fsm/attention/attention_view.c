@@ -51,6 +51,7 @@ static json_t *row_json(const struct finding *finding)
         json_object_set_new(json, "suspects", json_string(finding->suspicion.text));
     if (finding->suspicion.flag != NULL)
         json_object_set_new(json, "undo_flag", json_string(finding->suspicion.flag));
+    finding_put_remedies(finding, json);
     CHECK(json != NULL, "row %s has no JSON form", row.id);
     arena_done(&arena);
     return json;
@@ -291,6 +292,7 @@ static const struct field row_fields[] = {
     SHAPE_TIME("since", OR_NULL),
     SHAPE_YES_NO("undo", .help = "a rollback of the plan would end it"),
     SHAPE_TEXT("suspects", .help = "changes that came shortly before, the likeliest first", OR_LEFT_OUT),
+    SHAPE_TEXTS("remedies", .help = "commands that help, each after its purpose", OR_LEFT_OUT),
     SHAPE_TEXT("undo_flag", .help = "whose undo would take that one back", OR_LEFT_OUT),
 };
 static const struct schema row_shape = SHAPE("attention row", row_fields);

@@ -2,6 +2,7 @@
  * docs/watching.md lists the same; a test compares the two. */
 #include "fsm/attention/conditions.h"
 
+#include <jansson.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -43,6 +44,10 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "fails on {of}", "{why}"},
     [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
         "had bad health checks less than a minute ago", RUNS " {why}"},
+    [RELEASE_STALLED]       = {"rollback_stalled", RANK_HARM, false,
+        "could not be rolled back: {names}; the others stay on {version}", "The rollback is stalled. {why}"},
+    [RELEASE_UNSERVED]      = {"not_serving", RANK_HARM, false,
+        "was taken back, but {names}", "{why} {kept}"},
     [RELEASE_REVERT_FAILED] = {"rollback_failed", RANK_HARM, false,
         "could not be rolled back on {of}", "{why}"},
     [RELEASE_NO_WAY_BACK]   = {"no_way_back", RANK_HARM, false,
@@ -55,6 +60,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{has|have} a worker that keeps crashing: {names}", "{why}"},
     [HOSTS_UNWELL]          = {"unwell", RANK_HARM, false,
         "{has|have} a worker that is not healthy: {names}", "{why}"},
+    [HOSTS_DRAINED]         = {"drained", RANK_HARM, false,
+        "{is|are} still drained, because undrain fails: {names}", "{why} The agent keeps trying."},
     [HOSTS_LACKING]         = {"not_running", RANK_HARM, false,
         "{runs|run} no version of a released artifact: {names}", "{why} `autonomy rollout retry {by}` tries again."},
     [HOSTS_TWINS]           = {"twins", RANK_HARM, false,
@@ -95,6 +102,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "is halted on {hosts}", "{why}"},
     [RELEASE_PAUSED]        = {"paused", RANK_WAITS, false,
         "is paused on {hosts}", "{why}"},
+    [RELEASE_REVERT_PAUSED] = {"rollback_paused", RANK_WAITS, false,
+        "is paused in its rollback: {of} still {runs|run} it", "No further host switches."},
     [RELEASE_DOUBTED]       = {"doubted", RANK_WAITS, false,
         "is held back: another plan of this version was rolled back", RUNS " Retry it to continue, or roll it back."},
     [RELEASE_UNWATCHED]     = {"monitor_stopped", RANK_WAITS, false,
@@ -194,6 +203,14 @@ static const char *fill_sentence(const struct finding *self, const char *pattern
     utf8_mend(sentence);
     bytes_done(&text);
     return sentence;
+}
+
+void finding_put_remedies(const struct finding *finding, json_t *object)
+{
+    if (finding->remedy_count > 0)
+        json_object_set_new(object, "remedies", json_array());
+    for (uint32_t i = 0; i < finding->remedy_count; i++)
+        json_array_append_new(json_object_get(object, "remedies"), json_string(finding->remedies[i]));
 }
 
 struct attention_row finding_row(const struct finding *finding, struct arena *arena)

@@ -22,12 +22,15 @@ enum condition {
     RELEASE_STOPPED_BAD,
     RELEASE_FAILS,
     RELEASE_WAS_BAD,
+    RELEASE_STALLED,
     RELEASE_REVERT_FAILED,
+    RELEASE_UNSERVED,
     RELEASE_NO_WAY_BACK,
     RELEASE_REVERTING,
     HOSTS_SILENT,
     HOSTS_CRASHING,
     HOSTS_UNWELL,
+    HOSTS_DRAINED,
     HOSTS_LACKING,
     HOSTS_TWINS,
 
@@ -48,6 +51,7 @@ enum condition {
     RELEASE_MISSING,
     RELEASE_HALTED,
     RELEASE_PAUSED,
+    RELEASE_REVERT_PAUSED,
     RELEASE_DOUBTED,
     RELEASE_UNWATCHED,
     RELEASE_FEW_REQUESTS,
@@ -99,7 +103,11 @@ struct finding {
     const char *names, *version, *stage, *rate, *by, *time;
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;
-    bool undo; /* as its rule says, unless the plan has no way back */
+    const char *remedies[4]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
+    uint32_t remedy_count;
+    uint32_t stall;   /* enum stall */
+    bool may_recover; /* its hosts have been down for only a moment */
+    bool undo;        /* as its rule says, unless the plan has no way back */
 };
 
 struct attention_row {
@@ -108,6 +116,9 @@ struct attention_row {
     uint64_t since_ms;
 };
 struct attention_row finding_row(const struct finding *finding, struct arena *arena);
+
+/** Adds `remedies`, if it has any. */
+void finding_put_remedies(const struct finding *finding, struct json_t *object);
 
 /** Gets each finding; its texts are borrowed. */
 typedef void finding_fn(void *context, const struct finding *finding);
@@ -134,6 +145,22 @@ const char *words_sentence(const char *text, struct arena *arena);
 const char *words_reason(const char *actor, const char *reason, struct arena *arena);
 /** What a host says of a failure, taken apart. @param output  its worker's last lines; NULL: there are none */
 const char *words_failure(const char *detail, struct arena *arena, const char **output);
+/** "h1: its worker ended with status 1: config.yaml not found." */
+const char *words_quote_host(const char *host_id, const char *detail, struct arena *arena);
+
+/* --- stall_conditions.c: each adds to the finding of a plan --- */
+
+/** @return whether its rollback is paused or stalled */
+bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct attention_time *time,
+                            struct arena *arena, struct finding *found);
+/** For a rollback that is stalled, or has failed on some hosts. */
+void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *found);
+/** For a rollback that has ended: do the hosts that it moved serve? */
+void stall_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
+                         struct arena *arena, struct finding *found);
+void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
+                           struct arena *arena, struct finding *found);
 
 /* --- release_conditions.c --- */
 
@@ -154,9 +181,9 @@ bool release_would_stay(struct reader reader, const struct plan *plan, struct ar
 /** Has the plan completed, so that such a rollback wouldn't even stop it? */
 bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
 
-#define RELEASE_ACTIONS_MAX 9u
+#define RELEASE_ACTIONS_MAX 13u
 /** Their names, the safest first. @return how many */
-uint32_t release_list_actions(struct view *view, const struct plan *plan, enum condition condition,
+uint32_t release_list_actions(struct view *view, const struct plan *plan, const struct finding *finding,
                               struct arena *arena, const char *out[RELEASE_ACTIONS_MAX]);
 /** A plan's sentence, rank and actions. @return a new reference */
 struct json_t *release_verdict_json(struct view *view, const struct plan *plan, const struct finding *finding,

@@ -71,7 +71,8 @@ struct fleet_survey {
     struct reader reader;
     struct attention_time *time;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, crashing, unwell, lacking, changed, foreign, relay, twins, pinned, too_old;
+    struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
+        too_old;
     uint64_t total;
     uint32_t vain_lookups; /* in plans, for hosts that rightly have no version */
 };
@@ -100,12 +101,14 @@ static const char *quote_row(struct fleet_survey *self, const struct host *host,
 
 static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
-    const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL;
+    const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL, *drained = NULL;
     for (size_t i = host->artifact_count; i > 0; i--) {
         const struct host_artifact *row = &host->artifacts[i - 1];
         const enum artifact_health health = host_last_status(row).health;
         if (health == ARTIFACT_CRASHING && row->told.restarts > 0) /* no count comes during a download */
             crashing = row;
+        else if (host_last_status(row).owes_undrain)
+            drained = row;
         else if ((health == ARTIFACT_UNHEALTHY || health == ARTIFACT_CRASHING) &&
                  !host_name_is_staged(row->told.name))
             unwell = row;
@@ -124,6 +127,13 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
     if (unwell != NULL &&
         count_host(self, &self->unwell, host, store_wall_ms(reader_meta(self->reader), unwell->since_ms)))
         self->unwell.finding.why = quote_row(self, host, unwell, unwell->told.detail);
+    if (drained != NULL &&
+        count_host(self, &self->drained, host, store_wall_ms(reader_meta(self->reader), drained->since_ms))) {
+        struct finding *finding = &self->drained.finding;
+        finding->why = quote_row(self, host, drained, drained->told.detail);
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena, "see why the hook fails: autonomy fleet describe %s", host->host_id);
+    }
     if (changed != NULL && count_host(self, &self->changed, host, changed->told.changed_ms))
         self->changed.finding.why =
             quote_row(self, host, changed, changed->told.failed ? NULL : changed->told.detail);
@@ -255,6 +265,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
     report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
+    report_trouble(&self, &self.drained, HOSTS_DRAINED, found, context);
     report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
     report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);

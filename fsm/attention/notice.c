@@ -144,6 +144,15 @@ static const char *shorten_text(const char *text, struct arena *arena)
     return arena_text(arena, text, utf8_fit(text, PART_BYTES));
 }
 
+/* The reason gives way to the command, which is useless in part. */
+static const char *add_remedy(const char *detail, const struct finding *finding, struct arena *arena)
+{
+    const char *next = finding->remedy_count > 0 ? arena_printf(arena, " To %s", finding->remedies[0]) : "";
+    if (strlen(next) > PART_BYTES / 2)
+        next = " `autonomy status` has the commands that help.";
+    return arena_printf(arena, "%.*s%s", (int)utf8_fit(detail, PART_BYTES - strlen(next)), detail, next);
+}
+
 static void compare_finding(void *context, const struct finding *finding)
 {
     struct comparison *self = context;
@@ -167,7 +176,7 @@ static void compare_finding(void *context, const struct finding *finding)
         .rank = rule->rank,
         .condition = rule->name,
         .text = shorten_text(arena_printf(self->arena, "%s %s", row.subject, row.text), self->arena),
-        .detail = shorten_text(row.detail, self->arena),
+        .detail = add_remedy(row.detail, finding, self->arena),
         .hosts = hosts};
     ledger->holds[at] = true;
     ledger->count += !is_known;

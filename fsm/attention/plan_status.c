@@ -4,10 +4,12 @@
 
 #include "fsm/attention/search.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/plan_view.h"
@@ -74,6 +76,17 @@ static bool owes_answer(const struct search *self, const char *host_id)
     return owes;
 }
 
+static void name_unserved(struct search *self)
+{
+    for (enum slot slot = SLOT_DOWN; slot <= SLOT_EXCUSED && budget_count_unserved(self->plan) > 0; slot++) {
+        const struct slot_hosts hosts =
+            slot_find_hosts(view_reader(self->view), self->plan, slot, self->arena);
+        for (uint32_t i = 0; i < hosts.count; i++)
+            (void)note_match(self, arena_printf(self->arena, "%s (%s)", hosts.ids[i],
+                                                slot == SLOT_LOST ? "silent" : "down"));
+    }
+}
+
 static enum release_outcome judge_rollback(struct search *self, const struct finding *finding)
 {
     const struct plan *plan = self->plan;
@@ -92,15 +105,23 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
         (void)note_match(self, plan->guard.canary);
         return RELEASE_OUTCOME_FAILED;
     }
+    if (condition == RELEASE_STALLED)
+        return RELEASE_OUTCOME_FAILED;
+    if (condition == RELEASE_REVERT_PAUSED || finding->may_recover)
+        return RELEASE_OUTCOME_NONE;
     if (is_unfinished && (plan_sum(plan, NODE_REVERT_OFFERED) > plan->revert.silent + finding->stranded ||
                           (plan->revert.state == REVERT_RUNNING && plan_exposed(plan) > 0)))
         return RELEASE_OUTCOME_NONE;
     if (is_unfinished || condition == RELEASE_NO_WAY_BACK)
         return RELEASE_OUTCOME_FAILED;
-    if (condition == RELEASE_KEPT)
+    if (condition == RELEASE_KEPT) {
+        name_unserved(self);
         return RELEASE_OUTCOME_KEPT;
+    }
     if (condition != RELEASE_UNCONFIRMED)
-        return RELEASE_OUTCOME_ROLLED_BACK;
+        return budget_count_switching(plan) > 0 ? RELEASE_OUTCOME_NONE
+               : condition == RELEASE_UNSERVED  ? RELEASE_OUTCOME_FAILED
+                                                : RELEASE_OUTCOME_ROLLED_BACK;
     (void)note_match(self, finding->names);
     return self->now.wall_ms > plan->ended_ms + plan_wave_ms(plan) ? RELEASE_OUTCOME_FAILED
                                                                    : RELEASE_OUTCOME_NONE;
@@ -134,6 +155,7 @@ static enum release_outcome judge_release(struct search *self)
     if (2 * plan_sum(plan, NODE_SUPERSEDED) >
         guard_count_scope(plan) + 2 * plan->outside.state[NODE_SUPERSEDED])
         return RELEASE_OUTCOME_SUPERSEDED;
+    name_unserved(self);
     release_hosts(self->view, plan, NODE_FAILED, find_host, self);
     release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
     release_hosts(self->view, plan, NODE_PENDING, find_host, self);
@@ -192,6 +214,8 @@ static uint64_t count_may_run(const struct plan *plan, const struct finding *fin
 
 static enum plan_course find_course(const struct plan *plan, const struct plan_status *status)
 {
+    if (status->finding.condition == RELEASE_STALLED || status->finding.condition == RELEASE_REVERT_PAUSED)
+        return COURSE_WAIT;
     if (plan_is_withdrawn(plan))
         return status->outcome == RELEASE_OUTCOME_NONE ? COURSE_ROLL_BACK : COURSE_NONE;
     if (plan_phase_terminal(plan->phase))

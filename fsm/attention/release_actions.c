@@ -2,6 +2,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/rollout/commands/flag_release.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -50,10 +51,15 @@ static bool can_acknowledge(struct reader reader, const struct plan *plan, struc
            !(plan_is_guarded(plan) && (guard_lacks_approval(plan) || plan->frozen_by != NULL));
 }
 
-uint32_t release_list_actions(struct view *view, const struct plan *plan, enum condition condition,
+uint32_t release_list_actions(struct view *view, const struct plan *plan, const struct finding *finding,
                               struct arena *arena, const char *out[RELEASE_ACTIONS_MAX])
 {
     const struct reader reader = view_reader(view);
+    const enum condition condition = finding->condition;
+    const bool goes_back = budget_applies(plan) && plan->revert.state == REVERT_RUNNING;
+    const bool can_repeat = budget_applies(plan) && plan->phase == PLAN_ROLLED_BACK &&
+                            plan_is_withdrawn(plan) && plan_sum(plan, NODE_REVERT_FAILED) > 0;
+    const enum plan_event continues = plan_is_withdrawn(plan) ? PLAN_EVENT_ROLLBACK : PLAN_EVENT_RETRY;
     const bool is_open = plan->stages[plan->current].phase == STAGE_OPEN;
     const bool has_failed = plan_sum(plan, NODE_FAILED) > 0;
     const bool is_blocked =
@@ -64,14 +70,19 @@ uint32_t release_list_actions(struct view *view, const struct plan *plan, enum c
         bool helps;
     } actions[RELEASE_ACTIONS_MAX] = {
         {"rollback", PLAN_EVENT_ROLLBACK, can_roll_back(reader, plan, arena)},
-        {"pause", PLAN_EVENT_PAUSE, is_open},
+        {"pause", PLAN_EVENT_PAUSE, is_open || goes_back},
         {"halt", PLAN_EVENT_HALT, is_open},
         {"cancel", PLAN_EVENT_CANCEL, true},
         {"approve", PLAN_EVENT_APPROVE, is_open && guard_lacks_approval(plan)},
         {"acknowledge", PLAN_EVENT_EVALUATE, can_acknowledge(reader, plan, arena)},
-        {"resume", PLAN_EVENT_RESUME, true},
+        {"resume", PLAN_EVENT_RESUME, plan->phase == PLAN_PAUSED || plan->budget.is_paused},
         {"retry", PLAN_EVENT_RETRY, has_failed || condition == RELEASE_DOUBTED},
         {"skip_failed", PLAN_EVENT_SKIP_FAILED, is_blocked && plan->frozen_by == NULL},
+        {"repeat", PLAN_EVENT_ROLLBACK, can_repeat},
+        {"despite_down", continues, finding->stall != STALL_NONE && finding->stall != STALL_PARTNER},
+        {"despite_one_per", continues, finding->stall == STALL_PARTNER},
+        {"give_up", PLAN_EVENT_ROLLBACK,
+         can_repeat || condition == RELEASE_STALLED || condition == RELEASE_REVERT_PAUSED},
     };
     char why[PLAN_WHY_BYTES];
     uint32_t count = 0;

@@ -76,18 +76,6 @@ static bool is_skipped(const struct plan *plan, uint64_t stage)
     return stage < plan->stage_count && plan->stages[stage].forced;
 }
 
-/* "h1: its worker ended with status 1: config.yaml not found." */
-static const char *quote_host(const struct plan_node *node, struct arena *arena)
-{
-    const char *output, *reason = words_failure(node->detail, arena, &output), *last = "";
-    for (const char *at = output; at != NULL && *at != '\0'; at += strspn(at, "\n")) {
-        const size_t length = strcspn(at, "\n");
-        last = arena_printf(arena, ": %.*s", (int)length, at);
-        at += length;
-    }
-    return words_line(arena_printf(arena, "%s: %s%s", node->node_id, reason, last), arena);
-}
-
 static bool take_sample(void *context, const struct plan_node *node)
 {
     struct sample *self = context;
@@ -96,7 +84,7 @@ static bool take_sample(void *context, const struct plan_node *node)
                       (self->wants_exposed ? node->exposed : !is_skipped(release->plan, node->stage));
     if (!fits && ++self->looks < SAMPLE_MAX)
         return true;
-    release->found.why = quote_host(node, release->arena);
+    release->found.why = words_quote_host(node->node_id, node->detail, release->arena);
     release->found.since_ms = node->updated_ms;
     self->has_tried = node->late_ms == 0 && !version_same(node->version, release->plan->artifact.version);
     self->version = text_given(node->version) ? arena_printf(release->arena, "%s", node->version) : NULL;
@@ -451,10 +439,17 @@ static void find_taken_back(struct release *self)
     if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
         find_at_rest(self);
         find_unconfirmed(self);
+        if (self->names_destination && plan_is_withdrawn(plan) && !plan_stages_flags(plan) &&
+            found->condition != RELEASE_UNCONFIRMED && found->condition != RELEASE_REPEATED)
+            stall_find_unserved(self->view, plan, self->time, self->arena, found);
+    } else if (stall_find_in_rollback(self->view, plan, self->time, self->arena, found)) {
+        found->count = failed + leaving + staying;
     } else if (failed + stranded > 0) {
         found->condition = RELEASE_REVERT_FAILED;
         found->count = failed + stranded;
         (void)sample_hosts(self, NODE_REVERT_FAILED, false);
+        if (plan->level >= LEVEL_5 && plan->phase == PLAN_ROLLED_BACK)
+            stall_add_remedies(self->view, plan, self->arena, found);
         if (failed > 0)
             found->why = arena_printf(self->arena, "%s Repeat the rollback to try again.", found->why);
     } else if (leaving > 0) {
@@ -496,6 +491,8 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
     } else if (plan->phase != PLAN_DRAFT) {
         find_taken_back(&self);
     }
+    if (plan_is_offering(plan))
+        stall_explain_release(view, plan, time, arena, &self.found);
     self.found.undo = condition_rule(self.found.condition)->undo &&
                       !release_has_no_way_back(view_reader(view), plan, arena);
     return self.found;

@@ -93,7 +93,7 @@ json_t *release_verdict_json(struct view *view, const struct plan *plan, const s
     const struct attention_row row = finding_row(finding, arena);
     const struct condition_rule *rule = condition_rule(row.condition);
     const char *names[RELEASE_ACTIONS_MAX];
-    const uint32_t count = release_list_actions(view, plan, row.condition, arena, names);
+    const uint32_t count = release_list_actions(view, plan, finding, arena, names);
     json_t *actions = json_array();
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(actions, json_string(names[i]));
@@ -139,6 +139,7 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
     if (plan_read(view_reader(view), json_string_value(json_object_get(shown, "plan_id")), &arena, &plan)) {
         const struct plan_status status = plan_status(view, &plan, (struct wall_time){now_ms}, &arena);
         json_object_update_new(shown, release_verdict_json(view, &plan, &status.finding, &arena));
+        finding_put_remedies(&status.finding, shown);
         json_object_set_new(shown, "failures", failures_json(view, &plan, &arena));
         json_object_set_new(shown, "outcome",
                             json_of_text(status.outcome == RELEASE_OUTCOME_NONE

@@ -72,7 +72,9 @@ static struct forecast forecast_hosts(struct view *view, const struct plan *plan
         for (size_t state = 0; state < NODE_STATE_COUNT; state++)
             known += stage->counts.state[state];
         if (plan_is_guarded(plan) && stage->phase <= STAGE_OPEN && guard_count_scope(plan) > 0)
-            expected = guard_quota(&plan->guard.spec, guard_count_scope(plan), i);
+            expected =
+                guard_quota(&plan->guard.spec,
+                            i + 1 < plan->stage_count ? guard_count_live(plan) : guard_count_scope(plan), i);
         else if (stage->phase == STAGE_PENDING)
             expected = larger(expected, self.earlier[i] + (self.matches[i] * percent + 99) / 100);
         self.hosts[i] = larger(known, expected);
@@ -172,12 +174,13 @@ static json_t *go_back_json(const struct plan *plan)
     guard.despite_count = 1;
     guard.scope_assumed = false;
     const uint64_t ceiling = plan->guard.score.ceiling_bps;
-    return json_pack("{s:o, s:[{s:s, s:o*}], s:o, s:{s:s*, s:o*}, s:b}", "artifact",
+    return json_pack("{s:o, s:[{s:s, s:o*}], s:o, s:{s:s*, s:o*}, s:b, s:s*}", "artifact",
                      schema_to_json(&plan_artifact_schema, &artifact), "stages", "stage_id", "all", "target",
                      scope.label_count > 0 ? schema_to_json(&plan_target_schema, &scope) : NULL, "guard",
                      schema_to_json(&plan_guard_spec_schema, &guard), "monitor", "switch",
                      plan->monitor.settings.kill_switch, "error_rate_bps",
-                     ceiling != 0 ? json_integer((json_int_t)ceiling) : NULL, "publish", true);
+                     ceiling != 0 ? json_integer((json_int_t)ceiling) : NULL, "publish", true, "one_per",
+                     plan->one_per);
 }
 
 /* --- lists --- */

@@ -112,3 +112,14 @@ const char *words_failure(const char *detail, struct arena *arena, const char **
         return "no reason was given";
     return lines == NULL ? detail : arena_text(arena, detail, (size_t)(lines - detail));
 }
+
+const char *words_quote_host(const char *host_id, const char *detail, struct arena *arena)
+{
+    const char *output, *reason = words_failure(detail, arena, &output), *last = "";
+    for (const char *at = output; at != NULL && *at != '\0'; at += strspn(at, "\n")) {
+        const size_t length = strcspn(at, "\n");
+        last = arena_printf(arena, ": %.*s", (int)length, at);
+        at += length;
+    }
+    return words_line(arena_printf(arena, "%s: %s%s", host_id, reason, last), arena);
+}

@@ -388,6 +388,20 @@ static void say_way_back(struct telling *self, const struct plan *after)
                     versions == NULL ? "Hosts" : preview_host_count(self->arena, where.staying));
 }
 
+static void say_held_rollback(struct telling *self, const struct plan *after, enum plan_event event,
+                              const char *release)
+{
+    struct preview *out = self->out;
+    out->deed = arena_printf(self->arena, "%s the rollback", verbs[event].deed);
+    out->title = arena_printf(self->arena, "%s of %s?", out->deed, release);
+    out->way_back = event == PLAN_EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
+    preview_say(self,
+                event == PLAN_EVENT_PAUSE ? "Hosts that have begun to switch will finish. The others keep "
+                                            "running %s until the rollback is resumed."
+                                          : "The remaining hosts will stop running %s.",
+                after->artifact.version);
+}
+
 void preview_tell_plan(struct telling *self)
 {
     const struct verb verb = verb_of(self->command, self->arena);
@@ -399,6 +413,10 @@ void preview_tell_plan(struct telling *self)
     const char *release =
         arena_printf(self->arena, "%s %s", plan_stages_flags(&after) ? "the change of" : after.artifact.name,
                      after.artifact.version);
+    if (plan_is_withdrawn(&before) && (verb.event == PLAN_EVENT_PAUSE || verb.event == PLAN_EVENT_RESUME)) {
+        say_held_rollback(self, &after, verb.event, release);
+        return;
+    }
     if (verbs[verb.event].names_stage) {
         out->deed = arena_printf(self->arena, "%s stage %s", verbs[verb.event].deed,
                                  stage_name(&before, before.current));

@@ -51,8 +51,11 @@ static void follow_host(struct forecast *self, const struct plan_node *node, str
         seats_read(undo->reader, one, undo->artifact, undo->plans, undo->count, node->node_id, &seats);
     const bool silent = has_agent && seats.host.silent_ms != 0;
     if (has_agent && plan->level >= LEVEL_3) {
-        if (version_same(seats.is.on, plan->artifact.version))
-            count_host(self, node->node_id, undo_destination(&seats), silent);
+        if (!version_same(seats.is.on, plan->artifact.version))
+            return;
+        const char *to = undo_destination(&seats);
+        count_host(self, node->node_id, to, silent);
+        undo_note_host(&self->undo, &seats, to);
     } else if (node->exposed || node->state != NODE_ACTIVATED) { /* else it is a host that was removed */
         const bool leaves = brings_hosts_back(plan) && (node->exposed || node->state == NODE_REVERT_OFFERED);
         count_host(self, node->node_id, leaves ? destinations_named(plan, has_agent) : NULL, silent);
@@ -126,6 +129,12 @@ static void say_leaving(struct telling *self, const struct forecast *forecast)
         preview_say(self, "%s%s silent, and will follow only when back in contact.",
                     preview_host_count(self->arena, forecast->silent),
                     forecast->silent == 1 ? " is" : " are");
+    const char *pace = undo_say_pace(&forecast->undo, plan->revert.pace),
+               *old_agents = undo_say_old_agents(&forecast->undo);
+    if (pace != NULL && plan->level >= LEVEL_4)
+        preview_say(self, "%s", pace);
+    if (old_agents != NULL)
+        preview_say(self, "%s", old_agents);
 }
 
 static void say_staying(struct telling *self, const struct forecast *forecast)
@@ -153,6 +162,8 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
     }
     if (after->level >= LEVEL_3)
         undo_read_plans(&forecast.undo);
+    for (uint32_t i = 0; i < forecast.undo.count; i++)
+        forecast.undo.all[i].is_meant = version_same(forecast.undo.plans[i].plan_id, after->plan_id);
     reader_scan(self->after, &nodes, false, visit_node, &forecast);
     if (forecast.undo.is_cut)
         count_the_rest(&forecast);

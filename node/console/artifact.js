@@ -13,7 +13,7 @@ const SHOWN = 20, DRAWN = 6;
 const FILLS = ["f-new", "f-older", "f-grey", "f-runs"];
 
 const took = plan => (plan.ended_at ? ms(plan.ended_at) : now()) - ms(plan.start_at);
-const canRollBack = plan => plan.running > 0 && plan.actions.includes("rollback");
+const canRollBack = plan => plan.running > 0 && plan.actions.includes("rollback") && (plan.phase !== "rolled_back" || plan.condition === "kept");
 const rollBackButton = plan => button(`Roll back ${plan.version}…`, () => rollBack(plan.plan_id, plan.rank && sentence(plan)), "safer");
 
 function goBack({ subject, go_back: plan }) {

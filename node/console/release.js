@@ -15,37 +15,50 @@ const CHART_MS = 3000; // the buttons wait no longer for the charts
 const MARKED = "rollout.stage.opened,rollout.stage.halted,rollout.plan.paused,rollout.plan.resumed,rollout.gate.approved,rollout.recovered,rollout.node.failed";
 
 const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
-const recover = (id, strategy) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy } });
+const recover = (id, strategy, more) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy, ...more } });
 
-async function wayBack(id) {
+/** @return null: no rollback at this pace has begun */
+async function wayBack(id, pace) {
   const plan = await readPlan(id), { nodes = 0, reverted = 0, version, state } = plan.revert ?? {};
-  if (plan.phase !== "rolled_back" || plan.actions.includes("rollback")) return null;
+  if (plan.phase !== "rolled_back" || state === "kept" || (pace === "immediate" && plan.actions.includes("rollback"))) return null;
   const back = `${number(reverted)} of ${count(nodes, "host")} ${reverted === 1 ? "is" : "are"} back${version ? ` on ${version}` : ""}`;
-  const moves = nodes > 0 && state !== "no_target";
-  return { by: plan.last_actor, title: moves ? back : `${plan.subject} ${plan.text}`, value: reverted, max: moves ? nodes : 0 };
+  const moves = nodes > 0 && state !== "no_target", isHeld = plan.rank && plan.condition !== "rolling_back";
+  return { by: plan.last_actor, title: moves && !isHeld ? back : sentence(plan), value: isHeld ? Math.min(reverted, nodes - 1) : reverted, max: moves ? nodes : 0 };
 }
 
+const rollback = (id, why, pace, more) =>
+  ({ ...recover(id, "rollback", { pace, ...more }), why, exposes: pace === "immediate", done: "It is being rolled back", follow: () => wayBack(id, pace) });
+
 /** @param why  the sentence that alarmed, so that there is nothing to type at night */
-export const rollBack = (id, why) => sheet({ ...recover(id, "rollback"), why, done: "It is being rolled back", follow: () => wayBack(id) });
+export const rollBack = (id, why) => sheet({ ...rollback(id, why, "staged"), second: { label: "All hosts at once…", deed: rollback(id, why, "immediate") } });
 
 /** The node says which actions there are. */
 function deeds(plan) {
   const { plan_id: id, subject, current_stage_id: stage } = plan, why = plan.rank && sentence(plan), route = path`/v1/rollouts/${id}`;
   const offer = (label, deed) => button(label, () => sheet(deed), deed.exposes && "exposes");
+  const isBack = plan.phase === "rolled_back", group = { with_plans: plan.with_plans }, what = isBack ? "The rollback" : subject;
+  const again = more => isBack ? recover(id, "rollback", { pace: "staged", ...group, ...more }) : recover(id, "retry", more);
+  const despite = (more, text) => offer("Continue anyway…", { ...again(more), exposes: true, guard: plan.artifact.name, done: `${what} continues`,
+    words: { title: "Continue, although a host is down?", text, deed: "Continue" } });
   const buttons = {
-    rollback: button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), "safer"),
-    pause: offer("Pause…", { path: `${route}/pause`, why, done: `${subject} is paused` }),
+    repeat: offer("Try the rollback again…", { ...again(), why, done: "The rollback is tried again" }),
+    despite_down: despite({ despite_down: true }, "The hosts that have failed or are down no longer count, so further hosts will stop."),
+    despite_one_per: despite({ despite_one_per: true }, `A host will stop while another with the same ${plan.one_per} is down. That can cost a quorum.`),
+    give_up: offer("Give up…", { ...again({ policy: "keep" }), exposes: true, done: `The remaining hosts keep ${plan.artifact.version}`,
+      words: { title: `Give up the rollback of ${subject}?`, deed: "Give up" } }),
+    rollback: plan.revert?.state === "running" ? offer("Roll back the rest at once…", rollback(id, why, "immediate", group)) : button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), "safer"),
+    pause: offer("Pause…", { path: `${route}/pause`, why, done: `${what} is paused` }),
     halt: offer("Halt…", { path: `${route}/halt`, why, done: `${subject} is halted` }),
     cancel: offer("Cancel the release…", { path: `${route}/cancel`, done: `${subject} is cancelled` }),
     approve: offer(`Approve ${stage}…`, { path: route + path`/stages/${stage}/gates/approve`, exposes: true, done: `${stage} is approved` }),
     acknowledge: offer("Pass it anyway…", { path: path`/v1/monitors/${id}/acknowledge`, exposes: true, done: "The monitor is acknowledged",
       words: { title: `Let stage ${stage} pass without proof?`, text: plan.detail, deed: "Acknowledge the monitor" } }),
-    resume: offer("Resume…", { path: `${route}/resume`, exposes: true, done: `${subject} is resumed${plan.halted ? ", and still halted" : ""}` }),
+    resume: offer("Resume…", { path: `${route}/resume`, exposes: true, done: `${what} is resumed${plan.halted ? ", and still halted" : ""}` }),
     retry: offer("Try again…", { ...recover(id, "retry"), exposes: true, done: `${subject} is tried again` }),
     skip_failed: offer("Skip…", { ...recover(id, "skip_failed"), exposes: true, guard: plan.flags?.[0] ?? plan.artifact.name, done: "The stage is skipped" }),
   };
   return [plan.actions.map(action => buttons[action]),
-    plan.phase === "rolled_back" && button("Open an incident…", () => openIncident({ title: `${subject} was rolled back`, planId: id, at: plan.ended_at }))];
+    isBack && button("Open an incident…", () => openIncident({ title: `${subject} was rolled back`, planId: id, at: plan.ended_at }))];
 }
 
 const STAGES = { pending: ["later", "Later"], open: ["going", "Open"], promoted: ["done", "Passed"], halted: ["waits", "Halted"], rolled_back: ["back", "Rolled back"] };

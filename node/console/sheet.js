@@ -11,6 +11,7 @@
 //   alone      another deed, for when no leader answers
 //   repeats    for a route that ignores the key: what it means that each try counts
 //   instead    {code, label, deed}: what is offered when the node refuses with that code
+//   second     {label, deed}: a riskier way to do the same, offered beside it
 //   guard      the name that has to be typed, since the deed skips a guard
 //   exposes    it may expose users
 //   follow     async () => {title, value, max, by}: how far it has got, as the state says; null: it hasn't happened. It is over when value reaches max
@@ -82,7 +83,7 @@ class Sheet {
   }
 
   confirm(preview, note) {
-    const { guard, exposes, next } = this.deed;
+    const { guard, exposes, next, second } = this.deed;
     const submit = ({ target: { elements } }) => {
       for (const { name } of this.fields) this.values[name] = elements[name].value.trim();
       if (next) return this.proceed(preview);
@@ -101,7 +102,8 @@ class Sheet {
       this.fields.map(field),
       guard && h("label", null, `This skips a guard. To continue, type ${guard}`,
         h("input", { name: "guard", required: true, autocomplete: "off", autocapitalize: "none", on: { input: compare } })),
-      actions(h("button", { class: exposes ? "exposes" : "safer" }, next ? "Show what would happen" : `${preview.deed} in ${status.cluster ?? location.host}`), closer("Do nothing")),
+      actions(h("button", { class: exposes ? "exposes" : "safer" }, next ? "Show what would happen" : `${preview.deed} in ${status.cluster ?? location.host}`),
+        second && button(second.label, () => sheet(second.deed), "exposes"), closer("Do nothing")),
     ], submit);
   }
 

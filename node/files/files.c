@@ -19,8 +19,10 @@
 #define WHOLE           '.'
 #define PARTIAL         '-'
 #define CHECKED_MAX     64u
-#define CHECKED_MS      600000u  /* after which a digest is checked again */
-#define UNUSED_MS       3600000u /* that an upload may wait for its plan */
+#define CHECKED_MS      600000u                /* after which a digest is checked again */
+#define UNUSED_MS       3600000u               /* that an upload may wait for its plan */
+#define SPARE_MS        (14ull * 24 * 3600000) /* that it is kept for `undo --to`, while there is room */
+#define SPARE_UPLOADS   2u /* of the largest size, for which spare files must leave room */
 #define RESERVES_FREE   4u
 #define CHUNKS_A_SECOND 50u
 
@@ -261,6 +263,7 @@ struct sweep {
     struct files *files;
     bool (*is_needed)(void *context, const struct file_id *id);
     void *context;
+    uint64_t spare_ms;
 };
 
 static void sweep_file(void *context, const char *name)
@@ -273,9 +276,11 @@ static void sweep_file(void *context, const char *name)
     if (strlen(name) < sizeof sha256 || !file_id_make(name + sizeof sha256, sha256, &id) ||
         sweep->is_needed(sweep->context, &id))
         return;
+    const uint64_t kept_ms =
+        name[sizeof sha256 - 1] == WHOLE && sweep->spare_ms > UNUSED_MS ? sweep->spare_ms : UNUSED_MS;
     path_join(path, sweep->files->folder, name);
     pthread_mutex_lock(&sweep->files->lock);
-    if (stat(path, &status) == 0 && (uint64_t)status.st_mtime * 1000 + UNUSED_MS < clock_utc_ms() &&
+    if (stat(path, &status) == 0 && (uint64_t)status.st_mtime * 1000 + kept_ms < clock_utc_ms() &&
         unlink(path) == 0)
         log_info("files", "deleted an archive that no plan needs", "artifact=%s sha256=%s", id.artifact,
                  id.sha256);
@@ -286,8 +291,15 @@ void files_sweep(struct files *self, bool (*is_needed)(void *context, const stru
                  void *context)
 {
     struct error error = {0};
-    if (disk_list(self->folder, sweep_file, &(struct sweep){self, is_needed, context}, &error) != ERROR_OK)
-        log_warn("files", "old archives can't be deleted", "why=\"%s\"", error.message);
+    for (struct sweep sweep = {self, is_needed, context, SPARE_MS};; sweep.spare_ms /= 2) {
+        if (disk_list(self->folder, sweep_file, &sweep, &error) != ERROR_OK) {
+            log_warn("files", "old archives can't be deleted", "why=\"%s\"", error.message);
+            return;
+        }
+        if (sweep.spare_ms <= UNUSED_MS ||
+            check_room(self, 0, SPARE_UPLOADS * self->options.file_bytes_max, &(struct error){0}) == ERROR_OK)
+            return;
+    }
 }
 
 uint64_t files_chunk_bytes(const struct files *self)

@@ -54,7 +54,8 @@ enum error_code files_append(struct files *self, const struct file_id *id, uint6
 /** Fills `out`, which has room for files_chunk_bytes(). @param length  0 at the end  @return ERROR_NOT_FOUND, ERROR_IO */
 enum error_code files_read(struct files *self, const struct file_id *id, bool may_be_partial, uint64_t offset,
                            void *out, size_t *length, struct error *error) MUST_USE;
-/** Deletes what hasn't been uploaded within the last hour, unless it is needed. */
+/** Deletes files that aren't needed, 14 days after their upload. While room is short they go sooner, older ones first, but never
+ * within an hour. */
 void files_sweep(struct files *self, bool (*is_needed)(void *context, const struct file_id *id),
                  void *context);
 

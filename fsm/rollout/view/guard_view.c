@@ -11,6 +11,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/plan_view.h"
 
@@ -28,12 +29,13 @@ static const struct field guard_fields[] = {
 };
 const struct schema plan_guard_shape = SHAPE("plan guard", guard_fields);
 
-static const char *say_wait(struct reader reader, const struct plan *plan, struct arena *arena)
+static const char *say_wait(struct reader reader, const struct plan *plan, struct wall_time now,
+                            struct arena *arena)
 {
-    const struct store_meta *meta = reader_meta(reader);
-    const struct wall_time now = state_time_to_wall(meta, (struct state_time){meta->time_ms});
     const uint64_t blockers = plan_read_blockers(reader, plan, now, arena);
     const enum plan_blocker wait = blockers_find_wait(plan, blockers & ~BLOCKED_BY(BLOCKER_DRAFT));
+    if (wait == BLOCKER_HOSTS_DOWN || wait == BLOCKER_PARTNER_DOWN)
+        return budget_say_stall(reader, plan, budget_find_stall(plan, now.wall_ms), arena);
     return wait == BLOCKER_NONE ? NULL : blocker_rule(wait)->text;
 }
 
@@ -95,19 +97,19 @@ static json_t *quotas_json(const struct plan *plan)
     json_t *quotas = json_object();
     for (size_t i = 0; i < plan->stage_count; i++)
         json_object_set_new(quotas, plan->stages[i].spec.stage_id,
-                            json_integer((json_int_t)count_added(plan, i, guard_count_scope(plan))));
+                            json_integer((json_int_t)count_added(plan, i, guard_count_live(plan))));
     return quotas;
 }
 
-json_t *guard_json(struct reader reader, const struct plan *plan, struct arena *arena)
+json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_ms, struct arena *arena)
 {
     const struct plan_guard *guard = &plan->guard;
     return json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
                      (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
                      "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
                      say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
-                     "waits", say_wait(reader, plan, arena), "harm", guard->harm, "has_started",
-                     guard->has_started, "quotas", quotas_json(plan));
+                     "waits", say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
+                     "has_started", guard->has_started, "quotas", quotas_json(plan));
 }
 
 const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena)

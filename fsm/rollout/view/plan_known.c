@@ -3,7 +3,9 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
 
@@ -47,6 +49,15 @@ static bool add_node(struct walk *walk, const char *node_id, uint64_t stage)
     return ++walk->looked < PLAN_KNOWN_MAX;
 }
 
+static void note_health(struct walk *walk, const struct host *host, struct plan_known *known)
+{
+    const struct plan *plan = walk->plan;
+    known->silent += host->silent_ms != 0;
+    known->ungrouped += plan->one_per != NULL && group_of(host, plan->one_per) == 0;
+    if (budget_host_is_down(host, host_artifact(host, plan->artifact.name)) && known->down++ == 0)
+        known->first_down = arena_printf(walk->arena, "%s", host->host_id);
+}
+
 static bool visit_host(void *context, struct span key, struct span value)
 {
     struct walk *walk = context;
@@ -57,7 +68,10 @@ static bool visit_host(void *context, struct span key, struct span value)
     bool goes_on = true;
     if (reader_unpack(walk->reader, &host_schema, value, &one, &host)) {
         const struct candidate who = candidate_host(walk->plan, &host);
-        goes_on = add_node(walk, host.host_id, plan_stage_of(walk->plan, &who));
+        const uint64_t stage = plan_stage_of(walk->plan, &who);
+        if (stage != PLAN_STAGE_NONE)
+            note_health(walk, &host, &walk->stages[stage]);
+        goes_on = add_node(walk, host.host_id, stage);
     }
     arena_done(&one);
     return goes_on;

@@ -16,7 +16,9 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
@@ -136,6 +138,13 @@ static const char *labels_in_words(struct arena *arena, const struct plan_target
     return text;
 }
 
+static uint64_t count_live(const struct trial *trial)
+{
+    const struct plan_known *scope = &trial->known[GUARD_STAGES - 1];
+    return budget_applies(trial->plan) && scope->silent < scope->count ? scope->count - scope->silent
+                                                                       : scope->count;
+}
+
 static const char *covers_nodes(struct trial *trial, size_t index)
 {
     const struct plan_stage_spec *stage = &trial->plan->stages[index].spec;
@@ -143,9 +152,8 @@ static const char *covers_nodes(struct trial *trial, size_t index)
     const struct plan_target *target = &stage->target;
     struct arena *arena = trial->arena;
     if (plan_is_guarded(trial->plan))
-        return trial->known == NULL
-                   ? "a part of the scope"
-                   : guard_say_stage(trial->plan, index, trial->known[GUARD_STAGES - 1].count, arena);
+        return trial->known == NULL ? "a part of the scope"
+                                    : guard_say_stage(trial->plan, index, count_live(trial), arena);
     if (before != NULL) {
         add_warning(trial,
                     arena_printf(arena, "stage %s would have no hosts: the earlier stage %s has all of them",
@@ -335,6 +343,45 @@ static void warn_about_prometheus(struct trial *trial)
                 plan_id));
 }
 
+static void warn_about_hosts(struct trial *trial)
+{
+    const struct plan *plan = trial->plan;
+    struct plan_known sum = {0};
+    for (size_t i = 0; trial->known != NULL && i < plan->stage_count; i++) {
+        sum.count += trial->known[i].count;
+        sum.down += trial->known[i].down;
+        sum.ungrouped += trial->known[i].ungrouped;
+        sum.first_down = sum.first_down != NULL ? sum.first_down : trial->known[i].first_down;
+    }
+    if (sum.down > 0)
+        add_warning(trial, arena_printf(trial->arena,
+                                        "%" PRIu64 " of %" PRIu64 " host%s %s down already, or silent: %s%s",
+                                        sum.down, PLAN_NODES(sum.count), sum.down == 1 ? "is" : "are",
+                                        sum.first_down, sum.down == 1 ? "" : " and others"));
+    if (sum.ungrouped > 0)
+        add_warning(trial, arena_printf(trial->arena,
+                                        "one_per doesn't protect %" PRIu64 " host%s without the label %s",
+                                        PLAN_NODES(sum.ungrouped), plan->one_per));
+}
+
+static void warn_about_one_per(struct trial *trial)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    struct undo lineup = {
+        .reader = view_reader(trial->view), .arena = &arena, .artifact = trial->plan->artifact.name};
+    undo_read_plans(&lineup);
+    const struct plan *last = lineup.plans, *end = lineup.plans + lineup.count;
+    while (last < end && !plans_overlap(last, trial->plan))
+        last++;
+    if (last < end && last->one_per != NULL)
+        add_warning(trial,
+                    arena_printf(trial->arena,
+                                 "plan %s had one_per: %s, and this one doesn't; each release needs it",
+                                 last->plan_id, last->one_per));
+    arena_done(&arena);
+}
+
 static void warn_about_old_agents(struct trial *trial)
 {
     const char *url = trial->plan->artifact.url;
@@ -391,6 +438,9 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     warn_about_prometheus(trial);
     warn_about_old_agents(trial);
     warn_about_needs(trial);
+    warn_about_hosts(trial);
+    if (budget_applies(plan) && plan->one_per == NULL)
+        warn_about_one_per(trial);
     const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
     for (size_t i = 0; i < FINDING_COUNT; i++)
         if (found.texts[i] != NULL)

@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
@@ -147,6 +148,13 @@ static const char *find_rollback_to(struct reader reader, const struct plan *pla
     return where.staying + where.unchecked == 0 ? where.version : NULL;
 }
 
+static void put_sibling(void *object, const struct plan *sibling)
+{
+    if (json_object_get(object, "with_plans") == NULL)
+        json_object_set_new(object, "with_plans", json_array());
+    json_array_append_new(json_object_get(object, "with_plans"), json_string(sibling->plan_id));
+}
+
 static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t now_ms, bool with_nodes,
                          struct arena *arena)
 {
@@ -176,8 +184,11 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
                         json_of_text(find_rollback_to(view_reader(view), plan, arena)));
     if (plan->superseded_by != NULL)
         json_object_set_new(object, "superseded_by", json_string(plan->superseded_by));
+    if (plan->one_per != NULL)
+        json_object_set_new(object, "one_per", json_string(plan->one_per));
+    budget_visit_siblings(view_reader(view), plan, put_sibling, object);
     if (plan_is_guarded(plan))
-        json_object_set_new(object, "guard", guard_json(view_reader(view), plan, arena));
+        json_object_set_new(object, "guard", guard_json(view_reader(view), plan, now_ms, arena));
     if (plan_stages_flags(plan))
         json_object_set_new(object, "flags", json_array());
     for (size_t i = 0; i < plan->flags.key_count; i++)

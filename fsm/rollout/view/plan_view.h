@@ -30,6 +30,7 @@ const char *plan_awaited_names(struct view *view, const struct plan *plan, uint3
 struct json_t *plan_nodes_json(struct view *view, const struct plan *plan, size_t nodes_max, bool *more);
 
 /* guard_view.c */
-struct json_t *guard_json(struct reader reader, const struct plan *plan, struct arena *arena);
+struct json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_ms,
+                          struct arena *arena);
 /** @param hosts  in the scope */
 const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena);

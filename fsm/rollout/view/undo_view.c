@@ -1,5 +1,8 @@
 /* What `undo` would take back of an artifact, as readers see it. */
+#include "fsm/rollout/view/undo_view.h"
+
 #include <jansson.h>
+#include <string.h>
 
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
@@ -48,40 +51,109 @@ static const char *say_progress(const struct undo *self, const struct plan *plan
 
 static json_t *taken_back_json(const struct undo *self, const char *asked)
 {
+    const bool is_named = asked != NULL || self->to != NULL;
     json_t *plans = json_array();
     for (uint32_t i = 0; i < self->count; i++) {
         const struct undo_plan *plan = &self->all[i];
         const uint64_t left = plan_exposed(plan->plan) + plan_sum(plan->plan, NODE_REVERT_OFFERED);
-        if (plan->goes_on || plan == self->last || (plan->ended && version_same(plan->version, asked)))
-            json_array_append_new(
-                plans, json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s}", "plan_id", plan->plan->plan_id,
-                                 "version", plan->version, "by", undo_actor(plan), "at",
-                                 json_of_time(undo_taken_back_ms(plan)), "goes_on", (int)plan->goes_on,
-                                 "hosts_left", (json_int_t)left, "message", say_progress(self, plan->plan)));
+        if (plan->goes_on || plan == self->last || (plan->ended && is_named && plan->is_in_range))
+            json_array_append_new(plans,
+                                  json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s, s:b}", "plan_id",
+                                            plan->plan->plan_id, "version", plan->version, "by",
+                                            undo_actor(plan), "at", json_of_time(undo_taken_back_ms(plan)),
+                                            "goes_on", (int)plan->goes_on, "hosts_left", (json_int_t)left,
+                                            "message", say_progress(self, plan->plan), "can_hurry",
+                                            plan->goes_on && plan->plan->revert.pace == REVERT_STAGED &&
+                                                (!is_named || plan->is_in_range)));
     }
     return plans;
 }
 
-static json_t *undo_json(const struct undo *self, const char *asked)
+static json_t *scopes_json(const struct undo *self)
 {
+    json_t *scopes = json_array(), *seen = json_object();
+    for (uint32_t i = 0; i < self->count; i++) {
+        const char *scope = self->all[i].is_meant ? undo_say_scope(&self->plans[i], self->arena) : NULL;
+        if (scope == NULL || json_object_get(seen, scope) != NULL)
+            continue;
+        json_object_set_new(seen, scope, json_true());
+        json_array_append_new(scopes, json_string(scope));
+    }
+    json_decref(seen);
+    return scopes;
+}
+
+static json_t *missing_archives_json(const struct undo *self, const struct undo_request *request)
+{
+    json_t *list = json_array();
+    for (const struct undo_archive *one = self->outlook.archives; one != NULL; one = one->next)
+        if (one->lacking > 0 && request->has_archive != NULL &&
+            !request->has_archive(request->context, self->artifact, one->sha256))
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:I, s:I}", "version", one->version, "hosts",
+                                            (json_int_t)one->hosts, "lacking", (json_int_t)one->lacking));
+    return list;
+}
+
+static json_t *undo_json(struct undo *self, const struct undo_request *request)
+{
+    const char *asked = request->version, *refusal = undo_check_options(self);
+    if (refusal != NULL) /* no plan is named, so that a client can't act on it */
+        *self = (struct undo){
+            .reader = self->reader, .arena = self->arena, .artifact = self->artifact, .all = self->all};
     json_t *json =
         json_pack("{s:s, s:s?, s:o, s:o, s:s?, s:b, s:s?, s:s?, s:o, s:o}", "artifact", self->artifact,
                   "version", self->version, "plans", plans_json(self), "moves", moves_json(self), "effect",
                   self->version == NULL ? NULL : undo_effect(self), "complete", (int)!self->is_cut, "refused",
-                  undo_refusal(self, asked), "question", undo_question(self), "choices", choices_json(self),
-                  "taken_back", taken_back_json(self, asked));
-    for (uint32_t i = 0; i < self->count; i++)
-        if (self->all[i].is_meant && plan_is_guarded(&self->plans[i]))
-            json_object_set_new(json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
+                  refusal != NULL ? refusal : undo_refusal(self, asked), "question", undo_question(self),
+                  "choices", choices_json(self), "taken_back", taken_back_json(self, asked));
+    json_object_update_new(json, json_pack("{s:o, s:s?, s:s?, s:s?, s:s?, s:o, s:b}", "scopes",
+                                           scopes_json(self), "if_staged", undo_say_pace(self, REVERT_STAGED),
+                                           "if_immediate", undo_say_pace(self, REVERT_IMMEDIATE),
+                                           "old_agents", undo_say_old_agents(self), "misreading",
+                                           undo_say_misreading(self, asked), "missing_archives",
+                                           missing_archives_json(self, request), "together",
+                                           reader_meta(self->reader)->level >= LEVEL_5));
+    if (undo_default_pace(self) == REVERT_STAGED)
+        json_object_set_new(json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
     return view_shown(self->reader.view, json, "what undo does to", self->artifact);
+}
+
+static bool split_labels(struct undo *self, const char *text)
+{
+    self->labels = arena_new(self->arena, PLAN_LABELS_MAX * sizeof *self->labels);
+    do {
+        const size_t length = strcspn(text, ","), key_bytes = strcspn(text, "=");
+        if (key_bytes == 0 || key_bytes >= length || self->label_count == PLAN_LABELS_MAX)
+            return false;
+        self->labels[self->label_count++] =
+            (struct field_pair){arena_text(self->arena, text, key_bytes),
+                                arena_text(self->arena, text + key_bytes + 1, length - key_bytes - 1)};
+        text += length + (text[length] == ',');
+    } while (*text != '\0');
+    return true;
 }
 
 enum error_code view_undo(struct view *self, const char *artifact, const char *version, struct json_t **out,
                           struct error *error)
 {
+    return view_undo_with(self, artifact, &(struct undo_request){.version = version}, out, error);
+}
+
+enum error_code view_undo_with(struct view *self, const char *artifact, const struct undo_request *request,
+                               struct json_t **out, struct error *error)
+{
     struct arena arena;
+    if (request->version != NULL && request->to != NULL)
+        return error_set(error, ERROR_INVALID, "to: give either this or version");
     arena_init(&arena, PLAN_LINEUP_BYTES);
-    struct undo undo = {.reader = view_reader(self), .arena = &arena, .artifact = artifact};
+    struct undo undo = {
+        .reader = view_reader(self), .arena = &arena, .artifact = artifact, .to = request->to};
+    if (request->labels != NULL && !split_labels(&undo, request->labels)) {
+        arena_done(&arena);
+        return error_set(error, ERROR_INVALID, "labels: give up to %u of KEY=VALUE, with commas between them",
+                         PLAN_LABELS_MAX);
+    }
     if (name_valid(artifact) && reader_meta(undo.reader)->level >= LEVEL_3)
         undo_look(&undo);
     enum error_code code = view_result(self, error);
@@ -90,8 +162,8 @@ enum error_code view_undo(struct view *self, const char *artifact, const char *v
                          "no host with an agent has had a plan of artifact \"%.128s\" since level %u",
                          artifact, LEVEL_3);
     if (code == ERROR_OK) {
-        undo_find(&undo, version);
-        json_t *json = undo_json(&undo, version);
+        undo_find(&undo, request->version);
+        json_t *json = undo_json(&undo, request);
         code = view_result(self, error);
         if (code == ERROR_OK)
             *out = json;
@@ -122,14 +194,21 @@ static const struct field taken_back_fields[] = {
     SHAPE_YES_NO("goes_on", .help = "hosts that answer are on their way back"),
     SHAPE_COUNT("hosts_left", .help = "that aren't back yet"),
     SHAPE_TEXT("message", .help = "how far it is"),
+    SHAPE_YES_NO("can_hurry", .help = "a staged rollback under way that this undo means"),
 };
 static const struct schema taken_back_shape = SHAPE("undo taken back", taken_back_fields);
+static const struct field archive_fields[] = {
+    SHAPE_TEXT("version"),
+    SHAPE_COUNT("hosts", .help = "that would go there"),
+    SHAPE_COUNT("lacking", .help = "those of them that would have to download it"),
+};
+static const struct schema archive_shape = SHAPE("undo archive", archive_fields);
 static const struct field undo_fields[] = {
     SHAPE_TEXT("artifact"),
     SHAPE_TEXT("version",
                .help = "that would be taken back; null: none, or hosts are still on their way back", OR_NULL),
     SHAPE_TEXTS("plans", .help = "to roll back for that, the newest first"),
-    SHAPE_WORD("pace", revert_pace_names, .help = "the default for a guarded release", OR_LEFT_OUT),
+    SHAPE_WORD("pace", revert_pace_names, .help = "the default, if that is staged", OR_LEFT_OUT),
     SHAPE_LIST("moves", move_shape, .help = "where hosts would go"),
     SHAPE_TEXT("effect", .help = "the same in words", OR_NULL),
     SHAPE_YES_NO("complete", .help = "false: there are more hosts than were looked at for `moves`"),
@@ -137,5 +216,14 @@ static const struct field undo_fields[] = {
     SHAPE_TEXT("question", .help = "to ask first, unless the version was given", OR_NULL),
     SHAPE_LIST("choices", choice_shape, .help = "the versions that may be meant"),
     SHAPE_LIST("taken_back", taken_back_shape, .help = "plans whose hosts go back, and the last rollback"),
+    SHAPE_TEXTS("scopes", .help = "of the plans, in words"),
+    SHAPE_TEXT("if_staged", .help = "the pace and the expected time, in words", OR_NULL),
+    SHAPE_TEXT("if_immediate", .help = "likewise", OR_NULL),
+    SHAPE_TEXT("old_agents", .help = "hosts whose agent is too old for the rules of rollbacks, in words",
+               OR_NULL),
+    SHAPE_TEXT("misreading", .help = "why `version` is probably the one to return to", OR_NULL),
+    SHAPE_LIST("missing_archives", archive_shape,
+               .help = "uploads that hosts need, and that this node lacks"),
+    SHAPE_YES_NO("together", .help = "one rollback can take all of the plans, in `with_plans`"),
 };
 const struct schema undo_shape = SHAPE("undo", undo_fields);

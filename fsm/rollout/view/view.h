@@ -66,6 +66,8 @@ enum error_code view_monitor(struct view *self, const char *plan_id, struct json
 #define PLAN_KNOWN_NAMED_MAX 10u
 struct plan_known {
     uint64_t count;
+    uint64_t silent, down, ungrouped; /* of those with an agent; the last lack the label of one_per */
+    const char *first_down;
     const char *node_ids[PLAN_KNOWN_NAMED_MAX]; /* the first of them */
 };
 

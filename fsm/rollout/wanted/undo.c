@@ -172,8 +172,10 @@ static void find_last(struct undo *self)
         uint64_t moved_ms = later(ended_ms, plan->retried_ms);
         for (size_t stage = 0; stage < plan->stage_count; stage++)
             moved_ms = later(moved_ms, plan->stages[stage].opened_ms);
+        if (self->all[i].is_outside)
+            continue;
         if (moved_ms > last_ms)
-            self->last = ended_ms == moved_ms ? &self->all[i] : NULL;
+            self->last = self->all[i].ended ? &self->all[i] : NULL;
         last_ms = later(last_ms, moved_ms);
     }
 }
@@ -198,7 +200,7 @@ static void choose(struct undo *self)
         const struct undo_plan *plan = &self->all[i];
         if (plan->goes_on)
             return;
-        if (begun == NULL && !plan->ended)
+        if (begun == NULL && !plan->ended && !plan->is_outside)
             begun = plan;
         if (plan->hosts + plan->offered == 0)
             continue;
@@ -218,11 +220,32 @@ static void choose(struct undo *self)
         self->last != NULL && !newest->by_hand && !version_same(self->last->version, self->version);
 }
 
+static bool shares_undo(const struct undo *self, const struct undo_plan *plan)
+{
+    for (const struct undo_plan *other = self->all; other < self->all + self->count; other++)
+        if (other->is_in_range && other->ended && other->plan->budget.undo == plan->plan->budget.undo)
+            return plan->plan->budget.undo != 0 && plan->goes_on;
+    return false;
+}
+
+/* A repeat acts only if hosts have failed to leave, and never ends a pause. Whatever acts takes the rollbacks that are under way
+ * with it, so that they share one budget. */
 static void mark_plans(struct undo *self)
 {
-    for (uint32_t i = 0; i < self->count; i++) {
-        struct undo_plan *plan = &self->all[i];
-        plan->is_meant = version_same(plan->version, self->version) && (!plan->ended || plan->hosts > 0);
+    bool acts = false;
+    for (struct undo_plan *plan = self->all; plan < self->all + self->count; plan++) {
+        if (self->to == NULL)
+            plan->is_in_range = !plan->is_outside && version_same(plan->version, self->version);
+        plan->is_meant =
+            plan->is_in_range && (!plan->ended || (plan->hosts > 0 && !plan->plan->budget.is_paused));
+        acts |= plan->is_meant;
+    }
+    for (struct undo_plan *plan = self->all; plan < self->all + self->count; plan++) {
+        plan->is_in_range |= shares_undo(self, plan);
+        plan->is_meant |= acts && plan->is_in_range && plan->plan->level >= LEVEL_5 &&
+                          plan->plan->revert.state == REVERT_RUNNING;
+        if (plan->is_meant && self->version == NULL)
+            self->version = plan->version;
     }
 }
 
@@ -290,12 +313,16 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
     const struct wanted_plan *decider = wanted_decider(seats.plans, seats.count, seats.is.on);
     const bool counts = plan != NULL ? decider == &seats.plans[plan - self->all]
                                      : decider == NULL || !self->all[decider - seats.plans].is_meant;
-    if (seats.is.on == NULL || !counts)
+    if (seats.is.on == NULL || !counts || (plan == NULL && !undo_has_host(self, &seats.host)))
         return true;
     for (uint32_t i = 0; i < self->count; i++)
         if (self->all[i].is_meant)
             undo_take_back(self->all[i].plan, &seats.plans[i]);
-    undo_add_move(self, seats.is.on, undo_destination(&seats));
+    const char *to = undo_destination(&seats);
+    undo_add_move(self, seats.is.on, to);
+    undo_note_host(self, &seats, to);
+    if (plan != NULL && self->to != NULL && self->stray == NULL && !version_same(to, self->to))
+        self->stray = arena_printf(self->arena, "%s", to != NULL ? to : seats.is.on);
     const struct wanted wanted = decide(&seats);
     self->meets_barrier |= wanted.why == WANTED_NO_ROLLBACK;
     if (wanted.why == WANTED_WAY_BACK_FAILED)
@@ -313,8 +340,10 @@ static void forecast_all(struct undo *self)
         if (!plan->is_meant)
             continue;
         visit_state(self, plan, plan->ended ? NODE_ACTIVATED : EXPOSED, forecast);
-        if (plan->ended)
-            visit_state(self, plan, NODE_REVERT_FAILED, forecast);
+        if (!plan->ended)
+            continue;
+        visit_state(self, plan, NODE_REVERT_OFFERED, forecast);
+        visit_state(self, plan, NODE_REVERT_FAILED, forecast);
     }
     self->looks = 0;
     if (!self->is_cut)
@@ -442,12 +471,16 @@ void undo_look(struct undo *self)
 {
     undo_read_plans(self);
     look_at_hosts(self);
+    if (self->label_count > 0)
+        undo_apply_labels(self);
 }
 
 void undo_find(struct undo *self, const char *version)
 {
     find_last(self);
-    if (version == NULL)
+    if (self->to != NULL)
+        undo_find_range(self);
+    else if (version == NULL)
         choose(self);
     else
         self->version = version;

@@ -6,18 +6,25 @@
 
 #define UNDO_LOOKS_MAX 50000u /* hosts, each times the plans: well below a second */
 
+#define UNDO_NAMED_MAX 3u
+
+struct host;
 struct seats;
 struct wanted_plan;
 
 struct undo_plan {
     const struct plan *plan;
     const char *version;
-    bool ended;       /* it was taken back */
-    bool is_meant;    /* it would be taken back now */
-    bool goes_on;     /* hosts are on their way back, and answer */
-    bool by_hand;     /* it was, and somebody has put its version back on a host */
-    uint64_t hosts;   /* that run its version, and aren't on their way back */
-    uint64_t offered; /* that don't run it, and were offered it */
+    bool ended;        /* it was taken back */
+    bool is_meant;     /* it would be taken back now */
+    bool goes_on;      /* hosts are on their way back, and answer */
+    bool by_hand;      /* it was, and somebody has put its version back on a host */
+    bool is_outside;   /* none of its hosts has the undo's labels */
+    bool has_others;   /* some of its hosts lack them */
+    bool is_in_range;  /* it has the bad version, or came after the destination */
+    uint64_t hosts;    /* that run its version, and aren't on their way back */
+    uint64_t labelled; /* that run it and have the undo's labels, if hosts had to be read for that */
+    uint64_t offered;  /* that don't run it, and were offered it */
 };
 
 struct undo_move {
@@ -26,10 +33,30 @@ struct undo_move {
     uint64_t hosts;
 };
 
+/** An uploaded archive of a destination. */
+struct undo_archive {
+    struct undo_archive *next;
+    const char *version, *sha256;
+    uint64_t hosts, lacking; /* that go there; those of them that haven't run it lately */
+};
+
+/** What a preview says about the hosts that would move. */
+struct undo_outlook {
+    uint64_t hosts, down;      /* that aren't silent */
+    uint64_t timed, switch_ms; /* hosts whose last switch is on record, and the sum of those times */
+    bool has_service;          /* and not only files */
+    uint64_t old_agents;
+    const char *old_names;
+    struct undo_archive *archives;
+};
+
 struct undo {
     struct reader reader;
     struct arena *arena;
     const char *artifact;
+    const char *to;            /* the destination that was asked for; NULL: none was */
+    struct field_pair *labels; /* that it is limited to */
+    size_t label_count;
     struct plan *plans; /* the newest first */
     struct undo_plan *all;
     uint32_t count, looks;
@@ -44,6 +71,8 @@ struct undo {
     bool is_next;                       /* after that one, this version would be taken back as well */
     const char *stays;                  /* a version that hosts run, and can't leave; NULL: none */
     struct undo_move *moves;
+    const char *stray; /* where some hosts would end up instead of `to`; NULL: none would */
+    struct undo_outlook outlook;
     const char *dependent; /* see undo_find_dependent() */
 };
 
@@ -70,6 +99,27 @@ uint64_t undo_taken_back_ms(const struct undo_plan *plan);
  * @return NULL: none was found, or withdrawing the plan is a real rollback, which moves hosts or stops offers */
 const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena);
 
+/* --- undo_scope.c --- */
+
+/** Sets `is_outside` and `has_others`. */
+void undo_apply_labels(struct undo *self);
+bool undo_has_host(const struct undo *self, const struct host *host);
+/** Sets `is_in_range` for the plans that came after `to`. */
+void undo_find_range(struct undo *self);
+
+/* --- undo_outlook.c: sentences are in the arena --- */
+
+/** Adds a host to the outlook, if it moves. @param to  NULL: it stays */
+void undo_note_host(struct undo *self, const struct seats *seats, const char *to);
+/** The pace of the plans that are meant, unless the operator names one. */
+enum revert_pace undo_default_pace(const struct undo *self);
+/** How many hosts switch at a time, and how long that takes. @return NULL: no host moves */
+const char *undo_say_pace(const struct undo *self, enum revert_pace pace);
+/** @return NULL: there are none */
+const char *undo_say_old_agents(const struct undo *self);
+/** "env=prod,zone=a", "all hosts" */
+const char *undo_say_scope(const struct plan *plan, struct arena *arena);
+
 /* --- undo_text.c: sentences, in the arena --- */
 
 const char *undo_actor(const struct undo_plan *plan);
@@ -79,6 +129,10 @@ const char *undo_effect(const struct undo *self);
 const char *undo_question(const struct undo *self);
 /** Why it can't be done; NULL: it can. @param asked  the version that was asked for; NULL: none was */
 const char *undo_refusal(const struct undo *self, const char *asked);
+/** Why the labels or the destination can't be used; NULL: they can. */
+const char *undo_check_options(const struct undo *self);
+/** Why the version that was asked for is probably the one to return to; NULL: it looks like the bad one. */
+const char *undo_say_misreading(const struct undo *self, const char *asked);
 /** "; this also turns new-checkout off on 40 hosts", for flags whose needs the moves no longer meet; else "". It reads all flags. */
 const char *undo_say_flags(struct reader reader, const char *artifact, const struct undo_move *moves,
                            struct arena *arena);

@@ -160,7 +160,87 @@ const char *undo_refusal(const struct undo *self, const char *asked)
                             "no host can leave %s: no plan names a version before it that wasn't taken back",
                             self->stays);
     for (uint32_t i = 0; i < self->count; i++)
-        if (asked == NULL || version_same(self->all[i].version, asked))
+        if (asked == NULL || self->all[i].is_in_range)
             return NULL;
-    return arena_printf(self->arena, "no plan has brought %s", asked);
+    return arena_printf(self->arena, "no plan has brought %s%s", asked,
+                        self->label_count > 0 ? " to hosts with these labels" : "");
+}
+
+static const char *check_labels(const struct undo *self)
+{
+    bool has_plan = false;
+    for (const struct undo_plan *plan = self->all; plan < self->all + self->count; plan++) {
+        has_plan |= !plan->is_outside;
+        if (plan->has_others &&
+            (plan->is_meant || (plan->goes_on && (plan->is_in_range || self->version == NULL))))
+            return arena_printf(
+                self->arena,
+                "plan %s is for %s, which goes beyond these labels, and a rollback takes a whole "
+                "plan. Leave out --labels, or release the earlier version to these hosts",
+                plan->plan->plan_id, undo_say_scope(plan->plan, self->arena));
+    }
+    return has_plan ? NULL
+                    : arena_printf(self->arena, "no plan of %s has hosts with these labels", self->artifact);
+}
+
+static const char *check_destination(const struct undo *self)
+{
+    const struct plan *withdrawn = NULL;
+    bool is_released = false, has_range = false, has_several = false;
+    for (const struct undo_plan *plan = self->all; plan < self->all + self->count; plan++) {
+        const bool brings = !plan->is_outside && version_same(plan->version, self->to);
+        withdrawn = brings && plan->ended ? plan->plan : withdrawn;
+        is_released |= brings && !plan->ended;
+        has_range |= plan->is_in_range;
+        has_several |= plan->is_meant && !version_same(plan->version, self->version);
+    }
+    if (withdrawn != NULL && !is_released)
+        return arena_printf(self->arena, "%s was withdrawn (plan %s); only a new release brings it back",
+                            self->to, withdrawn->plan_id);
+    if (!has_range && is_released)
+        return arena_printf(
+            self->arena,
+            "no release came after %s. --to names the version to return to, and --version the bad one",
+            self->to);
+    if (!has_range)
+        return arena_printf(self->arena, "none of the recent plans for these hosts has brought %.128s",
+                            self->to);
+    if (self->stray != NULL && self->meets_barrier)
+        return arena_printf(self->arena, "the way back to %s crosses a version with no_rollback", self->to);
+    if (self->stray != NULL)
+        return arena_printf(self->arena,
+                            "some hosts would end up on %s, not on %s, which isn't on their way back. Leave "
+                            "them out with --labels, or go back one release at a time with --version",
+                            self->stray, self->to);
+    return has_several && reader_meta(self->reader)->level < LEVEL_5
+               ? "going back several releases at once needs level 5. Raise it with `autonomy ha level raise "
+                 "--reason REASON`, or go back one release at a time with --version"
+               : NULL;
+}
+
+const char *undo_check_options(const struct undo *self)
+{
+    const char *refusal = self->label_count > 0 ? check_labels(self) : NULL;
+    return refusal != NULL || self->to == NULL ? refusal : check_destination(self);
+}
+
+const char *undo_say_misreading(const struct undo *self, const char *asked)
+{
+    const struct undo_plan *running = NULL, *meant = NULL;
+    for (const struct undo_plan *plan = self->all; asked != NULL && plan < self->all + self->count; plan++) {
+        if (plan->is_in_range && (plan->ended || plan->plan->ended_ms == 0 || plan->hosts > 0 ||
+                                  plan_sum(plan->plan, NODE_OFFERED) > 0))
+            return NULL;
+        if (plan->is_meant && undo_find_dependent(self->reader, plan->plan, self->arena) != NULL)
+            return NULL; /* the cluster itself refuses that */
+        meant = plan->is_meant ? plan : meant;
+        running = running == NULL && meant == NULL && plan->hosts > 0 ? plan : running;
+    }
+    if (meant == NULL || running == NULL || self->outlook.hosts > 0)
+        return NULL;
+    return arena_printf(
+        self->arena,
+        "withdrawing %s %s would take no host back, since they run %s. --version names the bad "
+        "version, and --to the one to return to",
+        self->artifact, asked, running->version);
 }

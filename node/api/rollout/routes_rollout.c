@@ -8,12 +8,15 @@
 #include "fsm/attention/attention.h"
 #include "fsm/result.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/undo_view.h"
 #include "fsm/rollout/view/view.h"
 #include "node/api/routes.h"
+#include "node/files/files.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
+#include "node/http/server_internal.h"
 
 /* A plan without an id gets one that follows from the request: a repeat of the request means the same plan.
  */
@@ -121,11 +124,21 @@ static enum error_code artifact_rollout(struct request *request, struct view *vi
     return code;
 }
 
+static bool has_archive(void *files, const char *artifact, const char *sha256)
+{
+    struct file_id id;
+    return files != NULL && file_id_make(artifact, sha256, &id) && files_exist(files, &id);
+}
+
 static enum error_code artifact_undo(struct request *request, struct view *view, json_t **out,
                                      struct error *error)
 {
-    return view_undo(view, request_parameter(request, "artifact"), request_query(request, "version"), out,
-                     error);
+    const struct undo_request asked = {.version = request_query(request, "version"),
+                                       .to = request_query(request, "to"),
+                                       .labels = request_query(request, "labels"),
+                                       .has_archive = has_archive,
+                                       .context = server_files(request->server)};
+    return view_undo_with(view, request_parameter(request, "artifact"), &asked, out, error);
 }
 
 static enum error_code rollout_stuck_check(struct request *request, struct error *error)
@@ -220,7 +233,7 @@ const struct route rollout_routes[] = {
      .kind = ROUTE_SCAN,
      .view = artifact_undo,
      .not_found = "not_found",
-     .query = "version",
+     .query = "version to labels",
      .id = "get_artifact_undo",
      .about = "What `autonomy rollout undo` would roll back, and to which versions; changes nothing.",
      ANSWERS(&undo_shape)},

@@ -209,6 +209,7 @@ def test_undo_without_a_quorum_says_that_nothing_happened() -> None:
         wait_for("the loss of the quorum", lambda: "no quorum" in cluster.nodes[0].ask("GET", "/v1/settled").json().get("detail", ""))
         done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="2s"), "rollout", "undo", "web", "--reason", "errors", "--wait", check=False)
         assert done.returncode != 0 and "nothing was rolled back" in done.stderr, done
+        assert "edgectl revert web" in done.stderr and "DISABLE_NEW --local" in done.stderr, done
 
 
 def test_plan_without_hosts_says_what_it_lacks() -> None:

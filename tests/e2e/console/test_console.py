@@ -248,6 +248,10 @@ def rows_that_arrive_take_no_click(browser: Browser, cluster: Cluster) -> None:
 def what_has_moved_is_shown_first(browser: Browser, cluster: Cluster, fleet: Fleet) -> None:
     browser.go("release/web-2.5.0", "2 of 2 hosts run it")
     browser.tap("Roll back to 2.4.0…")
+    browser.tap("All hosts at once…")
+    browser.sheet("the service will be down")
+    browser.tap("Do nothing")
+    browser.tap("Roll back to 2.4.0…")
     browser.sheet("Roll back 2 hosts")
     change(cluster, "POST", "/v1/rollouts/web-2.5.0/stages/canary/gates/approve", reason="fine")
     wait_for("all hosts", lambda: fleet.on("2.5.0") == 4 and get(cluster, "/v1/rollouts/web-2.5.0")["phase"] == "completed")
@@ -273,7 +277,7 @@ def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
         for node in others:
             node.kill(signal.SIGCONT)
         browser.sheet("4 of 4 hosts are back on 2.4.0")
-        assert len(records(cluster, "rollout.recovered")) == 1
+        assert [record["fields"]["pace"] for record in records(cluster, "rollout.recovered")] == ["staged"]
         browser.tap("Close")
         rows_that_arrive_take_no_click(browser, cluster)
         assert not (faults := browser.faults()), faults

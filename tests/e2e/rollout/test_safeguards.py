@@ -73,7 +73,8 @@ def test_way_back_is_kept(program="autonomyd"):
                 "--stage", "all:100%:manual", "--publish")
             wait_for("its report", lambda plan=f"p{version}": describe(cluster, plan)["stages"][0]["nodes"]["activated"] == 1)
         assert "--version 6" in run(cluster, "rollout", "plan", "cancel", "p5", code=1)
-        run(cluster, "rollout", "undo", "rules", "--version", "1")
+        assert "--to 1" in run(cluster, "rollout", "undo", "rules", "--version", "1", code=1)
+        run(cluster, "rollout", "recover", "rules-1", "rollback")
 
 
 def test_way_back_of_a_crashing_worker_is_kept(program="autonomyd"):

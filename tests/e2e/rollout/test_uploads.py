@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tarfile
 import tempfile
+import time
 
 from edge import Archive, Host, add_file, manifest
 from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
@@ -202,7 +203,7 @@ def test_build_warns_about_secrets():
 
 
 def test_only_files_that_may_be_needed_are_kept():
-    with fleet(1, nodes=1) as (cluster, hosts):
+    with fleet(1, nodes=1, extra="files: {bytes: 1MiB}\n") as (cluster, hosts):
         archives, node = [pack_rules(hosts[0], str(version)) for version in range(7)], cluster.nodes[0]
         for archive in archives[:6]:
             release(cluster, archive)
@@ -211,9 +212,19 @@ def test_only_files_that_may_be_needed_are_kept():
         node.stop()
         for archive in archives[1:]:
             os.utime(stored(node, archive), (1, 1))
+        os.utime(stored(node, archives[0]), (time.time() - 13 * 86400,) * 2)
         node.start()
         wait_for("the sweep", lambda: node.log().count("deleted an archive") == 2)
         assert [version for version, archive in enumerate(archives) if stored(node, archive).exists()] == [0, 2, 3, 4, 6]
+        assert "no node has the archive of 1" in run(cluster, "rollout", "undo", "rules", "--to", "1", code=1)
+        assert "goes from 4 to 0" in run(cluster, "rollout", "undo", "rules", "--to", "0", "--dry-run")
+        node.stop()
+        node.config.write_text(node.config.read_text().replace("bytes: 1MiB", "bytes: 1MiB, total_bytes: 2MiB"))
+        node.start()
+        wait_for("the spare file to make room", lambda: not stored(node, archives[0]).exists())
+        assert "nothing new is released" in release(cluster, archives[1], code=10)
+        run(cluster, "rollout", "undo", "rules", "--to", "1", "--wait")
+        assert versions(hosts) == ["1"]
 
 
 def test_rights():

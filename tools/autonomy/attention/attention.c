@@ -122,8 +122,12 @@ static const char *command_for(struct cli *cli, const json_t *row)
 void attention_print_suspects(struct cli *cli, const json_t *row, const char *indent)
 {
     const char *suspects = shown(cli, row, "suspects"), *flag = shown(cli, row, "undo_flag");
+    const json_t *remedies = json_object_get(row, "remedies");
     if (*suspects)
         fprintf(cli->out, "%s%s\n", indent, suspects);
+    for (size_t i = 0; json_is_string(json_array_get(remedies, i)); i++)
+        fprintf(cli->out, "%snext: %s\n", indent,
+                printable(cli, json_string_value(json_array_get(remedies, i))));
     if (*flag)
         fprintf(cli->out, "%snext: autonomy flags undo %s --reason REASON\n", indent, cli_quoted(cli, flag));
 }

@@ -50,6 +50,7 @@ struct wait {
     bool was_answered; /* by any node, if only with a refusal */
     bool is_left;      /* under way, but there is no point in waiting */
     struct release_log log;
+    json_t *remedies;   /* of the last answer; NULL: it had none */
     uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
     char message[2048]; /* what the last answer said */
     char trouble[1024]; /* why the last look got no answer; "": it got one */
@@ -304,6 +305,8 @@ static enum cli_exit look_at_goal(struct cli *cli)
         &answer);
     if (exit == CLI_DONE)
         exit = rule->judge(cli, answer);
+    json_decref(cli->wait->remedies);
+    cli->wait->remedies = json_incref(json_object_get(answer, "remedies"));
     json_decref(answer);
     if (exit == CLI_UNDER_WAY)
         show_progress(cli);
@@ -379,6 +382,7 @@ static json_t *report_outcome(struct cli *cli, enum cli_exit exit)
                        : exit == CLI_UNREACHABLE               ? "no server answered: "
                                                                : "",
                        text);
+    hint_list(cli, self->remedies);
     if (exit != CLI_DONE && exit != CLI_UNREACHABLE)
         hint_say(cli, "see the details: autonomy %s%s", rules[self->current->goal].command,
                  name_resource(cli));
@@ -402,6 +406,8 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
     }
     (void)interrupt_release();
     *out = report_outcome(cli, exit);
+    json_decref(self->remedies);
+    self->remedies = NULL;
     return exit;
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/flags/flags.h"
 
@@ -20,6 +21,11 @@
 #define RESET                                                                                                \
     "autonomy kill-switch reset {switch} --reason {reason} --approver SOMEBODY_ELSE --root-cause "           \
     "WHAT_IT_WAS"
+
+#define WITHOUT_QUORUM                                                                                       \
+    "find the cause: autonomy ha quorum status\nA rollback needs a quorum. These work without one:\n"        \
+    "  turn flags off: autonomy kill-switch activate DISABLE_NEW --local --reason {reason}\n"                \
+    "  on each host, one at a time: edgectl revert {artifact}"
 
 static const struct {
     const char *code, *next;
@@ -191,6 +197,8 @@ static const char *typed_value(struct cli *cli, const char *name)
     const char *word = cli->positional_count > 0 ? cli->positional[0] : NULL;
     if (strcmp(name, "plan-id") == 0)
         return named_plan(cli);
+    if (strcmp(name, "artifact") == 0 && strcmp(cli->command->path, "rollout undo") == 0)
+        return word;
     if (strcmp(name, "switch") == 0)
         return cli->command->names == NAMES_SWITCHES ? word : NULL;
     if (!*name)
@@ -278,6 +286,8 @@ const char *hint_text(struct cli *cli, const char *code)
         return local;
     if (!at)
         return NULL;
+    if (lacks_quorum(code) && asks_for_rollback(cli))
+        at = WITHOUT_QUORUM;
     if (strcmp(code, "invalid_field") == 0 && cli->command && strcmp(cli->command->path, "release") == 0)
         return "see its options: autonomy release --help"; /* most of its refusals are about earlier plans */
     if (strcmp(code, "plan_terminal") == 0 && asks_for_rollback(cli))
@@ -369,6 +379,13 @@ void hint_say(struct cli *cli, const char *format, ...)
     fputc('\n', cli->err);
     free(text);
     cli->hinted = true;
+}
+
+void hint_list(struct cli *cli, const json_t *remedies)
+{
+    for (size_t i = 0; i < json_array_size(remedies); i++)
+        if (json_is_string(json_array_get(remedies, i)))
+            hint_say(cli, "%s", printable(cli, json_string_value(json_array_get(remedies, i))));
 }
 
 void hint_default(struct cli *cli, enum cli_exit exit)

@@ -13,6 +13,8 @@ const char *hint_text(struct cli *cli, const char *code);
  * A command in it begins with "autonomy ", and ends with the line, at a semicolon or at a closing bracket. It must work as it
  * is typed, but for words in capitals; it gets the --orchestrator-url and --operator that it needs here. */
 void hint_say(struct cli *cli, const char *format, ...) PRINTF(2, 3);
+/** Says each of a node's `remedies`, which may be NULL. */
+void hint_list(struct cli *cli, const struct json_t *remedies);
 /** Prints one by the exit code, if nothing has been said yet. */
 void hint_default(struct cli *cli, enum cli_exit exit);
 /** The line that does without a quorum what this command does. @return NULL: it activates no kill switch, or is that line */

@@ -144,6 +144,8 @@ static enum cli_exit run_fleet_restart(struct cli *cli)
     json_t *body = json_pack("{s:s, s:I, s:I}", "reason", reason ? reason : "a dry run", "max_parallel",
                              (json_int_t)cli_number(cli, "max-parallel"), "healthy_seconds",
                              (json_int_t)((cli_duration_ms(cli, "healthy-for") + 999) / 1000));
+    if (cli_typed(cli, "despite"))
+        json_object_set_new(body, "despite_one_per", json_true());
     enum cli_exit exit = put_labels(cli, body)
                              ? cli_call(cli, "POST", restart_path(cli, "?dry_run=true"), body, &trial)
                              : cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,... with each key once");
@@ -172,6 +174,11 @@ static const struct flag with_restart[] = {
      .value = "DURATION",
      .fallback = "60s",
      .help = "how long each new worker has to run well; up to 1h"},
+    {.name = "despite",
+     .type = FLAG_CHOICE,
+     .value = "CHECK",
+     .choices = "one_per",
+     .help = "restart a host although another of its group is down"},
     REASON_OF_CHANGE_ROW,
     DRY_RUN_ROW,
     {0}};

@@ -422,6 +422,7 @@ static const struct flag with_plan_create[] = {
          "late=rollback (if the gates fail then) or parallel=5 (hosts with an agent that change at the same "
          "time)"},
     PRESET_ROW("monitor", "watch each stage with a health monitor, and roll back if it says so"),
+    ONE_PER_ROW,
     {.name = "start-at",
      .type = FLAG_TIME,
      .side = TIME_AHEAD,

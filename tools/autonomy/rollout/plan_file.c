@@ -1,11 +1,12 @@
 #include "tools/autonomy/rollout/plan_file.h"
 
 #include <jansson.h>
+#include <string.h>
 
 #include "fsm/rollout/record/plan.h"
 #include "tools/autonomy/cli/hints.h"
 
-enum cli_exit plan_file_read(struct cli *cli, struct document *file)
+static enum cli_exit load_file(struct cli *cli, struct document *file)
 {
     const char *path = cli_value(cli, "file");
     struct error error = {0};
@@ -19,6 +20,17 @@ enum cli_exit plan_file_read(struct cli *cli, struct document *file)
         return CLI_DONE;
     document_done(file);
     return cli_fail(cli, CLI_USAGE, "%s isn't a plan: it needs an artifact and stages", path);
+}
+
+enum cli_exit plan_file_read(struct cli *cli, struct document *file)
+{
+    const char *label = cli_value(cli, "one-per");
+    if (label != NULL && (*label == '\0' || strchr(label, '=') != NULL))
+        return cli_fail(cli, CLI_USAGE, "--one-per takes the name of a label, without a value");
+    const enum cli_exit exit = load_file(cli, file);
+    if (exit == CLI_DONE && label != NULL)
+        json_object_set_new(file->json, "one_per", json_string(label));
+    return exit;
 }
 
 enum cli_exit plan_file_check(struct cli *cli, const struct document *file)

@@ -4,6 +4,13 @@
 #include "base/document/document.h"
 #include "tools/autonomy/cli/cli.h"
 
+/** plan_file_read() puts it into the plan. */
+#define ONE_PER_ROW                                                                                          \
+    {                                                                                                        \
+        .name = "one-per", .type = FLAG_WORD, .value = "LABEL",                                              \
+        .help = "stop no host while another with the same value of this label is down"                       \
+    }
+
 /** Without -f, the plan is empty. */
 enum cli_exit plan_file_read(struct cli *cli, struct document *file) MUST_USE;
 /** Checks it once flags have been added. The server uses the same table, but knows no line numbers. */

@@ -89,7 +89,9 @@ static void print_gates(struct cli *cli, const json_t *plan, const json_t *stage
 static void suggest_next(struct cli *cli, const json_t *plan)
 {
     const char *plan_id = cli_quoted(cli, printable(cli, member_text(cli, plan, "plan_id")));
-    if (member_is(cli, plan, "condition", "approval"))
+    if (json_object_get(plan, "remedies") != NULL)
+        hint_list(cli, json_object_get(plan, "remedies"));
+    else if (member_is(cli, plan, "condition", "approval"))
         hint_say(cli, "autonomy rollout approve %s %s --reason REASON", plan_id,
                  cli_quoted(cli, printable(cli, member_text(cli, plan, "current_stage_id"))));
     else if (member_is(cli, plan, "phase", "draft"))

@@ -89,11 +89,14 @@ static enum cli_exit read_overrides(struct cli *cli, struct release *self)
         return exit;
     json_object_foreach(self->file.json, key, value)
     {
+        if (strcmp(key, "one_per") == 0)
+            continue;
         if ((strcmp(key, "guard") != 0 && strcmp(key, "monitor") != 0) || !json_is_object(value))
-            return cli_fail(cli, CLI_USAGE,
-                            "%s: can't use \"%s\"; a release takes the sections guard and monitor, such as\n "
-                            " guard: {approve_after: [canary]}",
-                            self->file.name, printable(cli, key));
+            return cli_fail(
+                cli, CLI_USAGE,
+                "%s: can't use \"%s\"; a release takes one_per and the sections guard and monitor, such as\n "
+                " guard: {approve_after: [canary]}",
+                self->file.name, printable(cli, key));
     }
     return CLI_DONE;
 }
@@ -323,7 +326,7 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
     else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
         fprintf(cli->err, "To release it again, add --despite %s.\n",
                 strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
-    if (*outcome == '\0' && cli_typed(cli, "file"))
+    if (*outcome == '\0' && (cli_typed(cli, "file") || cli_typed(cli, "one-per")))
         fputs("It keeps the settings that it was created with. To change them, undo it, and repeat this with "
               "--despite withdrawn.\n",
               cli->err);
@@ -364,6 +367,7 @@ static const struct flag with_release[] = {
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these; when absent, the hosts of earlier plans, or all"},
     {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier plans had"},
+    ONE_PER_ROW,
     RELEASE_TIME_ROWS,
     {.name = "file",
      .type = FLAG_PATH,

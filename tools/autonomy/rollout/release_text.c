@@ -84,14 +84,38 @@ static const char *say_done(struct cli *cli, const json_t *plan)
                : "runs";
 }
 
+/* Without its labels, the command would take the version back in other environments, too. */
+static const char *say_labels(struct cli *cli, const json_t *plan)
+{
+    const json_t *stages = json_object_get(plan, "stages");
+    const char *text = "", *key;
+    json_t *value;
+    json_object_foreach(json_object_get(json_object_get(json_array_get(stages, 0), "target"), "labels"), key,
+                        value)
+    {
+        bool is_shared = json_string_length(value) > 0;
+        for (size_t i = 1; i < json_array_size(stages); i++)
+            is_shared &=
+                json_equal(value, json_object_get(
+                                      json_object_get(json_object_get(json_array_get(stages, i), "target"),
+                                                      "labels"),
+                                      key)) != 0;
+        if (is_shared)
+            text =
+                arena_printf(&cli->arena, "%s%s%s=%s", text, *text ? "," : "", key, json_string_value(value));
+    }
+    return *text ? arena_printf(&cli->arena, " --labels %s", cli_quoted(cli, text)) : "";
+}
+
 const char *release_say_undo(struct cli *cli, const json_t *plan)
 {
     const json_t *artifact = json_object_get(plan, "artifact");
     const char *flag = json_string_value(json_array_get(json_object_get(plan, "flags"), 0));
     return flag != NULL
                ? arena_printf(&cli->arena, "flags undo %s", cli_quoted(cli, flag))
-               : arena_printf(&cli->arena, "rollout undo %s --version %s", member_text(cli, artifact, "name"),
-                              cli_quoted(cli, member_text(cli, artifact, "version")));
+               : arena_printf(&cli->arena, "rollout undo %s --version %s%s",
+                              member_text(cli, artifact, "name"),
+                              cli_quoted(cli, member_text(cli, artifact, "version")), say_labels(cli, plan));
 }
 
 static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit exit)
@@ -110,7 +134,8 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
     if (exit == CLI_ROLLED_BACK)
         return arena_printf(&cli->arena, "%s.%s%s", member_text(cli, plan, "text"),
                             *why ? " The reason: " : "", why);
-    if (*hosts)
+    if (*hosts && !member_is(cli, plan, "condition", "rollback_stalled") &&
+        !member_is(cli, plan, "condition", "not_serving"))
         return arena_printf(&cli->arena, "was rolled back, but may still run on %s. The reason: %s", hosts,
                             why);
     return arena_printf(&cli->arena, "%s. %s The reason: %s", member_text(cli, plan, "text"),
@@ -134,7 +159,8 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         return arena_printf(
             &cli->arena, "%s waits for an approval: `autonomy rollout approve %s %s --reason REASON`.",
             subject, member_text(cli, plan, "plan_id"), member_text(cli, plan, "current_stage_id"));
-    if (member_is(cli, plan, "condition", "doubted") || member_is(cli, plan, "condition", "monitor_stopped"))
+    if (json_object_get(plan, "remedies") != NULL || member_is(cli, plan, "condition", "doubted") ||
+        member_is(cli, plan, "condition", "monitor_stopped"))
         return arena_printf(&cli->arena, "%s %s. %s", subject, member_text(cli, plan, "text"),
                             member_text(cli, plan, "detail"));
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;

@@ -4,6 +4,7 @@
 
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/watch.h"
@@ -78,7 +79,7 @@ static const struct command rollout_plan_publish_row = {
 static const struct command rollout_plan_pause_row = {
     .path = "rollout plan pause",
     .name = "rollout pause",
-    .summary = "Pause an active plan",
+    .summary = "Pause an active plan, or its rollback",
     .run = run_plan_verb,
     .say = plan_say_change,
     .sets = {with_plan_reason, with_server_write, with_output_text},
@@ -89,7 +90,7 @@ static const struct command rollout_plan_pause_row = {
 static const struct command rollout_plan_resume_row = {
     .path = "rollout plan resume",
     .name = "rollout resume",
-    .summary = "Resume a paused plan",
+    .summary = "Resume a paused plan or rollback",
     .run = run_plan_verb,
     .say = plan_say_change,
     .sets = {with_plan_reason, with_server_write, with_output_text},
@@ -263,6 +264,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
         labels_print(cli, wave, "  ", 14, revert, sizeof revert / sizeof revert[0]);
     }
     print_nodes(cli, plan);
+    hint_list(cli, json_object_get(plan, "remedies"));
     cli->pending = json_is_true(json_object_get(plan, "pending"));
     pending_print(cli);
 }
@@ -508,12 +510,16 @@ static enum cli_exit run_recover(struct cli *cli)
     static const char *const flags[] = {"strategy", "reason", "pace", "policy", NULL};
     const char *plan_id = cli_value(cli, "plan-id"), *strategy = cli_value(cli, "strategy");
     bool rollback = strcmp(strategy, "rollback") == 0, skip = strcmp(strategy, "skip_failed") == 0;
+    const char *despite = cli_value(cli, "despite");
+    const bool continues =
+        despite != NULL && (strcmp(despite, "down") == 0 || strcmp(despite, "one_per") == 0);
     if (!rollback && (cli_value(cli, "pace") || cli_value(cli, "policy") || cli_value(cli, "wave-timeout") ||
-                      cli_value(cli, "despite")))
-        return cli_fail(cli, CLI_USAGE,
-                        "--despite, --pace, --policy and --wave-timeout belong to --strategy rollback");
-    if (cli_on(cli, "dry-run") && cli_value(cli, "despite"))
-        return cli_fail(cli, CLI_USAGE, "--dry-run can't show a rollback with --despite");
+                      cli_value(cli, "with") || (despite != NULL && (skip || !continues))))
+        return cli_fail(
+            cli, CLI_USAGE,
+            "--despite, --with, --pace, --policy and --wave-timeout belong to --strategy rollback");
+    if (cli_on(cli, "dry-run") && (despite != NULL || cli_value(cli, "with")))
+        return cli_fail(cli, CLI_USAGE, "--dry-run can't show a rollback with --despite or --with");
     if (cli_on(cli, "dry-run"))
         return skip ? preview_skip(cli, plan_id)
                     : rollback_show_preview(cli, "rollout_plan", plan_id, strategy);
@@ -529,6 +535,13 @@ static enum cli_exit run_recover(struct cli *cli)
     if (cli_value(cli, "despite"))
         json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", cli_value(cli, "despite")),
                             json_true());
+    if (rollback && continues && !cli_value(cli, "pace")) /* the default would lift every limit */
+        json_object_set_new(body, "pace", json_string("staged"));
+    if (cli_value(cli, "with"))
+        json_object_set_new(body, "with_plans", cli_split(cli_value(cli, "with")));
+    for (size_t i = 0; i < json_array_size(json_object_get(body, "with_plans")); i++)
+        wait_add(cli, WAIT_ROLLBACK,
+                 json_string_value(json_array_get(json_object_get(body, "with_plans"), i)));
     wait_add(cli, rollback ? WAIT_ROLLBACK : skip ? WAIT_SKIP : WAIT_ROLLOUT, plan_id);
     return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }
@@ -554,9 +567,15 @@ static const struct flag with_recover[] = {
     {.name = "despite",
      .type = FLAG_CHOICE,
      .value = "MARK",
-     .choices = "no_rollback|way_back",
+     .choices = "no_rollback|way_back|down|one_per",
      .help = "no_rollback: go back even across a version that has changed data for good; way_back: withdraw "
-             "a version that hosts need for their own rollback"},
+             "a version that hosts need for their own rollback; down, one_per: continue a rollback or a "
+             "retry past hosts that are down, or without one_per"},
+    {.name = "with",
+     .type = FLAG_WORD,
+     .names = NAMES_PLANS,
+     .value = "PLAN,...",
+     .help = "for a rollback: other plans of the artifact that it takes along"},
     DRY_RUN_ROW,
     {0}};
 

@@ -11,7 +11,9 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/plan_voice.h"
+#include "tools/autonomy/rollout/undo_preview.h"
 
 /* Rolled back before: how far that is. Nothing is left to do but to wait, or to look at who doesn't answer. */
 static void print_progress(struct cli *cli, const json_t *plan)
@@ -23,6 +25,11 @@ static void print_progress(struct cli *cli, const json_t *plan)
     }
     fprintf(cli->out, "Plan %s has been rolled back since %s: %s\n", member_text(cli, plan, "plan_id"),
             voice_time(cli, member_text(cli, revert, "started_at")), member_text(cli, revert, "message"));
+    if (!cli->wait && json_object_get(plan, "remedies") != NULL) {
+        fprintf(cli->out, "%s\n", printable(cli, voice_fill(cli, "{subject} {text}.[ {detail}]", plan)));
+        hint_list(cli, json_object_get(plan, "remedies"));
+        return;
+    }
     const bool failed = json_integer_value(json_object_get(revert, "failed")) > 0;
     if (!cli->wait && (failed || !json_is_true(json_object_get(revert, "converged"))))
         hint_say(cli, "see the hosts that %s: autonomy rollout plan nodes --plan-id %s --state %s",
@@ -42,16 +49,26 @@ static enum cli_exit no_way_back(struct cli *cli, const char *artifact, const ch
     return CLI_FAILED;
 }
 
-static enum cli_exit roll_back(struct cli *cli, const char *plan_id, const char *pace, json_t **out)
+/* One request for the plans from `first` up to `end`. */
+static enum cli_exit roll_back(struct cli *cli, const json_t *plans, size_t first, size_t end,
+                               const char *pace, json_t **out)
 {
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
                              "pace", cli_typed(cli, "pace") ? cli_value(cli, "pace") : pace);
     put_wave_seconds(cli, body);
-    if (cli_typed(cli, "despite"))
-        json_object_set_new(body, "despite_way_back", json_true());
-    wait_add(cli, WAIT_ROLLBACK, plan_id);
-    const enum cli_exit exit =
-        cli_call(cli, "POST", arena_printf(&cli->arena, "/v1/rollouts/%s/recover", plan_id), body, out);
+    if (cli_typed(cli, "despite") && !undo_overrides(cli, "archive"))
+        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", cli_value(cli, "despite")),
+                            json_true());
+    if (end > first + 1)
+        json_object_set_new(body, "with_plans", json_array());
+    for (size_t i = first + 1; i < end; i++)
+        json_array_append(json_object_get(body, "with_plans"), json_array_get(plans, i));
+    for (size_t i = end; i > first; i--) /* the wait ends with the sentence of the newest */
+        wait_add(cli, WAIT_ROLLBACK, json_string_value(json_array_get(plans, i - 1)));
+    const enum cli_exit exit = cli_call(
+        cli, "POST",
+        arena_printf(&cli->arena, "/v1/rollouts/%s/recover", json_string_value(json_array_get(plans, first))),
+        body, out);
     json_decref(body);
     return exit;
 }
@@ -67,8 +84,8 @@ static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
             plan_id);
         struct cluster_answer answer;
         cluster_client_send(cli->client, "POST", "/v1/rollback/preview", question, &answer);
-        const bool is_overridden =
-            cli_typed(cli, "despite") && strcmp(member_text(cli, answer.json, "code"), "needs_override") == 0;
+        const bool is_overridden = (undo_overrides(cli, "way_back") || (i > 0 && cli_typed(cli, "to"))) &&
+                                   strcmp(member_text(cli, answer.json, "code"), "needs_override") == 0;
         if (json_is_false(json_object_get(answer.json, "allowed")) && !is_overridden)
             exit = cli_fail(cli,
                             strcmp(member_text(cli, answer.json, "code"), "forbidden") == 0 ? CLI_DENIED
@@ -83,15 +100,16 @@ static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
 /* Asks before the plans are rolled back, the newest first. The answer to that one is printed; in JSON, it has those to the
  * others. */
 static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const json_t *plans,
-                                   const char *pace, const char *effect)
+                                   const char *pace, bool together, const char *effect)
 {
+    const size_t step = together ? json_array_size(plans) : 1;
     json_t *first = NULL, *older = json_array();
     enum cli_exit exit = confirm(cli, effect, artifact);
-    for (size_t i = 0; exit == CLI_DONE && i < json_array_size(plans); i++) {
+    for (size_t i = 0; exit == CLI_DONE && i < json_array_size(plans); i += step) {
         json_t *answer = NULL;
         if (i > 0)
             random_id(cli->client->request_id); /* each is a change of its own */
-        exit = roll_back(cli, json_string_value(json_array_get(plans, i)), pace, &answer);
+        exit = roll_back(cli, plans, i, i + step, pace, &answer);
         if (first == NULL)
             first = answer;
         else if (answer != NULL)
@@ -100,7 +118,7 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     if (json_array_size(older) > 0)
         json_object_set(first, "older_plans", older);
     /* The first answer's message doesn't cover the other rollbacks. */
-    if (exit == CLI_DONE && json_array_size(older) > 0)
+    if (exit == CLI_DONE && json_array_size(plans) > 1)
         json_object_set_new(first, "message", json_string(arena_printf(&cli->arena, "this %s", effect)));
     json_decref(older);
     if (first != NULL)
@@ -144,8 +162,9 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
                      plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
                      to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
     json_t *plans = json_pack("[s]", plan_id);
-    const enum cli_exit exit = cli_on(cli, "dry-run") ? check_rollbacks(cli, plans)
-                                                      : roll_back_all(cli, artifact, plans, NULL, effect);
+    const enum cli_exit exit = cli_on(cli, "dry-run")
+                                   ? check_rollbacks(cli, plans)
+                                   : roll_back_all(cli, artifact, plans, NULL, false, effect);
     if (exit == CLI_DONE && cli_on(cli, "dry-run"))
         fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
     json_decref(plans);
@@ -156,9 +175,14 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
 {
     const char *version = member_text(cli, json_object_get(plan, "artifact"), "version"),
                *meant = cli_value(cli, "version");
-    if (meant != NULL && strcmp(meant, version) != 0) {
-        (void)cli_fail(cli, CLI_FAILED, "the newest plan of %s is of version %s, not %s", artifact, version,
-                       meant);
+    const bool needs_agents = cli_typed(cli, "to") || cli_typed(cli, "labels");
+    if (needs_agents || (meant != NULL && strcmp(meant, version) != 0)) {
+        if (needs_agents)
+            (void)cli_fail(cli, CLI_FAILED, "--to and --labels need hosts with an agent, and %s has none",
+                           artifact);
+        else
+            (void)cli_fail(cli, CLI_FAILED, "the newest plan of %s is of version %s, not %s", artifact,
+                           version, meant);
         hint_say(cli,
                  "name the plan to roll back: autonomy rollout recover --strategy rollback --plan-id PLAN "
                  "--reason REASON");
@@ -174,12 +198,12 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
 /* --- the version that most hosts run --- */
 
 /* @param out  NULL: the node is older than this question, or knows of no host with an agent */
-static enum cli_exit find_undo(struct cli *cli, const char *artifact, const char *version, json_t **out)
+static enum cli_exit find_undo(struct cli *cli, const char *version, json_t **out)
 {
-    const char *path =
-        cli_query(cli, arena_printf(&cli->arena, "/v1/artifacts/%s/undo", cli_escape(cli, artifact)),
-                  "version", version);
-    return cli_get_if_there(cli, path, out);
+    const enum cli_exit exit = cli_get_if_there(cli, undo_make_path(cli, version), out);
+    if (exit == CLI_FAILED && (cli_typed(cli, "to") || cli_typed(cli, "labels")))
+        fputs("nodes before 0.5.0 don't know --to and --labels\n", cli->err);
+    return exit;
 }
 
 /* The command line with this version. */
@@ -232,59 +256,135 @@ static enum cli_exit print_taken_back(struct cli *cli, const json_t *undo)
     return exit;
 }
 
+static const char *name_plans(struct cli *cli, const json_t *plans)
+{
+    const char *names = json_array_size(plans) == 1 ? "plan" : "plans";
+    for (size_t i = 0; i < json_array_size(plans); i++)
+        names = arena_printf(&cli->arena, "%s%s %s", names, i == 0 ? "" : ",",
+                             json_string_value(json_array_get(plans, i)));
+    return names;
+}
+
+static enum cli_exit carry_out(struct cli *cli, const json_t *undo, const json_t *plans, const char *pace,
+                               const char *effect)
+{
+    enum cli_exit exit =
+        cli_on(cli, "dry-run") || json_array_size(plans) > 1 ? check_rollbacks(cli, plans) : CLI_DONE;
+    if (exit == CLI_DONE)
+        exit = undo_check_preview(cli, undo);
+    if (exit != CLI_DONE)
+        return exit;
+    if (!cli_on(cli, "dry-run")) {
+        undo_print_outlook(cli, undo, cli->err);
+        return roll_back_all(cli, cli->positional[0], plans, pace, member_is(cli, undo, "together", "true"),
+                             effect);
+    }
+    if (cli->json) {
+        json_print(cli, undo);
+        return CLI_DONE;
+    }
+    fprintf(cli->out, "This %s.\n", effect);
+    undo_print_outlook(cli, undo, cli->out);
+    fputs("Nothing was changed.\n", cli->out);
+    return CLI_DONE;
+}
+
 static enum cli_exit undo_version(struct cli *cli, const char *artifact, const json_t *undo)
 {
     const json_t *plans = json_object_get(undo, "plans");
-    const char *refused = member_text(cli, undo, "refused"), *names = "";
-    for (size_t i = 0; i < json_array_size(plans); i++)
-        names = arena_printf(&cli->arena, "%s%s%s", names, i == 0 ? "" : ", ",
-                             json_string_value(json_array_get(plans, i)));
+    const char *refused = member_text(cli, undo, "refused");
     if (refused[0] != '\0')
         return no_way_back(cli, artifact, json_string_value(json_array_get(plans, 0)), refused);
-    const char *effect = arena_printf(
-        &cli->arena, "takes back %s %s (plan%s %s): %s", artifact, member_text(cli, undo, "version"),
-        json_array_size(plans) == 1 ? "" : "s", names, member_text(cli, undo, "effect"));
-    const enum cli_exit exit =
-        cli_on(cli, "dry-run") || json_array_size(plans) > 1 ? check_rollbacks(cli, plans) : CLI_DONE;
-    if (exit != CLI_DONE)
-        return exit;
-    if (!cli_on(cli, "dry-run"))
-        return roll_back_all(cli, artifact, plans, json_string_value(json_object_get(undo, "pace")), effect);
-    if (cli->json)
-        json_print(cli, undo);
-    else
-        fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
-    return CLI_DONE;
+    const char *deed =
+        cli_typed(cli, "to")
+            ? arena_printf(&cli->arena, "%s back to %s", artifact, cli_value(cli, "to"))
+            : arena_printf(&cli->arena, "back %s %s", artifact, member_text(cli, undo, "version"));
+    return carry_out(cli, undo, plans, json_string_value(json_object_get(undo, "pace")),
+                     arena_printf(&cli->arena, "takes %s (%s): %s", deed, name_plans(cli, plans),
+                                  member_text(cli, undo, "effect")));
+}
+
+static bool asks_for_immediate(const struct cli *cli)
+{
+    return cli_typed(cli, "pace") && strcmp(cli_value(cli, "pace"), "immediate") == 0;
+}
+
+/* Rollbacks that are under way are repeated only to lift a limit. @return a new reference */
+static json_t *list_hurried(struct cli *cli, const json_t *undo)
+{
+    const json_t *rows = json_object_get(undo, "taken_back");
+    const bool lifts =
+        asks_for_immediate(cli) || undo_overrides(cli, "one_per") || undo_overrides(cli, "down");
+    json_t *plans = json_array();
+    for (size_t i = 0; lifts && i < json_array_size(rows); i++)
+        if (member_is(cli, json_array_get(rows, i), "can_hurry", "true"))
+            json_array_append(plans, json_object_get(json_array_get(rows, i), "plan_id"));
+    return plans;
+}
+
+static enum cli_exit hurry_rollbacks(struct cli *cli, const json_t *undo, const json_t *plans)
+{
+    return carry_out(
+        cli, undo, plans, "staged",
+        arena_printf(
+            &cli->arena, "lets the rollback of %s %s", name_plans(cli, plans),
+            asks_for_immediate(cli)
+                ? "switch all remaining hosts at once, so the service will be down until they have started"
+                : "stop further hosts, although others are down"));
 }
 
 static enum cli_exit undo_hosts(struct cli *cli, const char *artifact, const json_t *undo)
 {
-    const char *version = cli_value(cli, "version"), *refused = member_text(cli, undo, "refused");
-    if (json_array_size(json_object_get(undo, "plans")) > 0)
-        return undo_version(cli, artifact, undo);
-    if (version == NULL || refused[0] == '\0')
-        return print_taken_back(cli, undo);
-    (void)cli_fail(cli, CLI_FAILED, "%s", refused);
-    hint_say(cli, "see which versions hosts run: autonomy fleet status");
-    return CLI_FAILED;
+    const char *refused = member_text(cli, undo, "refused");
+    const bool has_progress =
+        !cli_value(cli, "version") && json_array_size(json_object_get(undo, "taken_back")) > 0;
+    json_t *plans = list_hurried(cli, undo);
+    enum cli_exit exit;
+    if (json_array_size(json_object_get(undo, "plans")) > 0) {
+        exit = undo_version(cli, artifact, undo);
+    } else if (json_array_size(plans) > 0) {
+        exit = hurry_rollbacks(cli, undo, plans);
+    } else if (has_progress || refused[0] == '\0') {
+        exit = print_taken_back(cli, undo);
+    } else {
+        exit = cli_fail(cli, CLI_FAILED, "%s", printable(cli, refused));
+        hint_say(cli, "see which versions hosts run: autonomy fleet status");
+    }
+    json_decref(plans);
+    return exit;
+}
+
+/* An empty value, as from an unset variable, would widen the undo. */
+static enum cli_exit check_options(struct cli *cli)
+{
+    const char *to = cli_typed(cli, "to"), *labels = cli_typed(cli, "labels"), *why = NULL;
+    if (to != NULL && (*to == '\0' || cli_typed(cli, "version")))
+        return cli_fail(cli, CLI_USAGE,
+                        "name either the version to return to (--to) or the bad one (--version)");
+    if (labels != NULL)
+        json_decref(plan_labels_parse(cli, labels, &why));
+    return why == NULL ? CLI_DONE
+                       : cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,...; \"%s\" %s", labels, why);
 }
 
 static enum cli_exit run_undo(struct cli *cli)
 {
     const char *artifact = cli->positional[0], *version = cli_value(cli, "version");
     json_t *plan = NULL, *undo = NULL;
+    if (check_options(cli) != CLI_DONE)
+        return CLI_USAGE;
     enum cli_exit exit =
         cli_call(cli, "GET", arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", cli_escape(cli, artifact)),
                  NULL, &plan);
     if (exit == CLI_DONE)
-        exit = find_undo(cli, artifact, version, &undo);
+        exit = find_undo(cli, version, &undo);
     if (exit != CLI_DONE)
         fputs("nothing was rolled back\n", cli->err);
     if (exit == CLI_DONE && json_is_string(json_object_get(undo, "question"))) {
         version = ask_version(cli, undo);
         json_decref(undo);
         undo = NULL;
-        exit = version == NULL ? CLI_FAILED : find_undo(cli, artifact, version, &undo);
+        exit = version == NULL ? CLI_FAILED : find_undo(cli, version, &undo);
     }
     if (exit == CLI_DONE)
         exit = undo == NULL ? undo_newest(cli, artifact, plan) : undo_hosts(cli, artifact, undo);
@@ -299,11 +399,21 @@ static const struct flag with_undo[] = {
      .type = FLAG_WORD,
      .value = "VERSION",
      .help = "the bad version, not the one to return to; when absent, the one that most hosts run"},
+    {.name = "to",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "the version to return to; takes back every later release, with one switch on each host"},
+    {.name = "labels",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "only the releases for hosts that have all of these"},
     {.name = "despite",
      .type = FLAG_CHOICE,
      .value = "CHECK",
-     .choices = "way_back",
-     .help = "withdraw a version that hosts need for their own rollback"},
+     .choices = "way_back|down|one_per|archive",
+     .help = "way_back: withdraw a version that no host runs; down: continue past hosts that are down; "
+             "one_per: stop a host although another of its group is down; archive: go to a version whose "
+             "archive seems to be gone"},
     PACE_ROW,
     WAVE_ROW,
     DRY_RUN_ROW,
@@ -320,7 +430,8 @@ const struct command rollout_undo_row = {
     .positional_max = 1,
     .needs_operator = true,
     .detail = "Rolls back all plans of the version that most hosts run, after showing which version each "
-              "will return to. While hosts are still reverting, it shows the progress and changes nothing. "
+              "will return to. While hosts are still reverting, it shows the progress and changes nothing, "
+              "unless you add --pace immediate. "
               "If you might mean another version, it asks; with --yes it prints the commands to choose from "
               "instead. If no host has an agent, it rolls back the newest plan.",
     .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\"",

@@ -1,6 +1,7 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
 #include "support/attention_fixture.h"
+#include "support/stall_cases.h"
 
 /* --- plans with hosts --- */
 
@@ -754,6 +755,7 @@ int main(void)
         attention_test(rollback_is_a_problem_until_the_last_host_is_back),
         attention_test(rollback_that_leaves_hosts_where_they_are),
         attention_test(cancelled_plan_names_a_host_that_was_switching),
+        STALL_CASES,
         attention_test(release_stands_still),
         attention_test(drills_that_are_due_or_running_are_rows),
         attention_test(failures_are_grouped_by_their_reason),

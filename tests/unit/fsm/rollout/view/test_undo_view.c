@@ -1,6 +1,8 @@
 /* What `undo` would take back, and that hosts do what it says. */
 #include "support/fleet_fixture.h"
 
+#include "fsm/rollout/view/undo_view.h"
+
 #define ALL "[{\"stage_id\": \"all\"}]"
 #define CANARY                                                                                               \
     "[{\"stage_id\": \"canary\", \"target\": {\"labels\": {\"site\": \"lab\"}}, \"gates\": [{\"kind\": "     \
@@ -401,6 +403,111 @@ static void damaged_host_is_told(void **state)
     assert_int_equal(look(&fleet, NULL, &json), ERROR_CORRUPT);
 }
 
+/* --- with a destination, or with labels --- */
+
+#define LAB    "[{\"target\": {\"labels\": {\"site\": \"lab\"}}}]"
+#define H7     "[{\"target\": {\"nodes\": [\"h7\"]}}]"
+#define STAGED ROLLBACK ", \"pace\": \"staged\""
+
+static void expect_part(const struct fleet *fleet, const char *to, const char *labels, const char *path,
+                        const char *part)
+{
+    json_t *json = NULL;
+    struct view *view = view_open(fleet->fixture->fsm);
+    assert_int_equal(view_undo_with(view, "web", &(struct undo_request){.to = to, .labels = labels}, &json,
+                                    &(struct error){0}),
+                     ERROR_OK);
+    view_close(view);
+    char *dump = json_dumps(json_at(json, path), JSON_ENCODE_ANY | JSON_COMPACT);
+    if (dump == NULL || strstr(dump, part) == NULL)
+        fail_msg("%s lacks %s: %s", path, part, json_dumps(json, 0));
+    free(dump);
+    json_decref(json);
+}
+
+/* Goal: hosts skip the versions in between, those on the newest go first, and a repeat takes nothing more back. */
+static void destination_is_reached_with_one_switch(void **state)
+{
+    struct fleet fleet;
+    start(&fleet, *state);
+    roll_out(&fleet, "2", "1", ALL);
+    roll_out(&fleet, "3", "2", "[{\"max_parallel\": 2}]");
+    roll_out(&fleet, "4", "3", H7);
+    expect_part(&fleet, "2", NULL, "plans", "[\"p4\",\"p3\"]");
+    expect_part(&fleet, "2", NULL, "effect", "\"1 host goes from 4 to 2, 7 go from 3 to 2\"");
+    expect_part(&fleet, "2", NULL, "if_staged", "one host first, then 2 hosts at a time");
+    expect_part(&fleet, "1", NULL, "plans", "[\"p4\",\"p3\",\"p2\"]");
+    expect_part(&fleet, "9", NULL, "refused", "has brought 9");
+    act(*state, "p4", "rollout.recover", STAGED ", \"with_plans\": [\"p3\"]");
+    expect_part(&fleet, "2", NULL, "plans", "[]");
+    expect_part(&fleet, "1", NULL, "effect", "\"1 host goes from 4 to 1, 7 go from 3 to 1\"");
+    tick(*state);
+    for (uint32_t i = 0; i < fleet.count; i++)
+        assert_int_equal(fleet_sync(&fleet, &fleet.hosts[i]), i == 7);
+    assert_string_equal(fleet.hosts[7].version, "2");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "2"), 8);
+    expect_part(&fleet, "2", NULL, "plans", "[]");
+    expect_part(&fleet, "2", NULL, "refused", "null");
+    expect_part(&fleet, NULL, NULL, "question", "Take back 2 as well?");
+    expect_part(&fleet, "3", NULL, "refused", "3 was withdrawn");
+}
+
+static void stalled_rollback_gets_another_destination(void **state)
+{
+    struct fleet fleet;
+    start(&fleet, *state);
+    roll_out(&fleet, "2", "1", ALL);
+    roll_out(&fleet, "3", "2", ALL);
+    fleet.broken = "2";
+    act(*state, "p3", "rollout.recover", STAGED);
+    fleet_settle(&fleet);
+    expect_part(&fleet, NULL, NULL, "plans", "[]");
+    expect_part(&fleet, "1", NULL, "effect", "\"8 hosts go from 3 to 1\"");
+    expect_part(&fleet, "1", NULL, "pace", "staged");
+    act(*state, "p3", "rollout.recover", STAGED ", \"with_plans\": [\"p2\"]");
+    fleet_settle(&fleet);
+    assert_int_equal(fleet_on(&fleet, "1"), 8);
+}
+
+/* Goal: no host outside the labels moves, and none goes to another version than the one that was named. */
+static void labels_and_destination_are_kept_or_refused(void **state)
+{
+    struct fleet fleet;
+    start(&fleet, *state);
+    roll_out(&fleet, "2", "1", ALL);
+    expect_part(&fleet, NULL, "site=lab", "refused", "plan p2 is for all hosts");
+    expect_part(&fleet, NULL, "site=lab", "plans", "[]");
+    roll_out(&fleet, "3", NULL, LAB);
+    roll_out(&fleet, "4", NULL, LAB);
+    roll_out(&fleet, "4b", NULL, H7);
+    expect_part(&fleet, NULL, "site=lab", "plans", "[\"p4\"]");
+    expect_part(&fleet, NULL, "site=lab", "question", "null");
+    expect_part(&fleet, "3", NULL, "refused", "would end up on 2, not on 3");
+    expect_part(&fleet, "3", "site=lab", "effect", "\"3 hosts go from 4 to 3\"");
+    roll_back(&fleet, "p4");
+    fleet_settle(&fleet);
+    roll_out(&fleet, "5", NULL, H7);
+    expect_part(&fleet, NULL, "site=lab", "question", "Take back 3 as well?");
+}
+
+static void several_releases_back_need_level_5(void **state)
+{
+    struct fleet fleet;
+    start(&fleet, *state);
+    roll_out(&fleet, "2", "1", ALL);
+    roll_out(&fleet, "3", "2", ALL);
+    expect_part(&fleet, "1", NULL, "refused", "needs level 5");
+    expect_part(&fleet, "2", NULL, "plans", "[\"p3\"]");
+}
+
+static int set_up_level_5(void **state)
+{
+    *state = fixture_new();
+    fixture_found(*state, LEVEL_5);
+    return 0;
+}
+
 static int set_up(void **state)
 {
     *state = fixture_new();
@@ -410,8 +517,13 @@ static int set_up(void **state)
 
 int main(void)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
+#define TEST(name)   cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
+#define TEST_5(name) cmocka_unit_test_setup_teardown(name, set_up_level_5, fixture_tear_down)
     const struct CMUnitTest tests[] = {
+        TEST_5(destination_is_reached_with_one_switch),
+        TEST_5(stalled_rollback_gets_another_destination),
+        TEST_5(labels_and_destination_are_kept_or_refused),
+        TEST(several_releases_back_need_level_5),
         TEST(plan_without_hosts_is_left_out),
         TEST(canary_is_a_question),
         TEST(way_back_is_awaited),

@@ -272,6 +272,42 @@ static void hosts_that_cannot_leave(void **state)
     ran_done(&ran);
 }
 
+/* Goal: --pace immediate hurries the rollback that is under way, and takes nothing else back. */
+static void running_rollback_is_hurried(void **state)
+{
+    static const struct fake_reply replies[] = {{200, PLAN("rolled_back", "\"9\"", "null"), FAKE_ANSWER},
+                                                {200,
+                                                 "{\"plans\": [], \"taken_back\": [{\"plan_id\": \"o1\"}, "
+                                                 "{\"plan_id\": \"o2\", \"can_hurry\": true}]}",
+                                                 FAKE_ANSWER},
+                                                {200, "{\"phase\": \"rolled_back\"}", FAKE_ANSWER}};
+    struct ran ran;
+    (void)state;
+    fake_free(undo(replies, 2, "--pace=immediate", &ran));
+    assert_non_null(strstr(ran.err, "the service will be down"));
+    ran_done(&ran);
+    struct fake_server *server = fake_start(replies, 3);
+    ran = run("rollout", "undo", "web", "--reason=bad", "--yes", "--pace=immediate", "--orchestrator-url",
+              server->url, NULL);
+    fake_stop(server);
+    assert_int_equal(server->request_count, 3);
+    assert_non_null(strstr(server->requests[2], "POST /v1/rollouts/o2/recover"));
+    assert_non_null(strstr(server->requests[2], "\"pace\":\"immediate\""));
+    fake_free(server);
+    ran_done(&ran);
+}
+
+/* Goal: labels are never dropped, not even where the newest plan would be rolled back. */
+static void labels_need_agents(void **state)
+{
+    struct ran ran;
+    (void)state;
+    fake_free(undo(running, 3, "--labels=env=test", &ran));
+    assert_int_equal(ran.exit, CLI_FAILED);
+    assert_non_null(strstr(ran.err, "need hosts with an agent"));
+    ran_done(&ran);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, operator_set_up, operator_tear_down)
@@ -287,6 +323,8 @@ int main(void)
         TEST(dry_run_tells_where_hosts_go),
         TEST(question_is_no_yes),
         TEST(way_back_is_shown),
+        TEST(running_rollback_is_hurried),
+        TEST(labels_need_agents),
         TEST(hosts_that_cannot_leave),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,212 @@
+/* Plans that wait for a host that is down, rollbacks after which hosts don't serve, and the commands that help. */
+#include "fsm/attention/conditions.h"
+#include "fsm/attention/search.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/gates/blockers.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/view/budget_view.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+/* --- remedies --- */
+
+/* The plans of one undo, which a remedy must treat alike. */
+struct group {
+    struct arena *arena;
+    const char *with;                          /* " --with p2,p3" */
+    struct field_pair labels[PLAN_LABELS_MAX]; /* that all of their stages ask for */
+    size_t label_count;
+};
+
+static void keep_shared_labels(struct group *self, const struct plan *plan)
+{
+    for (size_t stage = 0; stage < plan->stage_count; stage++) {
+        const struct plan_target *target = &plan->stages[stage].spec.target;
+        const struct candidate who = {.labels = target->labels, .label_count = target->label_count};
+        size_t kept = 0;
+        for (size_t i = 0; i < self->label_count; i++)
+            if (candidate_has_labels(&who, &self->labels[i], 1))
+                self->labels[kept++] = self->labels[i];
+        self->label_count = kept;
+    }
+}
+
+static void add_sibling(void *context, const struct plan *sibling)
+{
+    struct group *self = context;
+    self->with =
+        arena_printf(self->arena, "%s%s%s", self->with, *self->with ? "," : " --with ", sibling->plan_id);
+    keep_shared_labels(self, sibling);
+}
+
+/* A label that a shell would take apart is left for the operator to type. */
+static const char *say_labels(const struct group *self)
+{
+    const char *text = "";
+    for (const struct field_pair *label = self->labels; label < self->labels + self->label_count; label++)
+        text = arena_printf(self->arena, "%s%s%s=%s", text, *text ? "," : " --labels ",
+                            name_valid(label->key) ? label->key : "KEY",
+                            name_valid(label->value) ? label->value : "VALUE");
+    return text;
+}
+
+static void add_remedy(struct finding *found, const char *purpose, const char *command, const char *more,
+                       struct arena *arena)
+{
+    found->remedies[found->remedy_count++] =
+        arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
+}
+
+static void add_override(struct finding *found, const char *command, struct arena *arena)
+{
+    add_remedy(found, "continue, though another host stops", command,
+               found->stall == STALL_PARTNER ? " --despite one_per" : " --despite down", arena);
+}
+
+void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *found)
+{
+    const struct plan_target *first = &plan->stages[0].spec.target;
+    struct group group = {.arena = arena, .with = ""};
+    for (; group.label_count < first->label_count && group.label_count < PLAN_LABELS_MAX; group.label_count++)
+        group.labels[group.label_count] = first->labels[group.label_count];
+    keep_shared_labels(&group, plan);
+    budget_visit_siblings(view_reader(view), plan, add_sibling, &group);
+    const char *recover = arena_printf(arena, "recover %s rollback%s", plan->plan_id, group.with),
+               *staged = arena_printf(arena, "%s --pace staged", recover);
+    if (plan_sum(plan, NODE_REVERT_FAILED) > 0)
+        add_remedy(found, "try again, once the cause is fixed", staged, "", arena);
+    if (found->stall != STALL_NONE)
+        add_override(found, staged, arena);
+    if (found->stall != STALL_PARTNER)
+        add_remedy(found, "go further back", arena_printf(arena, "undo %s --to VERSION", plan->artifact.name),
+                   say_labels(&group), arena);
+    add_remedy(found, "give up, and keep this version", recover, " --policy keep", arena);
+}
+
+/* --- stalls --- */
+
+static enum stall find_stall(const struct plan *plan, struct attention_time *time)
+{
+    if (budget_find_stall(plan, UINT64_MAX) == STALL_NONE)
+        return STALL_NONE;
+    (void)time_is_before(time, plan->budget.changed_ms + BUDGET_ANSWER_MS);
+    (void)time_is_before(time, plan->budget.changed_ms + BUDGET_ANSWER_MS + EVIDENCE_UNHEALTHY_MS);
+    return budget_find_stall(plan, time->now_ms);
+}
+
+/* @return NULL: the host has given no reason */
+static const char *quote_host(struct reader reader, const struct plan *plan, const char *host_id,
+                              struct arena *arena)
+{
+    const struct host_artifact *row =
+        host_id != NULL ? host_read_artifact(reader, host_id, plan->artifact.name, arena) : NULL;
+    return row != NULL && text_given(row->told.detail) ? words_quote_host(host_id, row->told.detail, arena)
+                                                       : NULL;
+}
+
+struct stall_search {
+    struct view *view;
+    struct attention_time *time;
+    struct arena *arena;
+    struct finding *found;
+};
+
+static void explain_rollback(void *context, const struct plan *plan)
+{
+    const struct stall_search *self = context;
+    const struct reader reader = view_reader(self->view);
+    struct finding *found = self->found;
+    if (found->stall != STALL_NONE || (found->stall = find_stall(plan, self->time)) == STALL_NONE)
+        return;
+    found->condition = RELEASE_STALLED;
+    found->since_ms = plan->budget.changed_ms;
+    found->names = budget_say_stall(reader, plan, found->stall, self->arena);
+    found->why = quote_host(reader, plan, budget_find_wait(reader, plan, found->stall, self->arena).host_id,
+                            self->arena);
+    stall_add_remedies(self->view, plan, self->arena, found);
+}
+
+bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct attention_time *time,
+                            struct arena *arena, struct finding *found)
+{
+    struct stall_search search = {view, time, arena, found};
+    if (plan->budget.is_paused && plan->revert.state == REVERT_RUNNING) {
+        found->condition = RELEASE_REVERT_PAUSED;
+        found->since_ms = plan->moved_ms;
+        add_remedy(found, "continue", "resume ", plan->plan_id, arena);
+        return true;
+    }
+    found->version = plan->artifact.version;
+    explain_rollback(&search, plan);
+    if (plan->budget.others.goes_later && budget_has_waiting(plan) && budget_count_switching(plan) == 0)
+        budget_visit_siblings(view_reader(view), plan, explain_rollback, &search);
+    return found->stall != STALL_NONE;
+}
+
+void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
+                           struct arena *arena, struct finding *found)
+{
+    const enum stall stall = find_stall(plan, time);
+    if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
+                                !(plan_blockers(plan, time->now_ms) &
+                                  (BLOCKED_BY(BLOCKER_HOSTS_DOWN) | BLOCKED_BY(BLOCKER_PARTNER_DOWN)))))
+        return;
+    found->stall = stall;
+    if (found->condition == RELEASE_STUCK || condition_rule(found->condition)->rank == RANK_NONE) {
+        found->condition = RELEASE_STUCK;
+        found->why = words_line(budget_say_stall(view_reader(view), plan, stall, arena), arena);
+    }
+    add_override(found, arena_printf(arena, "recover %s retry", plan->plan_id), arena);
+}
+
+/* --- after a rollback --- */
+
+struct arrivals {
+    struct search search;
+    bool is_newest; /* else a later plan may have moved a host since */
+};
+
+static bool find_failed_arrival(void *context, const struct plan_node *node)
+{
+    struct arrivals *self = context;
+    const struct reader reader = view_reader(self->search.view);
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(reader, node->node_id, self->search.plan->artifact.name, &one);
+    const bool is_ours =
+        row != NULL &&
+        (self->is_newest || store_wall_ms(reader_meta(reader), row->offered_ms) <= node->updated_ms);
+    const bool has_failed =
+        is_ours && (host_last_status(row).borrowed_hook_failed ||
+                    (node->state == NODE_REVERTED && host_arrival(row) == ARRIVAL_NOT_STARTING));
+    arena_done(&one);
+    return note_match(&self->search, has_failed ? node->node_id : NULL);
+}
+
+void stall_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
+                         struct arena *arena, struct finding *found)
+{
+    static const enum node_state states[] = {NODE_FAILED, NODE_REVERTED, NODE_SUPERSEDED};
+    const struct reader reader = view_reader(view);
+    struct arrivals arrivals = {{.view = view, .arena = arena, .plan = plan},
+                                version_same(plan_newest(reader, plan->artifact.name, arena), plan->plan_id)};
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
+        release_hosts(view, plan, states[i], find_failed_arrival, &arrivals);
+    const char *host_id = arrivals.search.names[0];
+    const uint64_t unserved = budget_count_unserved(plan);
+    for (enum slot slot = SLOT_DOWN; slot <= SLOT_EXCUSED && unserved > 0 && host_id == NULL; slot++)
+        host_id = slot_find_hosts(reader, plan, slot, arena).ids[0];
+    if (host_id == NULL)
+        return;
+    found->condition = RELEASE_UNSERVED;
+    found->count = unserved > arrivals.search.count ? unserved : arrivals.search.count;
+    found->names = budget_say_host(reader, plan, host_id, arena);
+    found->why = quote_host(reader, plan, host_id, arena);
+    found->kept = found->count > 1 ? "Other hosts have failed, too." : NULL;
+    found->may_recover =
+        arrivals.search.count == 0 && time_is_before(time, plan->budget.changed_ms + BUDGET_ANSWER_MS);
+}

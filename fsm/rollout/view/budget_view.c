@@ -1,0 +1,68 @@
+#include "fsm/rollout/view/budget_view.h"
+
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/wanted/undo.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+const char *budget_say_host(struct reader reader, const struct plan *plan, const char *host_id,
+                            struct arena *arena)
+{
+    struct host host;
+    if (host_id == NULL || !host_read(reader, host_id, arena, &host))
+        return "a host is down";
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+    const struct host_status status = host_last_status(row);
+    const enum host_arrival arrival = host_arrival(row);
+    if (host.silent_ms != 0)
+        return arena_printf(arena, "%s is silent", host_id);
+    if (arrival == ARRIVAL_REFUSED)
+        return arena_printf(arena, "%s can't install %s", host_id, row->version);
+    if (arrival == ARRIVAL_RETURNED || arrival == ARRIVAL_NOT_STARTING)
+        return status.failure == FAILURE_HOOK
+                   ? arena_printf(arena, "a hook fails on the way to %s on %s", row->version, host_id)
+                   : arena_printf(arena, "%s %s on %s", row->version,
+                                  plan_is_withdrawn(plan) &&
+                                          !version_same(row->version, plan->artifact.version)
+                                      ? "no longer starts"
+                                      : "doesn't start",
+                                  host_id);
+    if (status.owes_undrain)
+        return arena_printf(arena, "undrain fails on %s", host_id);
+    if (status.borrowed_hook_failed)
+        return arena_printf(arena, "the apply hook failed on the way back on %s", host_id);
+    return arena_printf(arena, "%s %s", host_id,
+                        host_activity_is_switch(status.activity) ? "is switching"
+                        : budget_host_is_down(&host, row)        ? "is down"
+                                                                 : "hasn't answered");
+}
+
+const char *budget_say_stall(struct reader reader, const struct plan *plan, enum stall stall,
+                             struct arena *arena)
+{
+    const struct budget_wait wait = budget_find_wait(reader, plan, stall, arena);
+    const char *cause = budget_say_host(reader, plan, wait.host_id, arena);
+    if (stall == STALL_PARTNER)
+        return arena_printf(arena, "%s, and %s waits for it (one_per: %s)", cause,
+                            wait.waiting != NULL ? wait.waiting : "another",
+                            plan->one_per != NULL ? plan->one_per : "");
+    return stall == STALL_HOSTS_DOWN
+               ? arena_printf(arena, "%s, and max_parallel allows no further host to be out", cause)
+               : cause;
+}
+
+void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,
+                           void *context)
+{
+    struct arena arena;
+    if (plan->budget.undo == 0 || plan->revert.state != REVERT_RUNNING)
+        return;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    struct undo lineup = {.reader = reader, .arena = &arena, .artifact = plan->artifact.name};
+    undo_read_plans(&lineup);
+    for (const struct plan *other = lineup.plans; other < lineup.plans + lineup.count; other++)
+        if (other->budget.undo == plan->budget.undo && other->revert.state == REVERT_RUNNING &&
+            !version_same(other->plan_id, plan->plan_id))
+            visit(context, other);
+    arena_done(&arena);
+}

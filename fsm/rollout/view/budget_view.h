@@ -1,0 +1,17 @@
+/* The budget (gates/budget.h) in words: why a plan is stalled, and what has become of a host. Texts are in the arena. */
+#pragma once
+
+#include "fsm/rollout/gates/budget.h"
+
+/** "3 no longer starts on a1", "a1 is silent" */
+const char *budget_say_host(struct reader reader, const struct plan *plan, const char *host_id,
+                            struct arena *arena);
+/** Whom a plan waits for, and why. */
+const char *budget_say_stall(struct reader reader, const struct plan *plan, enum stall stall,
+                             struct arena *arena);
+
+/** Gets another plan of the same undo, which is borrowed. */
+typedef void undo_sibling_fn(void *context, const struct plan *sibling);
+/** Visits those whose rollback is under way, the newest first. */
+void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,
+                           void *context);

@@ -33,6 +33,7 @@ struct agent {
     char names[AGENT_UNITS_MAX][NAME_BYTES_MAX + 1];
     uint32_t unit_count;
     struct contact contact;
+    char second_url[256];
     struct renewal_report renewal;
     struct node_access access;
 };
@@ -101,10 +102,18 @@ void agent_note_contact(struct agent *self, const struct contact *contact)
     pthread_mutex_unlock(&self->lock);
 }
 
+void agent_note_second(struct agent *self, const char *url)
+{
+    pthread_mutex_lock(&self->lock);
+    (void)text_print(self->second_url, sizeof self->second_url, "%s", url);
+    pthread_mutex_unlock(&self->lock);
+}
+
 void agent_contact(struct agent *self, struct contact *out)
 {
     pthread_mutex_lock(&self->lock);
     *out = self->contact;
+    memcpy(out->second_url, self->second_url, sizeof out->second_url);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -345,6 +354,7 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     self->settings = settings;
     self->flags = edge_flags_open(settings, &clock);
     self->folder_lock = lock;
+    node_list_init(&self->access.nodes, settings);
     self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     CHECK(self->wake_fd >= 0, "no descriptor: %s", strerror(errno));
     pthread_mutex_init(&self->changing, NULL);

@@ -61,11 +61,13 @@ struct contact {
     enum contact_fault fault;
     char followed[65]; /* the cluster, with CONTACT_CLUSTER */
     bool answered;
+    char second_url[256]; /* of the node that holds the second stream; "": none does */
     uint64_t lost_ms;     /* as in struct sync_state */
     uint64_t answered_ms; /* when it last did, since 1970; 0: not since the start */
 };
-/** @param contact  but for `answered_ms` */
+/** @param contact  but for `answered_ms` and `second_url` */
 void agent_note_contact(struct agent *self, const struct contact *contact);
+void agent_note_second(struct agent *self, const char *url);
 void agent_contact(struct agent *self, struct contact *out);
 /** For downloads from the nodes. */
 void agent_note_access(struct agent *self, const struct node_access *access);

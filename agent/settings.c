@@ -70,6 +70,8 @@ static const struct field fields[] = {
         .help = "what stands for ${NAME} in artifacts"),
     ROW(edge_settings, urls, FIELD_TEXTS, COUNT_OF(url_count), .max = EDGE_URLS_MAX,
         .help = "nodes of the control plane"),
+    ROW(edge_settings, listed_urls_only, FIELD_BOOL,
+        .help = "never fall back on the addresses that nodes report"),
     ROW(edge_settings, token_file, FIELD_TEXT, .max = PATH_BYTES, .help = "who the host is to them"),
     ROW(edge_settings, ca_file, FIELD_TEXT, .max = PATH_BYTES, .help = "the authority that it trusts"),
     ROW(edge_settings, state_dir, FIELD_TEXT, .max = PATH_BYTES, .help = "where artifacts are stored"),

@@ -50,6 +50,7 @@ struct edge_settings {
     size_t label_count;
     const char **urls; /* of the control plane, none: it is on its own */
     size_t url_count;
+    bool listed_urls_only;  /* it uses no addresses that nodes tell it */
     const char *token_file; /* NULL: none */
     const char *ca_file;    /* NULL: whom this system believes, or the pin in the token's file */
     const char *state_dir;

@@ -151,6 +151,7 @@ json_t *control_status(struct agent *agent)
         json_pack("{s:o, s:b, s:o, s:o, s:b}", "url", text_or_null(contact.url), "answered", contact.answered,
                   "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note),
                   "pending", settings->url_count > 0 && (!contact.answered || contact.note[0])));
+    put(json_object_get(json, "control_plane"), "second_url", text_or_null(contact.second_url));
     put(json, "renewal_failure", renewal_json(agent));
     put(json, "artifacts", list.artifacts);
     put(json, "flags", edge_flags_status(agent_flags(agent)));

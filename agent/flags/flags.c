@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "agent/flags/reserve.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
@@ -88,7 +89,7 @@ static void keep(struct edge_flags *self, enum flags_change change, struct span 
     if (own != NULL || change != FLAGS_REPLACED)
         flags_file_text(file, &text);
     const bool written =
-        file_make(self->path, text.length > 0 ? bytes_span(&text) : sent, 0640, true, &error) == ERROR_OK;
+        reserve_replace(self->path, text.length > 0 ? bytes_span(&text) : sent, &error) == ERROR_OK;
     if (keeps_time)
         (void)!utimensat(AT_FDCWD, self->path, (struct timespec[]){before.st_atim, before.st_mtim}, 0);
     flags_state_note_write(&self->state, written, clock_now_ms(&self->clock));
@@ -120,23 +121,43 @@ static void note_unread(struct edge_flags *self, const json_t *staged)
     pthread_mutex_unlock(&self->lock);
 }
 
-void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged)
+bool edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged,
+                     const struct json_t *order)
 {
     struct error error = {0};
     struct flags_news news;
     if (!flags_news_read(text, killed_only, staged, &news, &error)) {
         say_problem(self, error.message);
-        return;
+        return false;
     }
+    news.order = order;
     pthread_mutex_lock(&self->changing);
     if (news.staged != NULL)
         note_unread(self, news.staged);
-    keep(self, flags_state_take(&self->state, &news, clock_now_ms(&self->clock)), text);
+    const enum flags_change change = flags_state_take(&self->state, &news, clock_now_ms(&self->clock));
+    keep(self, change, text);
     flags_news_done(&news);
     pthread_mutex_unlock(&self->changing);
+    return change == FLAGS_KILLED;
+}
+
+struct json_t *edge_flags_report_local(struct edge_flags *self)
+{
+    pthread_mutex_lock(&self->changing);
+    json_t *local = switch_order_report(&self->state.order);
+    pthread_mutex_unlock(&self->changing);
+    return local;
 }
 
 /* --- staged changes --- */
+
+size_t edge_flags_count_staged(struct edge_flags *self)
+{
+    pthread_mutex_lock(&self->changing);
+    const size_t count = json_array_size(self->state.host.staged);
+    pthread_mutex_unlock(&self->changing);
+    return count;
+}
 
 void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t *artifacts)
 {
@@ -223,11 +244,11 @@ static void note_time(struct edge_flags *self, uint64_t now_ms)
     (void)!utimensat(AT_FDCWD, self->path, NULL, 0);
 }
 
-void edge_flags_heard(struct edge_flags *self)
+void edge_flags_heard(struct edge_flags *self, bool is_current)
 {
     const uint64_t now_ms = clock_now_ms(&self->clock);
     pthread_mutex_lock(&self->changing);
-    flags_state_heard(&self->state, now_ms);
+    flags_state_heard(&self->state, is_current, now_ms);
     note_time(self, now_ms);
     pthread_mutex_unlock(&self->changing);
 }
@@ -315,6 +336,7 @@ static void recall(struct edge_flags *self)
     if (stat(self->path, &status) != 0)
         return;
     bytes_init(&text, 0);
+    reserve_space(self->path, (size_t)status.st_size);
     if (file_read_up_to(self->path, 4 * FLAG_FILE_BYTES_MAX, &text, &error) == ERROR_OK)
         stored.file = flags_file_parse(bytes_span(&text), &error);
     say_problem(self, error.message);

@@ -33,12 +33,18 @@ void edge_flags_close(struct edge_flags *self); /* NULL is fine; nothing may be 
 bool edge_flags_tags(struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
                      char seen[EDGE_FLAGS_TAG_BYTES]);
 /** A node has sent this file, which may be empty, and this list (base/evaluation/compose.h), which may be NULL. Both apply at once.
- * @param killed_only  what isn't under a kill switch in the file says nothing */
-void edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged);
+ * @param killed_only  what isn't under a kill switch in the file says nothing
+ * @param order        see switch_order.h; NULL: unknown
+ * @return whether kill switches have made the host's file differ from what a node sent */
+bool edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged,
+                     const struct json_t *order);
+/** See switch_order_report(). */
+struct json_t *edge_flags_report_local(struct edge_flags *self);
+size_t edge_flags_count_staged(struct edge_flags *self);
 /** Appends the staged changes, as a report has them among its artifacts. */
 void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t *artifacts);
-/** A node has answered: the lease begins anew. */
-void edge_flags_heard(struct edge_flags *self);
+/** A node has answered: the lease begins again. @param is_current  else it is no contact for a canary */
+void edge_flags_heard(struct edge_flags *self, bool is_current);
 /** A request has failed. */
 void edge_flags_unheard(struct edge_flags *self);
 /** Does what is due by now. */

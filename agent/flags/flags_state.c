@@ -32,7 +32,7 @@ bool flags_news_read(struct span text, bool killed_only, json_t *staged, struct 
     if (text.bytes > 0 && file == NULL)
         return false;
     *out = (struct flags_news){text, file, !killed_only && json_is_array(staged) ? json_incref(staged) : NULL,
-                               killed_only};
+                               killed_only, NULL};
     return true;
 }
 
@@ -85,9 +85,15 @@ static bool take_staged(struct flags_state *self, json_t *staged, uint64_t now_m
 static enum flags_change take_killed(struct flags_state *self, const struct flags_news *news)
 {
     self->file = self->file != NULL ? self->file : json_pack("{s:{}}", "flags");
-    tag_of(news->text, self->seen);
-    if (!flag_file_kill_too(self->file, news->file))
-        return FLAGS_UNCHANGED;
+    const int64_t test_switch = json_integer_value(json_object_get(news->file, "test_switch"));
+    const bool is_tested = test_switch != 0 && test_switch != self->test_switch && self->tag[0] != '\0';
+    self->test_switch = test_switch;
+    /* The home node repeats its text until it is seen. One that the host has ignored must not keep it from sending the same. */
+    if (!json_is_true(json_object_get(news->order, "is_second")) ||
+        !switch_order_is_outdated(&self->order, news->order))
+        tag_of(news->text, self->seen);
+    if (!switch_order_take_killed(&self->order, self->file, news->file, news->order))
+        return is_tested ? FLAGS_RECOMPOSED : FLAGS_UNCHANGED; /* a test takes the whole way, to the disk */
     renew_tag(self);
     return FLAGS_KILLED;
 }
@@ -106,8 +112,11 @@ enum flags_change flags_state_take(struct flags_state *self, const struct flags_
         return has_other_changes && self->file != NULL ? FLAGS_RECOMPOSED : FLAGS_UNCHANGED;
     if (news->killed_only)
         return take_killed(self, news);
+    const enum switch_carry carry = switch_order_take_file(&self->order, news->file, self->file, news->order);
     take_file(self, news);
-    return FLAGS_REPLACED;
+    if (carry == CARRY_NEWER)
+        renew_tag(self);
+    return carry == CARRY_NOTHING ? FLAGS_REPLACED : FLAGS_KILLED;
 }
 
 /* --- versions --- */
@@ -148,9 +157,12 @@ void flags_state_note_write(struct flags_state *self, bool is_written, uint64_t 
     self->write_ms = is_written ? 0 : now_ms + AGAIN_MS;
 }
 
-void flags_state_heard(struct flags_state *self, uint64_t now_ms)
+void flags_state_heard(struct flags_state *self, bool is_current, uint64_t now_ms)
 {
-    self->drop_ms = UINT64_MAX;
+    if (is_current)
+        self->drop_ms = UINT64_MAX;
+    else
+        flags_state_unheard(self, now_ms);
     self->until_ms = now_ms + self->lease_ms;
 }
 
@@ -212,6 +224,7 @@ void flags_state_recall(struct flags_state *self, const struct flags_news *store
                         uint64_t now_ms)
 {
     take_file(self, stored);
+    switch_order_recall(&self->order, self->file);
     self->until_ms = now_ms + (age_ms < self->lease_ms ? self->lease_ms - age_ms : 0);
     const struct host_flags last = flag_file_decompose(self->file);
     if (json_is_array(last.staged))
@@ -229,4 +242,5 @@ void flags_state_done(struct flags_state *self)
     json_decref(self->host.versions);
     json_decref(self->unconfirmed);
     json_decref(self->outdated);
+    switch_order_done(&self->order);
 }

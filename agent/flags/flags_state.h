@@ -6,6 +6,7 @@
 
 #include <stdint.h>
 
+#include "agent/flags/switch_order.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/evaluation/compose.h"
@@ -18,6 +19,8 @@ struct flags_state {
     struct json_t
         *file; /* the shared one, with kill switches and a lost lease applied; NULL: there is none */
     struct host_flags host;
+    struct switch_order order;
+    int64_t test_switch;        /* the newest that has come */
     struct json_t *unconfirmed; /* artifacts, as keys, that are known only from the last run */
     struct json_t *outdated;    /* those that switched while the disk failed */
     bool knows_staged;          /* a list of staged changes has come since the start */
@@ -43,6 +46,7 @@ struct flags_news {
     struct json_t *file;   /* of that text; NULL: as before */
     struct json_t *staged; /* NULL: as before */
     bool killed_only;
+    const struct json_t *order; /* of the file, set by the driver and borrowed; NULL: unknown */
 };
 
 /** See edge_flags_take(). The text is borrowed. @return false: it is no file of flags, and nothing needs freeing */
@@ -67,7 +71,7 @@ enum flags_change flags_state_take(struct flags_state *self, const struct flags_
 enum flags_change flags_state_note_versions(struct flags_state *self, const char *artifact, const char *now,
                                             const char *next) MUST_USE;
 enum flags_change flags_state_forget_last_run(struct flags_state *self) MUST_USE;
-void flags_state_heard(struct flags_state *self, uint64_t now_ms);
+void flags_state_heard(struct flags_state *self, bool is_current, uint64_t now_ms);
 void flags_state_unheard(struct flags_state *self, uint64_t now_ms);
 
 /** Does one thing that is due. Call it until nothing changes. */

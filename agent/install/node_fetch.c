@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "agent/sync/pinned.h"
+#include "base/clock.h"
 #include "base/disk/path.h"
 #include "base/limits.h"
 
 /* Not fuzzed. Input: one member of a node's refusal, read through jansson */
+
+#define STALLED_MS 1000u
 
 struct transfer {
     const struct node_source *source;
@@ -17,6 +20,8 @@ struct transfer {
     uint64_t offset;
     struct node_access access;
     struct bytes chunk;
+    uint64_t progress_ms; /* when the last byte came, or the request began */
+    curl_off_t received;
 };
 
 static enum error_code say_failure(const struct transfer *self, const char *base, CURLcode result,
@@ -58,17 +63,43 @@ static enum error_code fetch_chunks(struct transfer *self, const char *base, CUR
     }
 }
 
-static enum error_code fetch_from(struct transfer *self, const char *base, struct error *error)
+static bool has_moved(const struct transfer *self)
+{
+    struct node_access now;
+    self->source->find_access(self->source->context, &now);
+    return now.home != self->access.home || now.route != self->access.route;
+}
+
+/* A download that stalls follows the agent to its new node. */
+static int watch_transfer(void *context, curl_off_t total, curl_off_t received, curl_off_t to_send,
+                          curl_off_t sent)
+{
+    struct transfer *self = context;
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (received != self->received)
+        self->progress_ms = now_ms;
+    self->received = received;
+    return self->how->look(self->how->context, total, received, to_send, sent) != 0 ||
+           (now_ms >= self->progress_ms + STALLED_MS && has_moved(self));
+}
+
+static enum error_code fetch_from(struct transfer *self, const char *base, bool follows_sync,
+                                  struct error *error)
 {
     char authority[PATH_TEXT_BYTES];
-    const bool is_encrypted = strncmp(base, "https://", 8) == 0;
+    const bool is_encrypted = node_url_is_encrypted(base);
     struct pinned pinned = {.pin = self->access.pin, .path = authority, .only_reads = true};
     struct http_call call = *self->how;
     call.url = base;
     call.take = NULL;
+    call.look = watch_transfer;
+    call.context = self;
+    self->progress_ms = clock_monotonic_ms();
     call.answer = &self->chunk;
     call.ca_file = self->source->settings->ca_file;
     path_join(authority, self->source->settings->state_dir, PINNED_FILE);
+    if (follows_sync)
+        http_call_header(&call.headers, NODE_ROUTE_HEADER, self->source->settings->name, self->access.route);
     if (is_encrypted && self->access.token[0])
         http_call_header(&call.headers, "Authorization: Bearer %s", self->access.token);
     if (is_encrypted && call.ca_file == NULL && self->access.pin[0])
@@ -83,7 +114,6 @@ static enum error_code fetch_from(struct transfer *self, const char *base, struc
 enum error_code node_fetch(const struct node_source *source, const char *sha256, uint64_t offset,
                            const struct http_call *how, struct error *error)
 {
-    const struct edge_settings *settings = source->settings;
     struct transfer self = {.source = source, .how = how, .sha256 = sha256, .offset = offset};
     struct error failure = {ERROR_UNAVAILABLE, "this host has no `urls` to download it from"}, later = {0};
     enum error_code code = ERROR_UNAVAILABLE;
@@ -91,9 +121,15 @@ enum error_code node_fetch(const struct node_source *source, const char *sha256,
         return error_set(error, ERROR_INVALID, "a digest must follow " UPLOADED_URL);
     source->find_access(source->context, &self.access);
     bytes_init(&self.chunk, 0);
-    for (size_t i = 0; i < settings->url_count && code == ERROR_UNAVAILABLE; i++)
-        code = fetch_from(&self, settings->urls[(self.access.home + i) % settings->url_count],
-                          i == 0 ? &failure : &later);
+    const struct node_list *nodes = &self.access.nodes;
+    for (size_t i = 0; i < nodes->count && code == ERROR_UNAVAILABLE && (i == 0 || !has_moved(&self)); i++) {
+        const size_t place = (self.access.home + i) % nodes->count;
+        code = fetch_from(&self, node_list_url(nodes, place), i == 0, i == 0 ? &failure : &later);
+        if (code == ERROR_UNAVAILABLE && i == 0 && nodes->member_count > 1 && !nodes->is_member[place] &&
+            !has_moved(&self))
+            code = fetch_from(&self, node_list_url(nodes, place), false,
+                              &later); /* a balancer may choose another node */
+    }
     bytes_done(&self.chunk);
     if (code == ERROR_UNAVAILABLE)
         *error = failure;

@@ -3,14 +3,16 @@
  * Threads: any. */
 #pragma once
 
-#include "agent/settings.h"
+#include "agent/sync/node_list.h"
 #include "base/crypto/authority.h"
 
 struct http_call;
 
 /** How the host has reached a node last. */
 struct node_access {
-    size_t home;                                                  /* among `urls` */
+    struct node_list nodes;
+    uint32_t route;
+    size_t home;                                                  /* among `nodes` */
     char token[AUTHORITY_PERMIT_BYTES], pin[AUTHORITY_PIN_BYTES]; /* "": none */
 };
 

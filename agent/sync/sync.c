@@ -1,14 +1,15 @@
 #include "agent/sync/sync.h"
 
 #include <jansson.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agent/flags/flags.h"
+#include "agent/sync/node_file.h"
 #include "agent/sync/pinned.h"
+#include "agent/sync/second.h"
 #include "agent/sync/sync_request.h"
 #include "agent/sync/sync_state.h"
 #include "agent/sync/token_renewal.h"
@@ -37,7 +38,8 @@ struct sync {
     CURLM *multi;
     struct arena arena; /* of one turn */
     char seen_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES], incarnation[17];
-    uint64_t seq;
+    struct second *second;
+    bool must_ask; /* the second stream has ended the request, or the pause */
     struct sync_state state;
     struct contact contact; /* the exchange under way */
     struct host_token token;
@@ -52,7 +54,7 @@ struct sync {
 
 static bool is_encrypted(const struct sync *self)
 {
-    return strncmp(self->settings->urls[self->state.choice.next], "https://", 8) == 0;
+    return node_url_is_encrypted(sync_url(&self->state));
 }
 
 /** A proof never goes where others can read it. */
@@ -73,17 +75,17 @@ static void set_trust(const struct sync *self, struct pinned *pinned, struct htt
 
 /* --- one request --- */
 
-static void forget_wakes(const struct sync *self)
+/** Sleeps until libcurl, the flags or the second stream have work, or the host has changed. */
+static void await_events(const struct sync *self, uint64_t max_ms)
 {
+    struct curl_waitfd wake = {.fd = agent_wake_fd(self->agent), .events = CURL_WAIT_POLLIN};
+    const uint64_t flags_ms = edge_flags_next_turn_ms(agent_flags(self->agent)),
+                   second_ms = second_next_turn_ms(self->second);
+    const uint64_t turn_ms = flags_ms < second_ms ? flags_ms : second_ms;
     uint64_t count;
-    (void)!read(agent_wake_fd(self->agent), &count, sizeof count);
-}
-
-/** How long this thread may sleep, but for what libcurl waits for. */
-static int sleep_ms(const struct sync *self, uint64_t max_ms)
-{
-    const uint64_t flags_ms = edge_flags_next_turn_ms(agent_flags(self->agent));
-    return (int)(flags_ms < max_ms ? flags_ms : max_ms);
+    (void)curl_multi_poll(self->multi, &wake, 1, (int)(turn_ms < max_ms ? turn_ms : max_ms), NULL);
+    edge_flags_turn(agent_flags(self->agent));
+    (void)!read(wake.fd, &count, sizeof count);
 }
 
 enum outcome { OUTCOME_ANSWERED, OUTCOME_GIVEN_UP, OUTCOME_FAILED, OUTCOME_UNPROVEN /* 401 */ };
@@ -93,16 +95,15 @@ static void renew_if_due(struct sync *self)
     if (!token_renewal_is_due(&self->renewal) || !self->state.in_touch || !shows_token(self) ||
         node_choice_is_visit(&self->state.choice))
         return;
-    struct http_call call = {
-        .url = arena_printf(&self->arena, "%s/v1/renewal", self->settings->urls[self->state.choice.next]),
-        .agent = "edged/" AUTONOMY_VERSION,
-        .proxy = true};
+    struct http_call call = {.url = arena_printf(&self->arena, "%s/v1/renewal", sync_url(&self->state)),
+                             .agent = "edged/" AUTONOMY_VERSION,
+                             .proxy = true};
     set_trust(self, &self->renewal_pinned, &call);
     token_renewal_begin(&self->renewal, call);
     self->renewal_pinned.curl = self->renewal.curl;
 }
 
-/** Lets libcurl work on the sync and on a renewal beside it. @return whether the sync is over */
+/** Lets libcurl work on the sync, and on the second stream and a renewal beside it. @return whether the sync is over */
 static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *result)
 {
     int running, left;
@@ -113,9 +114,10 @@ static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *resu
         if (message->easy_handle == curl) {
             *result = message->data.result;
             over = true;
-        } else {
+        } else if (!second_finish(self->second, message->easy_handle, message->data.result)) {
             token_renewal_finish(&self->renewal, message->data.result);
         }
+    self->must_ask = !over && second_turn(self->second);
     return over;
 }
 
@@ -127,17 +129,12 @@ static bool is_replaced(const struct sync *self, uint64_t changes)
 /** Until it is answered, its report isn't true any more, or its token is renewed. */
 static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CURLcode *result)
 {
-    struct curl_waitfd wake = {.fd = agent_wake_fd(self->agent), .events = CURL_WAIT_POLLIN};
     const uint64_t token_changes = self->token.changes;
     bool over;
     CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
     while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
-           !agent_is_stopping(self->agent) && !is_replaced(self, changes)) {
-        const uint64_t max_ms = self->renewal.report.ends_ms != 0 ? TURN_MS : SYNC_ANSWER_MS;
-        (void)curl_multi_poll(self->multi, &wake, 1, sleep_ms(self, max_ms), NULL);
-        edge_flags_turn(agent_flags(self->agent));
-        forget_wakes(self);
-    }
+           !agent_is_stopping(self->agent) && !is_replaced(self, changes) && !self->must_ask)
+        await_events(self, self->renewal.report.ends_ms != 0 ? TURN_MS : SYNC_ANSWER_MS);
     (void)curl_multi_remove_handle(self->multi, curl);
     if (!over || self->token.changes != token_changes)
         return OUTCOME_GIVEN_UP;
@@ -178,7 +175,7 @@ static void note_failure(struct contact *contact, CURLcode result, struct error 
 
 static enum outcome ask(struct sync *self, struct bytes *answer, struct error *error)
 {
-    const char *base = self->settings->urls[self->state.choice.next];
+    const char *base = sync_url(&self->state);
     struct pinned pinned = {0};
     struct bytes body;
     CURLcode result = CURLE_OK;
@@ -187,11 +184,12 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     self->contact = (struct contact){0};
     http_call_show(base, self->contact.url);
     bytes_init(&body, 0);
-    (void)sync_write(self->agent, &self->answer, &self->state.seen, self->incarnation, ++self->seq, &body);
     const struct sync_timing timing = begin_request(self);
+    (void)sync_write(self->agent, &self->answer, &self->state, self->incarnation, &body);
     const char *pause = timing.pause_ms > 0 ? arena_printf(&self->arena, "&pause=%ums", timing.pause_ms) : "";
     struct curl_slist *headers = NULL;
     http_call_header(&headers, "Content-Type: application/json");
+    http_call_header(&headers, NODE_ROUTE_HEADER, self->settings->name, self->state.route);
     if (shows_token(self))
         http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
     struct http_call call = {.url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us%s", base,
@@ -205,6 +203,7 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
                              .answer = answer};
     set_trust(self, &pinned, &call);
     CURL *curl = pinned.curl = http_call_prepare(NULL, &call);
+    curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* else giving up waits for a name server that hangs */
     curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 0L); /* else libcurl wakes up every second to measure */
     enum outcome outcome = perform(self, curl, changes, &result);
@@ -291,12 +290,11 @@ static void pause_for(struct sync *self, uint64_t ms, uint64_t changes)
 {
     const uint64_t end_ms = clock_monotonic_ms() + ms;
     for (uint64_t now; (now = clock_monotonic_ms()) < end_ms;) {
-        struct pollfd wake = {.fd = agent_wake_fd(self->agent), .events = POLLIN};
-        if (agent_is_stopping(self->agent) || agent_changes(self->agent) != changes)
+        CURLcode unused;
+        (void)advance_requests(self, NULL, &unused);
+        if (agent_is_stopping(self->agent) || agent_changes(self->agent) != changes || self->must_ask)
             return;
-        (void)poll(&wake, 1, sleep_ms(self, end_ms - now));
-        edge_flags_turn(agent_flags(self->agent));
-        forget_wakes(self);
+        await_events(self, end_ms - now);
     }
 }
 
@@ -317,15 +315,17 @@ static void take_flags(struct sync *self, const struct sync_verdict *verdict)
     const struct sync_answer *answer = &self->answer;
     struct edge_flags *flags = agent_flags(self->agent);
     if (!verdict->is_foreign) /* which can't turn anything off here, either */
-        edge_flags_heard(flags);
-    json_t *staged = sync_staged(answer);
-    edge_flags_take(flags, answer->flags, verdict->killed_only, staged);
+        edge_flags_heard(flags, !answer->stale);
+    json_t *staged = sync_staged(answer), *order = sync_order(answer, false);
+    (void)edge_flags_take(flags, answer->flags, verdict->killed_only, staged, order);
+    json_decref(order);
     json_decref(staged);
 }
 
 static void share_access(const struct sync *self)
 {
-    struct node_access access = {.home = self->state.choice.home};
+    struct node_access access = {
+        .nodes = self->state.nodes, .home = self->state.choice.home, .route = self->state.route};
     const char *token = host_token_text(&self->token), *pin = self->token.configured.pin;
     (void)text_print(access.token, sizeof access.token, "%s", token ? token : "");
     (void)text_print(access.pin, sizeof access.pin, "%s", pin ? pin : "");
@@ -356,6 +356,7 @@ static void note_answer(struct sync *self, const struct sync_verdict *verdict)
     const struct sync_answer *answer = &self->answer;
     struct contact *contact = &self->contact;
     contact->answered = true;
+    contact->lost_ms = self->state.lost_ms;
     snprintf(contact->note, sizeof contact->note, "%s",
              answer->hold ? answer->hold
              : answer->stale
@@ -372,7 +373,7 @@ static void take_answer(struct sync *self, uint64_t changes)
 {
     const struct sync_answer *answer = &self->answer;
     const struct sync_verdict verdict =
-        sync_note_answer(&self->state, answer, agent_changes(self->agent) != changes);
+        sync_note_answer(&self->state, answer, agent_changes(self->agent) != changes, clock_monotonic_ms());
     take_flags(self, &verdict);
     if (!verdict.follows)
         return;
@@ -391,6 +392,8 @@ static void take_answer(struct sync *self, uint64_t changes)
     note_answer(self, &verdict);
     if (verdict.has_seen_more)
         keep_seen(self);
+    if (verdict.has_learned)
+        node_file_write(self->settings, answer);
 }
 
 static void rest(struct sync *self, uint64_t changes)
@@ -446,8 +449,8 @@ void sync_run(struct agent *agent)
     self->agent = agent;
     self->settings = agent_settings(agent);
     random_bytes(raw, sizeof raw);
-    self->state.choice = (struct node_choice){.count = self->settings->url_count,
-                                              .visits = raw[0]}; /* hosts spread over the other nodes */
+    sync_init(&self->state, self->settings);
+    node_file_recall(self->settings, &self->state);
     hex_encode(raw, sizeof raw, self->incarnation);
     path_join(self->seen_path, self->settings->state_dir, "seen");
     path_join(self->authority_path, self->settings->state_dir, PINNED_FILE);
@@ -457,6 +460,10 @@ void sync_run(struct agent *agent)
     CHECK(self->multi, "libcurl doesn't start");
     host_token_init(&self->token, self->settings);
     self->renewal = (struct token_renewal){.agent = agent, .token = &self->token, .multi = self->multi};
+    host_token_reload(&self->token);
+    self->second = second_open(&(struct second_owner){agent, self->multi, &self->state, &self->answer,
+                                                      &self->token, self->incarnation, self->authority_path});
+    share_access(self);
     wait_for_first_look(self);
     while (!agent_is_stopping(agent)) {
         arena_clear(&self->arena);
@@ -465,6 +472,7 @@ void sync_run(struct agent *agent)
         else
             pause_for(self, 3600000, agent_changes(agent));
     }
+    second_close(self->second);
     token_renewal_done(&self->renewal);
     curl_multi_cleanup(self->multi);
     host_token_done(&self->token);

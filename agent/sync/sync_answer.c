@@ -48,6 +48,11 @@ struct answer_record {
     bool flags_killed_only, stale, stay;
     const char **canary_of;
     size_t canary_count;
+    struct span order;
+    const char *zone, *members_tag, *switch_tag, *notice_tag, *file_tag;
+    const char **members, **rollbacks;
+    size_t member_count, rollback_count;
+    uint64_t staged_count;
 };
 
 static const char *const actions[] = {"activate", "revert"};
@@ -119,6 +124,17 @@ static const struct field answer_fields[] = {
     ROW(answer_record, staged, FIELD_VALUE, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
         .max = OFFERS_MAX),
+    ROW(answer_record, order, FIELD_VALUE, .max = FLAG_KILLED_BYTES_MAX),
+    ROW(answer_record, zone, FIELD_TEXT, .max = NAME_BYTES_MAX),
+    ROW(answer_record, members, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, member_count),
+        .max = NODES_MAX),
+    ROW(answer_record, members_tag, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
+    ROW(answer_record, switch_tag, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
+    ROW(answer_record, notice_tag, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
+    ROW(answer_record, file_tag, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
+    ROW(answer_record, rollbacks, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, rollback_count),
+        .max = 2 * OFFERS_MAX),
+    ROW(answer_record, staged_count, FIELD_U64),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -207,6 +223,21 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
     }
 }
 
+static void take_bearings(const struct answer_record *record, struct sync_answer *out)
+{
+    out->zone = record->zone ? record->zone : "";
+    out->members_tag = record->members_tag ? record->members_tag : "";
+    out->switch_tag = record->switch_tag ? record->switch_tag : "";
+    out->notice_tag = record->notice_tag ? record->notice_tag : "";
+    out->file_tag = record->file_tag ? record->file_tag : "";
+    out->order = record->order;
+    out->members = record->members;
+    out->member_count = record->member_count;
+    out->staged_count = record->staged_count;
+    out->rollbacks = record->rollbacks;
+    out->rollback_count = record->rollback_count < OFFERS_MAX ? record->rollback_count : OFFERS_MAX;
+}
+
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out, struct error *error)
 {
     struct answer_record record = {0};
@@ -235,6 +266,7 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
         if (!record.hold || record.offers[i].action == 1) /* the way back is always open */
             offer_of(&record.offers[i], &out->offers[out->offer_count++]);
     take_restarts(&record, out);
+    take_bearings(&record, out);
     out->node_level = record.node_level;
     out->relay_order_count = (uint32_t)record.relay_order_count;
     for (size_t i = 0; i < record.relay_order_count; i++) {
@@ -257,6 +289,19 @@ json_t *sync_staged(const struct sync_answer *answer)
     if (answer->staged.bytes > 0)
         (void)!value_to_json(answer->staged, &staged, NULL);
     return staged;
+}
+
+json_t *sync_order(const struct sync_answer *answer, bool is_second)
+{
+    json_t *told = NULL;
+    if (answer->flags.bytes == 0)
+        return NULL;
+    json_t *order = json_pack("{s:s, s:I, s:I, s:b}", "cluster_id", answer->seen.cluster_id, "generation",
+                              (json_int_t)answer->seen.generation, "index", (json_int_t)answer->seen.index,
+                              "is_second", (int)is_second);
+    if (answer->order.bytes > 0 && value_to_json(answer->order, &told, NULL) == ERROR_OK)
+        json_object_update_new(order, told);
+    return order;
 }
 
 /* --- what was seen --- */

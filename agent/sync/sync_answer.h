@@ -15,6 +15,7 @@
 
 #define OFFERS_MAX       AGENT_ARTIFACTS_MAX
 #define RELAY_ORDERS_MAX 16u
+#define SYNC_TAG_BYTES   65u
 
 /** The last answer that this host followed: whoever answers tells by it whether he is behind. */
 struct seen {
@@ -40,14 +41,25 @@ struct sync_answer {
     bool flags_killed_only;
     struct span staged;               /* its staged flag changes, packed; bytes 0: as before */
     char unread[ERROR_MESSAGE_BYTES]; /* what was passed over, and why; "": nothing */
+    struct span order;                /* of `flags`, packed */
+    const char *zone, *members_tag;   /* "": none */
+    const char **members;             /* their URLs */
+    size_t member_count;              /* 0: as before */
+    /* Only of the second stream: */
+    const char *switch_tag, *notice_tag, *file_tag; /* "": none */
+    const char **rollbacks;                         /* ids of offers */
+    size_t rollback_count;
+    uint64_t staged_count;
 };
 
 /** Members that this version doesn't know are left aside; what it knows must be as it should.
- * @param arena  gets the texts of `seen`, `hold` and `canary_of` */
+ * @param arena  gets all that the answer points to */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
                           struct error *error) MUST_USE;
 /** The list of staged flag changes. @return a new reference; NULL: as before */
 struct json_t *sync_staged(const struct sync_answer *answer);
+/** See agent/flags/switch_order.h. @return a new reference; NULL: the answer has no flags */
+struct json_t *sync_order(const struct sync_answer *answer, bool is_second);
 
 /** What is kept of `seen` over a restart. */
 void seen_pack(const struct seen *seen, struct bytes *out);

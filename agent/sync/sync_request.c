@@ -60,9 +60,10 @@ static void add_flags(struct agent *agent, json_t *json)
     put(json, "flags_unwritten", json_boolean(!written));
 }
 
-bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
-                const char *incarnation, uint64_t seq, struct bytes *out)
+bool sync_write(struct agent *agent, const struct sync_answer *last, const struct sync_state *state,
+                const char *incarnation, struct bytes *out)
 {
+    const struct seen *seen = &state->seen;
     json_t *json = json_object(), *artifacts = json_array();
     edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
     if (last->node_level >= LEVEL_4)
@@ -70,7 +71,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     const bool looked =
         agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level, agent_flags(agent)});
     put(json, "incarnation", json_string(incarnation));
-    put(json, "seq", json_integer((json_int_t)seq));
+    put(json, "seq", json_integer((json_int_t)state->seq));
     put(json, "agent_version", json_string(AUTONOMY_VERSION));
     put(json, "labels", labels_json(agent_settings(agent)));
     if (seen->cluster_id)
@@ -79,6 +80,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
                       (json_int_t)seen->generation, "index", (json_int_t)seen->index));
     put(json, "artifacts", artifacts);
     add_flags(agent, json);
+    sync_add_bearings(state, last, edge_flags_report_local(agent_flags(agent)), json);
     if (agent_relay(agent))
         put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
     else if (last->relay_order_count > 0)

@@ -3,10 +3,10 @@
  * Threads: any. */
 #pragma once
 
-#include "agent/sync/sync_answer.h"
+#include "agent/sync/sync_state.h"
 
 #define LABELS_MAX 32u /* that the control plane takes, of a host's */
 
 /** The request's body. @param out  appended to @return whether all artifacts were looked at since the start */
-bool sync_write(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
-                const char *incarnation, uint64_t seq, struct bytes *out);
+bool sync_write(struct agent *agent, const struct sync_answer *last, const struct sync_state *state,
+                const char *incarnation, struct bytes *out);

@@ -1,5 +1,6 @@
 #include "agent/sync/sync_state.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -13,8 +14,74 @@
 #define BURST_REQUESTS 4u    /* may follow each other at once */
 #define BACKOFF_MIN_MS 1000u
 #define BACKOFF_MAX_MS 30000u
+#define TWIN_TRIES     8u /* at one node, which then knows whether the twin has a kill switch */
+
+/* --- the nodes --- */
+
+void sync_init(struct sync_state *self, const struct edge_settings *settings)
+{
+    *self = (struct sync_state){0};
+    node_list_init(&self->nodes, settings);
+    self->choice.count = self->nodes.count;
+}
+
+const char *sync_url(const struct sync_state *self)
+{
+    return node_list_url(&self->nodes, self->choice.next);
+}
+
+void sync_learn_members(struct sync_state *self, const char *const *members, size_t count)
+{
+    char home[ADDRESS_BYTES_MAX];
+    (void)text_print(home, sizeof home, "%s", node_list_url(&self->nodes, self->choice.home));
+    node_list_learn(&self->nodes, members, count);
+    self->list_version++;
+    self->choice.count = self->nodes.count;
+    if (self->choice.home >= self->nodes.listed_count)
+        self->choice.home = node_list_find(&self->nodes, home) % self->nodes.count;
+    self->choice.next = self->choice.home;
+}
+
+/** An unencrypted answer must not say where the token goes. */
+static bool take_members(struct sync_state *self, const struct sync_answer *answer)
+{
+    if (answer->member_count == 0 || answer->hold || answer->stale ||
+        strcmp(self->members_tag, answer->members_tag) == 0)
+        return false;
+    (void)text_print(self->members_tag, sizeof self->members_tag, "%s", answer->members_tag);
+    if (self->nodes.is_encrypted && !node_url_is_encrypted(sync_url(self)))
+        return false;
+    sync_learn_members(self, answer->members, answer->member_count);
+    return true;
+}
+
+void sync_move(struct sync_state *self, size_t place, uint32_t route, uint64_t now_ms)
+{
+    patience_note_end(&self->patience);
+    self->choice.home = self->choice.next = place;
+    self->route = route;
+    self->in_touch = false;
+    self->pause_ends_ms = self->paused_ms = 0;
+    self->moved_ms = self->due_ms = now_ms;
+    self->moves++;
+}
+
+bool sync_is_refused(const struct sync_state *self)
+{
+    return self->failures > 0 && (self->status == 401 || self->status == 403 || self->status == 409);
+}
 
 /* --- a request --- */
+
+void sync_add_bearings(const struct sync_state *self, const struct sync_answer *last, json_t *local,
+                       json_t *request)
+{
+    if (last->node_level >= LEVEL_5)
+        json_object_update_new(request, json_pack("{s:s, s:o*, s:O*}", "members_tag", self->members_tag,
+                                                  "has_one_node", self->has_one_node ? json_true() : NULL,
+                                                  "local", local));
+    json_decref(local);
+}
 
 uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report)
 {
@@ -54,7 +121,7 @@ struct sync_timing sync_begin_request(struct sync_state *self, const struct sync
     const bool is_visit = node_choice_is_visit(&self->choice);
     patience_note_request(&self->patience, now_ms);
     const uint64_t left_ms = patience_left_ms(&self->patience, is_visit ? VISIT_MS : SYNC_ANSWER_MS, now_ms);
-    return (struct sync_timing){
+    const struct sync_timing timing = {
         .wait_s = wait_s(self, last->offer_count + last->restart_count > waiting, now_ms),
         .pause_ms = take_pause_ms(self, now_ms),
         /* Grows with each failure: a fleet that comes back at once, and gives up at once, would never get in. */
@@ -62,6 +129,11 @@ struct sync_timing sync_begin_request(struct sync_state *self, const struct sync
             is_visit ? VISIT_MS / 2 : CONNECT_MS + backoff_ms(BACKOFF_MIN_MS, BACKOFF_MAX_MS, self->failures),
         .timeout_ms = left_ms > 0 ? left_ms : 1, /* 0 would be unlimited */
     };
+    const uint64_t wait_ms = timing.wait_s * 1000ull;
+    self->seq++;
+    self->quiet_until_ms = timing.pause_ms > 0 ? now_ms + timing.pause_ms : 0;
+    self->due_ms = now_ms + (wait_ms > timing.pause_ms ? wait_ms : timing.pause_ms);
+    return timing;
 }
 
 bool sync_may_replace(const struct sync_state *self, uint64_t now_ms)
@@ -72,6 +144,8 @@ bool sync_may_replace(const struct sync_state *self, uint64_t now_ms)
 void sync_end_request(struct sync_state *self, unsigned status, struct sync_answer *last)
 {
     patience_note_end(&self->patience);
+    self->status = status;
+    self->due_ms = 0;
     if (status == 401) /* the next token is tried without a wait */
         self->in_touch = false;
     if (status == 422)
@@ -91,7 +165,7 @@ bool sync_note_seen(struct sync_state *self, const struct seen *seen)
 }
 
 struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_answer *answer,
-                                     bool has_changed)
+                                     bool has_changed, uint64_t now_ms)
 {
     const bool is_visit = node_choice_is_visit(&self->choice);
     const bool is_foreign =
@@ -106,7 +180,13 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
     if (!node_choice_note_answer(&self->choice, &node))
         return (struct sync_verdict){.is_foreign = is_foreign, .killed_only = true};
     self->failures = 0;
-    self->lost_ms = 0;
+    self->moves = 0;
+    self->answered_ms = now_ms;
+    /* A node without a leader can't send a rollback, so a canary must look after itself. */
+    self->lost_ms = !answer->stale ? 0 : self->lost_ms != 0 ? self->lost_ms : now_ms;
+    if (answer->stale ? !answer->stay && !node.has_flags : node.is_held)
+        self->route = ++self->routes;
+    (void)text_print(self->zone, sizeof self->zone, "%s", answer->zone);
     self->in_touch = true;
     self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
     return (struct sync_verdict){
@@ -117,17 +197,23 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
         .takes_offers = !has_changed,                    /* else they are about what was here before */
         .takes_restarts = !has_changed && !answer->hold, /* a restart that waits goes on waiting */
         .has_seen_more = !answer->hold && sync_note_seen(self, &answer->seen),
+        .has_learned = take_members(self, answer),
     };
 }
 
 bool sync_note_failure(struct sync_state *self, uint64_t now_ms)
 {
     const bool is_visit = node_choice_is_visit(&self->choice);
-    node_choice_note_failure(&self->choice);
+    const bool stays = !is_visit && self->status == 409 && (self->failures + 1) % TWIN_TRIES != 0;
+    if (!stays)
+        node_choice_note_failure(&self->choice);
     if (is_visit)
         return false;
     self->in_touch = false;
-    if (self->failures++ == 0)
+    self->route = stays ? self->route : ++self->routes;
+    self->failures++;
+    self->failed_ms = now_ms;
+    if (self->lost_ms == 0)
         self->lost_ms = now_ms;
     return true;
 }

@@ -10,24 +10,39 @@
 #pragma once
 
 #include "agent/sync/node_choice.h"
+#include "agent/sync/node_list.h"
 #include "agent/sync/patience.h"
 #include "agent/sync/sync_answer.h"
 
 #define SYNC_ANSWER_MS 40000u /* a node that answers nothing for so long is gone */
 
-/** The owner sets `choice`, and leaves the rest zero. Not to be copied: `seen` points into it. */
+/** Not to be copied: `seen` points into it. */
 struct sync_state {
+    struct node_list nodes;
+    uint32_t list_version;
+    char members_tag[SYNC_TAG_BYTES];
     struct node_choice choice;
+    char zone[NAME_BYTES_MAX + 1]; /* of the home node; "": unknown */
+    uint32_t route, routes;        /* for NODE_ROUTE_HEADER: the home node's number, and the highest so far */
     struct patience patience;
     struct seen seen;
     char cluster_id[65];
     bool in_touch;          /* the last request was answered: the next one may wait */
     uint64_t failures;      /* in a row, visits aside */
-    uint64_t lost_ms;       /* since when no node answers; 0: one does */
+    uint64_t lost_ms;       /* since when no current node answers; 0: one does */
     uint64_t pause_ms;      /* that the home node asked for last */
     uint64_t paused_ms;     /* when a pause began that is to be spent at the node; 0: this one isn't */
     uint64_t pause_ends_ms; /* until then, the node holds the next request unless a kill switch comes */
     uint64_t paced_ms;      /* when the next request would start if there were no bursts */
+
+    /* Shared with second_state.h: */
+    uint64_t seq;            /* of the newest request */
+    unsigned status;         /* of the last one that has ended */
+    uint64_t due_ms;         /* when the one under way should be answered; 0: there is none */
+    uint64_t quiet_until_ms; /* the end of the pause that it carries */
+    uint64_t answered_ms, failed_ms, moved_ms;
+    uint32_t moves; /* since the last answer */
+    bool has_one_node;
 };
 
 /** Of a request, which goes to `choice.next`. */
@@ -45,7 +60,20 @@ struct sync_verdict {
     bool takes_offers;
     bool takes_restarts; /* and the list of canaries */
     bool has_seen_more;  /* `seen` must be stored */
+    bool has_learned;    /* the members must be stored */
 };
+
+void sync_init(struct sync_state *self, const struct edge_settings *settings);
+/** Of the node to ask. */
+const char *sync_url(const struct sync_state *self);
+void sync_learn_members(struct sync_state *self, const char *const *members, size_t count);
+/** Gives up the request that is under way. The next one goes to this address, and doesn't wait. */
+void sync_move(struct sync_state *self, size_t place, uint32_t route, uint64_t now_ms);
+/** Has a node refused the host's name or token? Another node would do the same. */
+bool sync_is_refused(const struct sync_state *self);
+/** Adds the members that only nodes of level 5 take. @param local  of switch_order_report(), taken over */
+void sync_add_bearings(const struct sync_state *self, const struct sync_answer *last, struct json_t *local,
+                       struct json_t *request);
 
 /** How many offers and restarts of the last answer wait at this artifact. What waits is no work. */
 uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report);
@@ -60,7 +88,7 @@ void sync_end_request(struct sync_state *self, unsigned status, struct sync_answ
 
 /** @param has_changed  the host has, since the request began */
 struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_answer *answer,
-                                     bool has_changed);
+                                     bool has_changed, uint64_t now_ms);
 /** @return whether contact is lost, which a failed visit doesn't show */
 bool sync_note_failure(struct sync_state *self, uint64_t now_ms);
 /** @return whether that is news */

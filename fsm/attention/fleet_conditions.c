@@ -73,6 +73,7 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
+    struct trouble one_node, flags_unwritten;
     uint64_t total;
     uint32_t vain_lookups; /* in plans, for hosts that rightly have no version */
 };
@@ -199,6 +200,10 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     survey_relay(self, host);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);
+    if (host->has_one_node)
+        (void)count_host(self, &self->one_node, host, 0);
+    if (host->flags_unwritten)
+        (void)count_host(self, &self->flags_unwritten, host, 0);
     if (host->twin_ms != 0)
         (void)count_host(self, &self->twins, host,
                          store_wall_ms(reader_meta(self->reader), host->restarted_ms));
@@ -267,6 +272,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
     report_trouble(&self, &self.drained, HOSTS_DRAINED, found, context);
     report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
+    report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN, found, context);
+    report_trouble(&self, &self.one_node, HOSTS_ONE_NODE, found, context);
     report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);

@@ -109,6 +109,8 @@ static const struct field report_fields[] = {
     ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
     ROW(host_report, seen, FIELD_U64, .omit_empty = true, .level = LEVEL_4),
     ROW(host_report, is_twin, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4),
+    ROW(host_report, has_one_node, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
+    ROW(host_report, flags_unwritten, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -157,6 +159,8 @@ static const struct field host_fields[] = {
     ROW(host, restarted_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(host, twin_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(host, machine_ms, FIELD_TIME, .level = LEVEL_4),
+    ROW(host, has_one_node, FIELD_BOOL, .level = LEVEL_5),
+    ROW(host, flags_unwritten, FIELD_BOOL, .level = LEVEL_5),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

@@ -41,6 +41,8 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     if (host->silent_ms != 0 || !host_text_same(host->agent_version, report->agent_version) ||
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay) ||
+        (level >= LEVEL_5 &&
+         (host->has_one_node != report->has_one_node || host->flags_unwritten != report->flags_unwritten)) ||
         (level >= LEVEL_3 && !host_text_same(host->followed, report->followed)))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
@@ -667,6 +669,14 @@ static const struct field orders_fields[] = {
     SHAPE_ANY("staged",
               .help = "all flag changes that the host has now: name, version, offer_id, readers, is_canary, "
                       "and `flags` unless it has them; absent: as before",
+              OR_LEFT_OUT),
+    SHAPE_TEXT("zone", .help = "of this node, if the cluster has several", OR_LEFT_OUT),
+    SHAPE_TEXTS("members", .help = "the URLs of all nodes, when the agent's `members_tag` differs",
+                OR_LEFT_OUT),
+    SHAPE_TEXT("members_tag", OR_LEFT_OUT),
+    SHAPE_ANY("order",
+              .help = "with `flags`: `index` and `at_ms` of their state, the `local` activations in them, "
+                      "and those of the host's that are `settled`",
               OR_LEFT_OUT),
     SHAPE_TEXT("flags", .help = "a file of the flagd format, when the host's own differs", OR_LEFT_OUT),
     SHAPE_YES_NO("flags_killed_only",

@@ -15,6 +15,7 @@
 #include "node/flags/local_switches.h"
 #include "node/fleet/batch.h"
 #include "node/fleet/samples.h"
+#include "node/fleet/streams.h"
 #include "node/fleet/sync.h"
 #include "node/monitor/monitors.h"
 #include "node/requests/change.h"
@@ -48,6 +49,10 @@ struct heard {
     uint64_t sent_away_ms; /* when this node, being stale, last answered it; 0: it was current then */
     bool wants_flags;
     uint64_t flags_change; /* it has all flags up to this one; 0: it never had */
+    bool has_moved;        /* its second stream says that it asks another node now */
+    bool is_reporting,
+        is_recorded; /* the newest request's report is `report`; the record has agreed with it */
+    uint64_t twin_ms, twin_change; /* `heard_ms` and `flags_change` of a refused agent with this name */
 };
 
 struct hosts {
@@ -55,6 +60,8 @@ struct hosts {
     struct monitors *monitors;
     struct heard *buckets[BUCKETS];
     struct link waiting, paused, reporting;
+    struct streams *streams;
+    uint64_t members_hash;
     uint64_t transfer_index; /* of a state that came whole */
     uint64_t unknown_index;  /* the newest that touched a host which isn't here */
     uint64_t flags_index;    /* the newest that touched flags */
@@ -151,6 +158,7 @@ static void wake_shared_tokens(struct hosts *self, struct link *list)
 void hosts_touched(void *context, uint64_t index, const struct fsm_records *records)
 {
     struct hosts *self = context;
+    streams_touch(self->streams, index, records);
     if (records == NULL)
         self->transfer_index = index;
     if (records == NULL || records->flags) {
@@ -181,6 +189,7 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
 
 void hosts_answer_all(struct hosts *self)
 {
+    streams_wake_all(self->streams);
     end_waits(self, &self->waiting);
     end_waits(self, &self->paused);
 }
@@ -221,6 +230,7 @@ static void on_reported(void *context, const struct outcome *outcome)
         if (host->missed)
             end_wait(self, host);
         host->missed = false;
+        host->is_recorded |= end == BATCH_TAKEN && host->is_reporting;
         if (end == BATCH_FAULTY)
             note_fault(host, outcome);
         else if (end == BATCH_TAKEN)
@@ -285,6 +295,7 @@ static void take_report(struct hosts *self, struct heard *host, const struct hos
     schema_pack(&host_report_schema, report, &packed);
     host->report = memcpy(memory_new(packed.length), packed.data, packed.length);
     host->report_bytes = packed.length;
+    host->is_reporting = !report->is_twin;
     link_append(&self->reporting, &host->reporting);
     bytes_done(&packed);
 }
@@ -344,6 +355,8 @@ static void keep_lasting(struct host_report *report, uint32_t level)
         report->artifact_count =
             report->artifact_count < HOST_ARTIFACTS_MAX ? report->artifact_count : HOST_ARTIFACTS_MAX;
     }
+    if (level < LEVEL_5)
+        report->has_one_node = report->flags_unwritten = false;
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);
@@ -351,6 +364,55 @@ static void keep_lasting(struct host_report *report, uint32_t level)
         report->artifacts[i].sample = (struct span){0};
         host_told_limit(&report->artifacts[i], level);
     }
+}
+
+static bool has_new_switch(const struct hosts *self, const struct service_call *call)
+{
+    return self->switches_index > call->index || self->switches_version != call->switches;
+}
+
+static bool has_new_flags(const struct hosts *self, const struct service_call *call)
+{
+    return self->flags_index > call->index || has_new_switch(self, call);
+}
+
+static bool must_look_again(const struct hosts *self, const struct service_call *call)
+{
+    return self->transfer_index > call->index || call->deadline_ms <= clock_now_ms(&self->service->clock) ||
+           (call->is_paused ? has_new_switch(self, call) : has_new_flags(self, call));
+}
+
+static void refuse_twin(struct hosts *self, struct heard *host, const struct service_call *call)
+{
+    if (!call->is_repeat && call->flags != SYNC_FLAGS_UNWANTED) {
+        host->twin_ms = clock_now_ms(&self->service->clock);
+        host->twin_change =
+            call->flags == SYNC_FLAGS_HAD && !has_new_flags(self, call) ? self->flags_change : 0;
+    }
+    answer(self, call, ERROR_CONFLICT,
+           "another agent asks under this name: two hosts have the same name, or one agent runs twice");
+}
+
+static void hear_stream(struct hosts *self, const struct service_call *call, const struct host_report *agent)
+{
+    struct heard *host = find(self, span_hash(span_text(agent->host_id)), agent->host_id);
+    const bool is_known =
+        host != NULL && agent->incarnation != NULL && strcmp(host->agent, agent->incarnation) == 0;
+    if (is_known && call->number > host->number) {
+        host->number = call->number;
+        host->has_moved = true;
+        end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
+    }
+    if (call->yields)
+        streams_send_away(self->streams, agent, UINT64_MAX);
+    if (self->service->stopping)
+        answer(self, call, ERROR_UNAVAILABLE, "this node is stopping");
+    else if (is_known && !link_is_empty(&host->waiting))
+        answer(self, call, ERROR_CONFLICT, "");
+    else if (call->yields || must_look_again(self, call))
+        answer(self, call, ERROR_OK, "");
+    else
+        streams_hold(self->streams, agent, call);
 }
 
 static void hear(struct hosts *self, const struct service_call *call, struct host_report *report,
@@ -365,14 +427,22 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
         send_reports(self);
     }
     if (call->is_twin || (report->incarnation != NULL && is_twin(host, report->incarnation, now_ms))) {
-        answer(self, call, ERROR_CONFLICT,
-               "another agent asks under this name: two hosts have the same name, or one agent runs twice");
+        refuse_twin(self, host, call);
         return;
     }
     if (call->number < host->number) { /* it was overtaken, and what it says isn't true any more */
         answer(self, call, ERROR_TIMEOUT, "the host has asked again");
         return;
     }
+    if (call->is_repeat && call->differs &&
+        host->is_recorded) { /* invariant (4), unless its look was too early */
+        answer(self, call, host->touched_index > call->index ? ERROR_OK : ERROR_TIMEOUT,
+               "the record has changed");
+        return;
+    }
+    host->is_reporting &= call->is_repeat;
+    host->is_recorded = !call->differs && !host->sent;
+    host->has_moved = false;
     host->number = call->number;
     host->heard_ms = host->noted_ms = now_ms;
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
@@ -384,14 +454,12 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
         report_drop(host);
     host->call = *call;
     link_append(call->is_paused ? &self->paused : &self->waiting, &host->waiting);
-    const bool has_new_switch =
-        self->switches_index > call->index || self->switches_version != call->switches;
-    const bool news = self->flags_index > call->index || has_new_switch;
+    if (call->deadline_ms > now_ms)
+        streams_send_away(self->streams, report, call->number);
     host->wants_flags = call->flags != SYNC_FLAGS_UNWANTED;
-    if (call->flags == SYNC_FLAGS_HAD && !news)
+    if (call->flags == SYNC_FLAGS_HAD && !has_new_flags(self, call))
         host->flags_change = self->flags_change;
-    if (host->touched_index > call->index || self->transfer_index > call->index ||
-        (call->is_paused ? has_new_switch : news) || call->deadline_ms <= now_ms || self->service->stopping)
+    if (host->touched_index > call->index || must_look_again(self, call) || self->service->stopping)
         end_wait(self, host);
     else if (call->deadline_ms < self->first_deadline_ms)
         self->first_deadline_ms = call->deadline_ms;
@@ -405,10 +473,13 @@ void hosts_hear(void *context, const struct service_call *call)
     struct arena arena;
     struct error error = {0};
     arena_init(&arena, REPORT_ARENA_BYTES);
-    if (schema_unpack(&host_report_schema, call->command, &arena, &report, &error) == ERROR_OK)
-        hear(self, call, &report, &arena);
-    else
+    look_at_switches(self);
+    if (schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
         answer(self, call, ERROR_INVALID, error.message);
+    else if (call->is_stream)
+        hear_stream(self, call, &report);
+    else
+        hear(self, call, &report, &arena);
     arena_done(&arena);
 }
 
@@ -435,6 +506,11 @@ void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms)
         host->noted_ms = heard_ms;
 }
 
+static bool has_twin(const struct heard *host, uint64_t now_ms)
+{
+    return host->twin_ms != 0 && now_ms < host->twin_ms + GONE_MS;
+}
+
 static void forget(struct heard *host)
 {
     free(host->report);
@@ -449,6 +525,7 @@ void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms)
         for (struct heard **at = &self->buckets[i]; *at != NULL;) {
             struct heard *host = *at;
             if (host->noted_ms >= before_ms || !link_is_empty(&host->waiting) || host->report != NULL ||
+                (host_id == NULL && has_twin(host, clock_now_ms(&self->service->clock))) ||
                 (host_id != NULL && strcmp(host->host_id, host_id) != 0)) {
                 at = &host->next;
                 continue;
@@ -464,6 +541,8 @@ void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms)
 
 static bool has_left(const struct heard *host, uint64_t now_ms)
 {
+    if (host->has_moved)
+        return true;
     return link_is_empty(&host->waiting) &&
            (host->sent_away_ms != 0 ? host->sent_away_ms + MOVED_MS : host->heard_ms + GONE_MS) < now_ms;
 }
@@ -478,12 +557,16 @@ struct reach {
 
 static void add_to_reach(const struct hosts *self, const struct heard *host, struct reach *reach)
 {
-    if (host == NULL || has_left(host, reach->now_ms))
+    if (host == NULL)
+        return;
+    const bool twin_lags = has_twin(host, reach->now_ms) && host->twin_change != self->flags_change;
+    if (has_left(host, reach->now_ms) && !twin_lags)
         return;
     reach->count++;
     if (reach->heard != NULL)
         json_array_append_new(reach->heard, json_string(host->host_id));
-    if (!host->wants_flags || (host->flags_change == self->flags_change && !reach->all_behind))
+    if (!twin_lags &&
+        (!host->wants_flags || (host->flags_change == self->flags_change && !reach->all_behind)))
         return;
     if (++reach->behind <= BEHIND_NAMED_MAX)
         json_array_append_new(reach->lagging, json_string(host->host_id));
@@ -511,6 +594,12 @@ void hosts_reach_run(struct operation *operation)
                                (json_int_t)operation->service->applied_index));
 }
 
+static bool can_confirm(const struct heard *host, uint64_t now_ms)
+{
+    return host != NULL && host->wants_flags && host->call.test_switch != UINT64_MAX &&
+           (!link_is_empty(&host->waiting) || now_ms < host->heard_ms + MOVED_MS);
+}
+
 static void sample_hosts(const struct hosts *self, json_t *names)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
@@ -518,8 +607,7 @@ static void sample_hosts(const struct hosts *self, json_t *names)
         for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next) {
             if (json_array_size(names) == REACH_SAMPLE_HOSTS)
                 return;
-            if (host->wants_flags && host->call.test_switch != UINT64_MAX &&
-                (!link_is_empty(&host->waiting) || now_ms < host->heard_ms + MOVED_MS))
+            if (can_confirm(host, now_ms))
                 json_array_append_new(names, json_string(host->host_id));
         }
 }
@@ -529,18 +617,24 @@ void hosts_test_reach_run(struct operation *operation)
     const struct hosts *self = operation_room(operation);
     const uint64_t wanted = (uint64_t)json_integer_value(json_object_get(operation->body, "test_switch"));
     const json_t *asked = json_object_get(operation->body, "hosts");
-    json_t *names = json_array();
+    json_t *names = json_array(), *absent = wanted == 0 && json_array_size(asked) > 0 ? json_array() : NULL;
     if (wanted == 0)
         sample_hosts(self, names);
-    for (size_t i = 0; wanted != 0 && i < json_array_size(asked); i++) {
+    for (size_t i = 0; i < json_array_size(asked); i++) {
         const char *host_id = json_string_value(json_array_get(asked, i));
         const struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
-        if (host != NULL && host->call.test_switch >= wanted && host->call.test_switch != UINT64_MAX)
+        const struct service_call *stream = streams_find(self->streams, host_id);
+        if (wanted == 0 && stream == NULL && !can_confirm(host, clock_now_ms(&self->service->clock)))
+            json_array_append_new(absent, json_string(host_id));
+        if (wanted != 0 &&
+            ((stream != NULL && stream->test_switch >= wanted) ||
+             (host != NULL && host->call.test_switch >= wanted && host->call.test_switch != UINT64_MAX)))
             json_array_append_new(names, json_string(host_id));
     }
     operation_answer(operation, 200,
-                     json_pack("{s:I, s:o}", "test_switch",
-                               (json_int_t)local_switches_test(self->local_switches), "hosts", names));
+                     json_pack("{s:I, s:o, s:o*}", "test_switch",
+                               (json_int_t)local_switches_test(self->local_switches), "hosts", names,
+                               "absent", absent));
 }
 
 /* --- life --- */
@@ -558,6 +652,18 @@ static void expire_waits(struct hosts *self, struct link *list, uint64_t now_ms)
     }
 }
 
+/* Hosts learn of a new member at once: the nodes that they know may be the next to go. */
+static void look_at_members(struct hosts *self)
+{
+    const struct members *members = &self->service->members;
+    uint64_t hash = 0;
+    for (uint32_t i = 0; i < members->count && !members->rows[i].removed; i++)
+        hash += span_hash(span_text(members->rows[i].url));
+    if (hash != self->members_hash)
+        end_waits(self, &self->waiting);
+    self->members_hash = hash;
+}
+
 void hosts_turn(struct hosts *self)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
@@ -566,6 +672,8 @@ void hosts_turn(struct hosts *self)
     if (ready && !self->ready) /* now hosts get all flags, and not only killed ones */
         hosts_answer_all(self);
     self->ready = ready;
+    look_at_members(self);
+    streams_expire(self->streams, now_ms);
     if (now_ms >= self->first_deadline_ms && now_ms >= self->expired_ms + EXPIRE_AGAIN_MS) {
         self->expired_ms = now_ms;
         self->first_deadline_ms = UINT64_MAX;
@@ -584,6 +692,7 @@ struct hosts *hosts_open(struct service *service, struct monitors *monitors,
     self->local_switches = local_switches;
     self->switches_version = local_switches_version(local_switches);
     self->flags_change = 1;
+    self->streams = streams_new();
     link_init(&self->waiting);
     link_init(&self->paused);
     link_init(&self->reporting);
@@ -601,5 +710,6 @@ void hosts_close(struct hosts *self)
             self->buckets[i] = host->next;
             forget(host);
         }
+    streams_free(self->streams);
     free(self);
 }

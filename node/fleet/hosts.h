@@ -10,6 +10,9 @@
  *   (2) Of each host at most one report is on its way to the log, and the newest one follows it.
  *   (3) What was applied between a request's look at the state and its wait ends the wait at once, also that of
  *       a host whose first request it is.
+ *   (4) A request whose report was on record doesn't report again: it ends, with ERROR_TIMEOUT. Its agent may have moved to
+ *       another node, and the two nodes would overwrite each other's reports.
+ *   (5) An agent's sync and its second stream (streams.h) never wait at the same node.
  *
  * Threads: the loop thread. */
 #pragma once

@@ -14,6 +14,7 @@
 #include "node/flags/flag_text.h"
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
+#include "node/fleet/bearings.h"
 
 #define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
 #define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
@@ -33,7 +34,9 @@ struct host_sync {
     uint64_t number;
     struct host_seen seen;
     const char *flags, *flags_seen; /* NULL: the agent wants none */
-    bool flags_unwritten;
+    const char *members_tag;
+    struct held_act *acts;
+    size_t act_count;
     bool takes_staged;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
@@ -45,8 +48,10 @@ struct host_sync {
     const char *unconfirmed;  /* why nothing may be activated; NULL: it may */
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
-    json_t *staged;
-    size_t staged_count; /* that the host has */
+    json_t *staged, *order;
+    size_t settled_count; /* of `acts` */
+    bool holds_lost_act;  /* one of them is unknown to this node */
+    size_t staged_count;  /* that the host has */
     uint64_t switches;
     bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
 };
@@ -77,13 +82,19 @@ static const struct field sync_fields[] = {
             "SHA-256 of the file of flags that the agent has; empty: it has none; left out: it wants none"),
     ROW(host_sync, flags_seen, FIELD_TEXT, .max = 2 * DIGEST_BYTES,
         .help = "the same of the newest that it took only the killed ones of"),
-    ROW(host_sync, flags_unwritten, FIELD_BOOL,
-        .help = "its disk doesn't take the file: programs that read it still find an older one"),
+    ROW_AS(host_sync, report.flags_unwritten, "flags_unwritten", FIELD_BOOL,
+           .help = "its disk doesn't take the file: programs that read it still find an older one"),
     ROW_AS(host_sync, report.relay, "relay", FIELD_STRUCT, .schema = &host_relay_schema,
            .help = "files that it brings elsewhere"),
     ROW(host_sync, takes_staged, FIELD_BOOL,
         .help = "the agent wants the list of its staged flag changes; it reports those that it has among its "
                 "artifacts"),
+    ROW_AS(host_sync, report.has_one_node, "has_one_node", FIELD_BOOL,
+           .help = "the agent finds no node for its second stream"),
+    ROW(host_sync, members_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the members that it knows"),
+    ROW_AS(host_sync, acts, "local", FIELD_LIST, .count_offset = offsetof(struct host_sync, act_count),
+           .schema = &held_act_schema, .max = LOCAL_ACTS_MAX,
+           .help = "local activations of kill switches that it obeys"),
 };
 const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, sync_fields);
 
@@ -261,7 +272,9 @@ static uint64_t find_confirmed_test(const struct host_sync *self)
 {
     if (self->killed == NULL || self->flags_seen == NULL)
         return UINT64_MAX;
-    return strcmp(self->killed->tag, self->flags_seen) == 0 ? self->killed->test_switch : 0;
+    return strcmp(self->killed->tag, self->flags_seen) == 0 && !self->report.flags_unwritten
+               ? self->killed->test_switch
+               : 0;
 }
 
 /* Offers and restarts that the host doesn't just wait with. */
@@ -316,8 +329,45 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     return code;
 }
 
+static bool has_all_flags(const struct host_sync *self)
+{
+    return self->flags != NULL && self->file != NULL && strcmp(self->file->tag, self->flags) == 0 &&
+           self->settled_count == 0;
+}
+
+/* Only an answer with flags needs their order. */
+static void read_order(struct host_sync *self, struct view *view, uint64_t time_ms)
+{
+    self->settled_count = 0;
+    self->holds_lost_act = false;
+    if (self->flags == NULL || (has_all_flags(self) && self->act_count == 0))
+        return;
+    json_t *settled = json_array();
+    self->order = bearings_order(view, time_ms, self->desk.switches);
+    for (size_t i = 0; i < self->act_count; i++)
+        if (bearings_is_settled(view, &self->acts[i]))
+            json_array_append_new(settled, json_string(self->acts[i].id));
+        else
+            self->holds_lost_act |=
+                json_object_get(json_object_get(self->order, "local"), self->acts[i].id) == NULL;
+    self->settled_count = json_array_size(settled);
+    json_object_set_new(self->order, "settled", settled);
+}
+
+/* An agent that doesn't know the node's level yet sends no tag, and doesn't wait. */
+static bool lacks_members(const struct host_sync *self)
+{
+    char tag[BEARINGS_TAG_BYTES];
+    if (self->members_tag == NULL)
+        return self->flags_seen != NULL && !self->takes_staged && self->until_ms == self->began_ms;
+    bearings_members_tag(self->node, tag);
+    return strcmp(tag, self->members_tag) != 0;
+}
+
 static void release_flags(struct host_sync *self)
 {
+    json_decref(self->order);
+    self->order = NULL;
     flag_text_release(self->file);
     json_decref(self->staged);
     flag_text_release(self->killed);
@@ -373,14 +423,14 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
                                .is_pausing = service_now_ms(service) < self->pause_ends_ms,
                                .wants_flags = self->flags != NULL,
                                .all_flags_known = self->file != NULL,
-                               .has_all_flags = self->flags != NULL && self->file != NULL &&
-                                                strcmp(self->file->tag, self->flags) == 0,
+                               .has_all_flags = has_all_flags(self),
                                .lacks_killed = self->killed != NULL && lacks_killed(self),
                                .node_is_fresh = self->node->cluster_write_ready &&
                                                 self->node->freshness == NODE_CURRENT &&
                                                 service_caught_up(service)};
     *hold = out_of_step(self, index, &facts.follows);
     facts.is_held = *hold != NULL;
+    facts.has_orders |= self->members_tag != NULL && facts.node_is_fresh && lacks_members(self);
     return facts;
 }
 
@@ -471,8 +521,13 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         json_object_set_new(out->json, "stale", json_true());
     if (self->node->freshness != NODE_CURRENT && self->has_local_switch)
         json_object_set_new(out->json, "stay", json_true());
+    if (bearings_zone(self->node) != NULL)
+        json_object_set_new(out->json, "zone", json_string(bearings_zone(self->node)));
+    if (hold == NULL && self->node->freshness == NODE_CURRENT && lacks_members(self))
+        bearings_add_members(self->node, out->json);
     if (next->flags < SYNC_FLAGS_KILLED)
         return;
+    json_object_set(out->json, "order", self->order);
     json_object_set_new(out->json, "flags_killed_only", json_boolean(next->flags == SYNC_FLAGS_KILLED));
     out->flags = next->flags == SYNC_FLAGS_ALL ? self->file : self->killed;
     flag_text_hold(out->flags);
@@ -483,6 +538,15 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
 
 /* --- one step --- */
 
+/* A refused agent gets only killed flags, through its second stream. */
+static enum sync_flags judge_twin(const struct host_sync *self)
+{
+    if (self->killed == NULL)
+        return SYNC_FLAGS_UNWANTED;
+    const bool has_them = has_all_flags(self) || (!self->killed->is_empty && !lacks_killed(self));
+    return has_them && !self->report.flags_unwritten ? SYNC_FLAGS_HAD : SYNC_FLAGS_LACKING;
+}
+
 static enum host_sync_step look(struct host_sync *self, struct host_sync_result *out)
 {
     struct service *service = self->desk.service;
@@ -492,8 +556,11 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     if (service_view(service, &view, &out->error) != ERROR_OK)
         return HOST_SYNC_REFUSE;
     out->index = view_index(view);
+    const uint64_t time_ms = reader_meta(view_reader(view))->time_ms;
     view_pass_time(view, service_state_time_ms(service));
     const enum error_code code = read_state(self, view, &orders, &out->error);
+    if (code == ERROR_OK)
+        read_order(self, view, time_ms);
     service_view_close(service, view);
     if (code != ERROR_OK) {
         out->code = code == ERROR_CONFLICT ? result_name(RESULT_LEVEL_NOT_REACHED) : NULL;
@@ -503,6 +570,10 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .is_twin) { /* a request that has waited since before a restart is no sign of a second machine */
         out->call = (struct service_call){.command = bytes_span(self->desk.packed),
                                           .is_twin = true,
+                                          .is_repeat = self->is_heard,
+                                          .index = out->index,
+                                          .switches = self->switches,
+                                          .flags = judge_twin(self),
                                           .differs = orders.differs && !self->is_heard};
         self->is_heard = true;
         host_orders_done(&orders);
@@ -514,6 +585,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
     weigh_staged(self, &facts);
     const struct sync_next next = sync_next(&facts);
+    const bool is_repeat = self->is_heard;
     self->is_heard = true;
     self->is_asked = next.step == HOST_SYNC_CONFIRM; /* not for long: it may wait until it looks again */
     if (next.step == HOST_SYNC_HEAR)
@@ -522,7 +594,10 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .index = out->index,
             .differs = orders.differs,
             .number = self->number,
-            .flags = next.flags == SYNC_FLAGS_HAD && self->flags_unwritten ? SYNC_FLAGS_LACKING : next.flags,
+            .is_repeat = is_repeat,
+            .flags = next.flags == SYNC_FLAGS_HAD && (self->report.flags_unwritten || self->holds_lost_act)
+                         ? SYNC_FLAGS_LACKING
+                         : next.flags,
             .switches = self->switches,
             .test_switch = find_confirmed_test(self),
             .is_paused = next.pauses,

@@ -47,6 +47,9 @@ struct service_call {
     uint64_t index;          /* of service_wait(), and of service_hear(): that the caller has seen */
     bool differs;            /* of service_hear(): the host's record says something else */
     bool is_twin;            /* likewise: it is refused; see fsm/fleet/machine.h */
+    bool is_stream;          /* likewise: it is a second stream, and `number` is that of the agent's sync */
+    bool yields;             /* likewise: it only ends the second stream of this host */
+    bool is_repeat;          /* likewise: this request has been heard before */
     bool shares_token;       /* likewise: the agent's token isn't that of a host */
     bool is_paused;          /* likewise: a kill switch ends its wait, but a changed flag doesn't */
     uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
@@ -111,6 +114,13 @@ struct host_sync_result {
 /** @param outcome  of the last step, if that was one of the first two */
 enum host_sync_step host_sync_advance(struct host_sync *self, const struct outcome *outcome,
                                       struct host_sync_result *out);
+
+/* The same for a host's second stream, by node/fleet/stops.c. */
+struct host_stops;
+extern const struct schema host_stops_schema, host_stops_shape;
+void host_stops_begin(struct host_stops *self, const struct host_sync_desk *desk, uint64_t wait_ms);
+enum host_sync_step host_stops_advance(struct host_stops *self, const struct outcome *outcome,
+                                       struct host_sync_result *out);
 
 /** Runs `news` on the loop thread after each applied group, and after a state transfer, with the seq of the
  * newest audit record. It must not block. One subscriber at a time; NULL ends it. Only where no group is

@@ -52,7 +52,7 @@ class ControlPlane:
 
             def do_POST(self) -> None:  # pylint: disable=invalid-name
                 report = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                failing = plane.failing
+                failing = 404 if "/stops" in self.path else plane.failing  # as a node of 0.4.0
                 status, body = (failing, {"detail": "not now"}) if failing else (200, plane.answer(self.path, report))
                 text = json.dumps(body).encode()
                 with contextlib.suppress(OSError):  # it was given up
@@ -187,10 +187,17 @@ def listens(path: pathlib.Path) -> bool:
         return client.connect_ex(str(path)) == 0
 
 
-class Host:
-    """A folder with an edged in it. Whatever it leaves running is ended with the test."""
+def in_order(urls: list[str], name: str) -> list[str]:
+    """The list that makes the agent with this name try `urls` from first to last."""
+    start, backwards = divmod(int.from_bytes(hashlib.sha256(name.encode()).digest()[:2], "big"), 2)
+    return [urls[(start - place if backwards else place - start) % len(urls)] for place in range(len(urls))]
 
-    def __init__(self, urls: list[str], folder: pathlib.Path | None = None, **settings: Any) -> None:
+
+class Host:
+    """A folder with an edged in it. Whatever it leaves running is ended with the test. It begins at the first URL, unless it may `spread`."""
+
+    def __init__(self, urls: list[str], folder: pathlib.Path | None = None, spread: bool = False, **settings: Any) -> None:
+        urls = urls if spread else in_order(urls, settings.get("name", "web-1"))
         self.folder = folder or pathlib.Path(tempfile.mkdtemp(prefix="edged-e2e-"))
         self.state = pathlib.Path(settings.pop("state_dir", self.folder / "state"))
         self.config = self.folder / "edged.yaml"

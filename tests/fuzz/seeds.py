@@ -144,6 +144,8 @@ NAMED_ROUTES = {
     "hosts-1-relay-shown": ("GET /v1/hosts/e1", "", ""),
     "hosts-1-sync": ("POST /v1/hosts/e1/sync", OPERATOR, '{"incarnation":"a1","labels":{"site":"lab"},"seen":{"generation":1},'
                   '"artifacts":[{"name":"app","version":"1","offer_id":"3","failed":true,"detail":"d"}]}'),
+    "hosts-1-sync-local": ("POST /v1/hosts/e2/sync", OPERATOR, '{"flags":"","members_tag":"","local":[{"id":"a1","name":"DISABLE_NEW","at_ms":1}]}'),
+    "hosts-2-await-stops": ("POST /v1/hosts/e1/stops", OPERATOR, '{"incarnation":"a1","seq":2,"switch_tag":"1","notice_tag":"0","file_tag":""}'),
     "hosts-2-list": ("GET /v1/hosts?limit=2", "", ""), "hosts-3-get": ("GET /v1/hosts/e1", "", ""),
     "hosts-3-undo": ("GET /v1/artifacts/app/undo?version=2", "", ""),
     "hosts-3-attention": ("GET /v1/attention", "", ""), "hosts-3-artifacts": ("GET /v1/artifacts?find=A&limit=1&cursor=after.a", "", ""),

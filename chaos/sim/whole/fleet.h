@@ -2,7 +2,7 @@
 #pragma once
 
 #include "agent/flags/flags_state.h"
-#include "agent/sync/sync_state.h"
+#include "agent/sync/second_state.h"
 #include "chaos/sim/whole/hosts/program.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
@@ -36,16 +36,19 @@ struct sim_host {
     bool is_down;
     uint64_t started_ms;
     uint64_t absent_until_ms; /* it is, or was, down or offline */
-    struct alarm start, pause, flags_turn;
-    struct client_call *call;
+    struct alarm start, pause, flags_turn, second_turn;
+    struct client_call *call, *second_call;
     struct sync_state sync;
+    struct second_state second;
     struct sync_answer answer; /* the last one; its texts are gone */
     bool has_changed;          /* since the request began */
-    uint64_t incarnation, seq;
+    uint64_t incarnation;
     uint64_t asked_index; /* committed when the request left */
     struct flags_state flags;
     bool flag_is_killed;
-    int64_t value; /* of FLEET_STAGED */
+    uint64_t killed_index,
+        file_index; /* of the newest answer in which FLEET_FLAG was killed, and of its file */
+    int64_t value;  /* of FLEET_STAGED */
     bool value_has_fallen;
 };
 
@@ -90,8 +93,17 @@ void agent_report(struct sim_host *host);
 /** The host reaches no node for this long. */
 void agent_disconnect(struct sim_host *host, uint64_t ms);
 void agent_reconnect(struct sim_host *host);
+void agent_ask_now(struct sim_host *host);
+struct process *agent_home(const struct sim_host *host);
+
+/* hosts/agent_second.c */
+/** Call it after each event of the sync. */
+void agent_second_wake(struct sim_host *host);
+void agent_second_cut(struct sim_host *host);
 
 /* hosts/agent_flags.c */
+/** @return whether it has killed a flag */
+bool agent_flags_take_stops(struct sim_host *host, const struct sync_answer *answer);
 void agent_flags_init(struct sim_host *host);
 void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict);
 void agent_flags_unheard(struct sim_host *host);

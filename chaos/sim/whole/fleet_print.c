@@ -57,7 +57,7 @@ static void print_host(const struct sim_host *host, struct reader reader, struct
     json_t *said = agent_describe(host);
     (void)json_dumpf(said, stderr, 0);
     json_decref(said);
-    fprintf(stderr, " at n%zu%s\n", host->sync.choice.home, host->is_offline ? ", offline" : "");
+    fprintf(stderr, " at %s%s\n", agent_home(host)->name, host->is_offline ? ", offline" : "");
     if (!host_read(reader, host_id, arena, &known))
         return;
     for (size_t i = 0; i < known.artifact_count; i++) {

@@ -61,7 +61,7 @@ static void check_stop_buttons(const struct process *healthy, uint64_t commit_ms
     const uint64_t end_ms = world.now_ms + SWITCH_MS + slack_ms;
     EACH_HOST (host)
         AWAIT(host->flag_is_killed, end_ms - world.now_ms, "lasting",
-              "the kill switch doesn't reach %s at n%zu in time", host->name, host->sync.choice.home);
+              "the kill switch doesn't reach %s at %s in time", host->name, agent_home(host)->name);
     commit_within(healthy, "/v1/rollouts/h1/recover", "{'strategy': 'rollback', 'reason': 'r'}", commit_ms);
     AWAIT(fleet_count_running("1.0") == fleet.count, ROLLBACK_MS + slack_ms, "lasting",
           "the rollback doesn't reach every host in time");

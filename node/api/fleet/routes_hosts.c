@@ -1,5 +1,6 @@
 /* Hosts ask what they should run, and people what hosts there are and how their restarts go. */
 #include <jansson.h>
+#include <stdlib.h>
 
 #include "base/check.h"
 #include "base/net/refusal.h"
@@ -30,6 +31,11 @@ static const struct schema hosts_heard_schema = SCHEMA("hosts heard", struct hos
 
 static void sync_advance(struct request *request);
 
+static bool is_second_stream(const struct request *request)
+{
+    return request->route->body == &host_stops_schema;
+}
+
 static void on_heard(struct request *request)
 {
     if (access_goes_on(request))
@@ -43,7 +49,7 @@ static void sync_answer(struct request *request, const struct host_sync_result *
     struct bytes head;
     request->answer.index = result->index;
     /* A load balancer may then choose another node. */
-    if (json_object_get(result->json, "stale") != NULL && json_object_get(result->json, "stay") == NULL)
+    if (json_is_true(json_object_get(result->json, "stale")) && json_object_get(result->json, "stay") == NULL)
         answer_header(request, "Connection", "close");
     if (flags == NULL) {
         answer_json(request, 200, result->json);
@@ -62,7 +68,9 @@ static void sync_answer(struct request *request, const struct host_sync_result *
 static void sync_advance(struct request *request)
 {
     struct host_sync_result result;
-    switch (host_sync_advance((void *)(uintptr_t)request->parsed, &request->outcome, &result)) {
+    void *parsed = (void *)(uintptr_t)request->parsed;
+    switch (is_second_stream(request) ? host_stops_advance(parsed, &request->outcome, &result)
+                                      : host_sync_advance(parsed, &request->outcome, &result)) {
     case HOST_SYNC_HEAR:
         result.call.shares_token = request->prover[0] != '\0' && !principal_is_host(request->prover);
         request_hear(request, &result.call, on_heard);
@@ -84,13 +92,68 @@ static void sync_advance(struct request *request)
     }
 }
 
+static struct host_sync_desk make_desk(struct request *request)
+{
+    return (struct host_sync_desk){.service = request->service,
+                                   .evaluator = server_evaluator(request->server),
+                                   .switches = server_local_switches(request->server),
+                                   .arena = &request->arena,
+                                   .packed = &request->command};
+}
+
+static void await_stops(struct request *request)
+{
+    const struct host_sync_desk desk = make_desk(request);
+    struct error error = {0};
+    uint64_t wait_ms = 0;
+    struct host_stops *stops = body_take(request, &host_stops_schema);
+    if (stops == NULL)
+        return;
+    request->parsed = stops;
+    request_drop_body(request);
+    if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK) {
+        problem_error(request, &error);
+        return;
+    }
+    host_stops_begin(stops, &desk, wait_ms);
+    sync_advance(request);
+}
+
+struct yielding {
+    struct service_call call;
+    struct bytes report;
+};
+
+static void free_yielding(void *context, const struct outcome *outcome)
+{
+    struct yielding *self = context;
+    (void)outcome;
+    bytes_done(&self->report);
+    free(self);
+}
+
+/* A stream that this misses ends with its wait. */
+static void yield_stream(struct request *request)
+{
+    const char *host_id = request_parameter(request, "host_id");
+    struct error error = {0};
+    if (!name_valid(host_id))
+        return;
+    struct yielding *self = memory_zero(1, sizeof *self);
+    bytes_init(&self->report, 0);
+    schema_pack(&host_report_schema, &(struct host_report){.host_id = host_id}, &self->report);
+    self->call = (struct service_call){.command = bytes_span(&self->report),
+                                       .is_stream = true,
+                                       .yields = true,
+                                       .done = free_yielding,
+                                       .context = self};
+    if (service_hear(request->service, &self->call, &error) != ERROR_OK)
+        free_yielding(self, NULL);
+}
+
 static void host_sync(struct request *request)
 {
-    const struct host_sync_desk desk = {.service = request->service,
-                                        .evaluator = server_evaluator(request->server),
-                                        .switches = server_local_switches(request->server),
-                                        .arena = &request->arena,
-                                        .packed = &request->command};
+    const struct host_sync_desk desk = make_desk(request);
     struct error error = {0};
     uint64_t wait_ms = 0, pause_ms = 0;
     struct host_sync *sync = body_take(request, &host_sync_schema);
@@ -194,6 +257,11 @@ const struct route hosts_routes[] = {
         .body = &host_sync_schema, ANSWERS(&host_orders_shape),
         EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "
                 "\"2.4.1\", \"offer_id\": \"871\"}]}")),
+    ACT("POST", "/v1/hosts/{host_id}/stops", await_stops, .permission = PERMISSION_REPORT, .query = "wait",
+        .id = "await_stops", .yield = yield_stream,
+        .about = "An agent waits at a second node for kill switches, and for notice of a rollback.",
+        .body = &host_stops_schema, ANSWERS(&host_stops_shape),
+        EXAMPLE("{\"incarnation\": \"5f3a\", \"seq\": 7}")),
     ACT("POST", "/v1/internal/heard", flow_act, .act = SERVICE_HEARD, .id = "forward_hosts",
         .about = "Between nodes: the hosts that this one has heard from recently.",
         .body = &hosts_heard_schema, ANSWERS(&hosts_heard_shape), .by_node = true,

@@ -169,6 +169,7 @@ def use_rollouts(judge):
     has = {"name": plan("draft")["artifact"]["name"], "version": "0", "offer_id": "7", "failed": True, "detail": "it didn't come up"}
     ask("POST", "/v1/hosts/edge-9/sync?wait=1s", {"incarnation": "a", "labels": {"site": "lab"}, "artifacts": [has]}, 200)
     ask("POST", "/v1/hosts/edge-9/sync", {"artifacts": [{"version": "1"}]}, 422)
+    ask("POST", "/v1/hosts/edge-9/stops", {"incarnation": "a", "seq": 1}, 200)
     ask("GET", "/v1/hosts", status=200)
     ask("GET", "/v1/hosts/edge-9", status=200)
     ask("GET", "/v1/hosts/none", status=404)

@@ -11,8 +11,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"destination/dead-host", 200, "a host that wasn't serving returns to the withdrawn version"},
     {"destination/unproven", 4000, "a rollback moves on to an older version if its destination hadn't completed, or served there"},
     {"destination/late-barrier", 2000, "a rollback crosses no_rollback on a host that has yet to report that version"},
-    {"stop/switch-past-fault", 300, "with a faulty node, a kill switch takes over 2 s"},
-    {"stop/rollback-past-fault", 600, "with a faulty node, notice of a rollback takes over 2 s"},
     {"recovery/caught-up", 200, "hosts follow reverted disks once the log is as long as before"},
     {"green/status-in-switch", 10000, "`status` sees no problem while all hosts are down in a long switch"},
     {"green/status-at-level-4", 10000, "without stored facts, `status` misses a worker that is down after a failed offer"},

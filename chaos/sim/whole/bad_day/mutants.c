@@ -53,9 +53,9 @@ WRAP(artifact_report, json_t *, const struct unit_report *report, uint64_t node_
 }
 
 WRAP(sync_note_answer, struct sync_verdict, struct sync_state *self, const struct sync_answer *answer,
-     bool has_changed)
+     bool has_changed, uint64_t now_ms)
 {
     if (answer->hold != NULL && mutant_is("seen-forgotten"))
         (void)sync_note_seen(self, &answer->seen);
-    return REAL(sync_note_answer)(self, answer, has_changed);
+    return REAL(sync_note_answer)(self, answer, has_changed, now_ms);
 }

@@ -28,7 +28,7 @@ static void check_delay(const struct sim_host *host, const char *what, uint64_t 
         is_past_patience
             ? "stop/patience"
             : text_of(day.sick_until_ms + SETTLE_MS > since_ms ? "stop/%s-past-fault" : "stop/%s", what),
-        text_of("%s at n%zu lacks the %s after %" PRIu64 " ms", host->name, host->sync.choice.home, what,
+        text_of("%s at %s lacks the %s after %" PRIu64 " ms", host->name, agent_home(host)->name, what,
                 world.now_ms - since_ms));
 }
 

@@ -125,7 +125,7 @@ static void trouble_node(void)
 {
     if (world.count < 3 || world.now_ms < day.sick_until_ms + NODE_REST_MS)
         return;
-    struct process *node = &world.processes[fleet.hosts[world_draw(0, fleet.count - 1)].sync.choice.home];
+    struct process *node = agent_home(&fleet.hosts[world_draw(0, fleet.count - 1)]);
     const uint32_t what = world_draw(0, 5), lasts_ms = world_draw(10000, 4 * MINUTE_MS);
     world_note("node-trouble", node->number, what, lasts_ms);
     day.sick_ms = world.now_ms;

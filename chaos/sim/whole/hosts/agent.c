@@ -57,7 +57,10 @@ static void take_answer(struct sim_host *host, struct span text)
     arena_init(&arena, FLEET_ARENA);
     REQUIRE(sync_read(text, &arena, &host->answer, &error) == ERROR_OK && host->answer.unread[0] == '\0',
             "http", "%s can't read its answer: %s%s", host->name, error.message, host->answer.unread);
-    const struct sync_verdict verdict = sync_note_answer(&host->sync, &host->answer, host->has_changed);
+    if (agent_is_older(host))
+        host->answer.order = (struct span){0};
+    const struct sync_verdict verdict =
+        sync_note_answer(&host->sync, &host->answer, host->has_changed, world.now_ms);
     agent_flags_take(host, &verdict);
     EACH_PROGRAM (program, host) {
         if (verdict.takes_offers)
@@ -102,6 +105,7 @@ static void on_answer(void *context, const struct client_answer *answer)
         host->has_changed = false; /* only a later change ends the backoff */
     }
     begin_pause(host);
+    agent_second_wake(host);
 }
 
 json_t *agent_describe(const struct sim_host *host)
@@ -126,7 +130,9 @@ static json_t *describe_host(struct sim_host *host)
     json_t *body = agent_describe(host);
     agent_flags_report(host, body);
     json_object_set_new(body, "incarnation", json_sprintf("%" PRIu64, host->incarnation));
-    json_object_set_new(body, "seq", json_integer((json_int_t)++host->seq));
+    json_object_set_new(body, "seq", json_integer((json_int_t)host->sync.seq));
+    if (!agent_is_older(host))
+        sync_add_bearings(&host->sync, &host->answer, switch_order_report(&host->flags.order), body);
     if (seen->cluster_id != NULL)
         json_object_set_new(body, "seen",
                             json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
@@ -142,6 +148,7 @@ static void ask_node(void *context)
     host->is_offline = false;
     if (host->is_down)
         return;
+    agent_second_wake(host);
     EACH_PROGRAM (program, host) {
         if (program->is_open && !program->core.report.was_looked_at &&
             world.now_ms < host->started_ms + FIRST_LOOK_MS) {
@@ -150,19 +157,19 @@ static void ask_node(void *context)
         }
         waiting += sync_count_waiting(&host->answer, &program->core.report);
     }
-    json_t *body = describe_host(host);
     const struct sync_timing timing = sync_begin_request(&host->sync, &host->answer, waiting, world.now_ms);
+    json_t *body = describe_host(host);
     snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%ums", host->name, timing.wait_s,
              timing.pause_ms);
     host->has_changed = false;
     host->asked_index = reference_index();
-    host->call = fake_http_send(WORLD_OUTSIDE,
-                                &(struct client_request){.base = world.processes[host->sync.choice.next].url,
-                                                         .path = path,
-                                                         .json = body,
-                                                         .timeout_ms = (uint32_t)timing.timeout_ms,
-                                                         .done = on_answer,
-                                                         .context = host});
+    host->call =
+        fake_http_send(WORLD_OUTSIDE, &(struct client_request){.base = sync_url(&host->sync),
+                                                               .path = path,
+                                                               .json = body,
+                                                               .timeout_ms = (uint32_t)timing.timeout_ms,
+                                                               .done = on_answer,
+                                                               .context = host});
     json_decref(body);
 }
 
@@ -171,6 +178,19 @@ static void ask_again_in(struct sim_host *host, uint64_t ms)
     client_cancel(host->call);
     host->call = NULL;
     alarm_set(&host->pause, ms, ask_node, host);
+}
+
+void agent_ask_now(struct sim_host *host)
+{
+    ask_again_in(host, 0);
+}
+
+struct process *agent_home(const struct sim_host *host)
+{
+    struct process *home = host->sync.nodes.count > 0
+                               ? process_at(node_list_url(&host->sync.nodes, host->sync.choice.home))
+                               : NULL;
+    return home != NULL ? home : world.processes;
 }
 
 void agent_report(struct sim_host *host)
@@ -190,6 +210,7 @@ void agent_disconnect(struct sim_host *host, uint64_t ms)
 {
     note_absence(host, ms);
     host->is_offline = true;
+    agent_second_cut(host);
     sync_end_request(&host->sync, 0, &host->answer);
     while (!sync_note_failure(&host->sync, world.now_ms)) /* a visit fails first, then the home node */
         continue;
@@ -207,11 +228,14 @@ void agent_reconnect(struct sim_host *host)
 static void start_agent(void *context)
 {
     struct sim_host *host = context;
-    const uint32_t number = (uint32_t)(host - fleet.hosts), home = number % world.count;
+    const char *urls[NODES_MAX];
     struct sync_state last = host->sync;
-    host->sync =
-        (struct sync_state){.choice = {.count = world.count, .next = home, .home = home, .visits = number},
-                            .lost_ms = host->is_offline ? world.now_ms : 0};
+    for (uint32_t i = 0; i < world.count; i++)
+        urls[i] = world.processes[i].url;
+    sync_init(&host->sync,
+              &(struct edge_settings){.name = host->name, .urls = urls, .url_count = world.count});
+    host->sync.lost_ms = host->is_offline ? world.now_ms : 0;
+    host->second = (struct second_state){0};
     if (last.seen.cluster_id != NULL)
         (void)sync_note_seen(&host->sync,
                              &(struct seen){last.cluster_id, last.seen.generation, last.seen.index});
@@ -231,6 +255,7 @@ void agent_crash(struct sim_host *host, uint64_t ms)
                host->programs[PROGRAM_WEB].core.state);
     note_absence(host, ms);
     host->is_down = true;
+    agent_second_cut(host);
     host->sync.in_touch = false;
     client_cancel(host->call);
     host->call = NULL;

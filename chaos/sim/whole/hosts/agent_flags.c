@@ -44,19 +44,36 @@ void agent_flags_init(struct sim_host *host)
     flags_state_init(&host->flags, LEASE_MS, CANARY_MS);
 }
 
-void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict)
+static enum flags_change take_news(struct sim_host *host, const struct sync_answer *answer, bool killed_only)
 {
     struct error error = {0};
     struct flags_news news;
-    json_t *staged = sync_staged(&host->answer);
-    REQUIRE(flags_news_read(host->answer.flags, verdict->killed_only, staged, &news, &error), "http",
+    json_t *staged = sync_staged(answer), *order = sync_order(answer, answer != &host->answer);
+    REQUIRE(flags_news_read(answer->flags, killed_only, staged, &news, &error), "http",
             "%s can't read its flags: %s", host->name, error.message);
-    if (!verdict->is_foreign)
-        flags_state_heard(&host->flags, world.now_ms);
-    (void)show_flags(host, flags_state_take(&host->flags, &news, world.now_ms));
+    news.order = order;
+    const enum flags_change change = flags_state_take(&host->flags, &news, world.now_ms);
+    (void)show_flags(host, change);
     flags_news_done(&news);
     json_decref(staged);
+    json_decref(order);
     turn(host);
+    return change;
+}
+
+void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict)
+{
+    if (!verdict->is_foreign)
+        flags_state_heard(&host->flags, !host->answer.stale, world.now_ms);
+    (void)take_news(host, &host->answer, verdict->killed_only);
+}
+
+bool agent_flags_take_stops(struct sim_host *host, const struct sync_answer *answer)
+{
+    const bool has_killed = take_news(host, answer, true) == FLAGS_KILLED;
+    if (has_killed)
+        program_wake(&host->programs[PROGRAM_WEB]);
+    return has_killed;
 }
 
 void agent_flags_unheard(struct sim_host *host)

@@ -58,8 +58,8 @@ static int tear_down(void **state)
 
 static void take(struct edge_flags *flags, const char *text, bool killed_only)
 {
-    edge_flags_heard(flags);
-    edge_flags_take(flags, span_text(text), killed_only, NULL);
+    edge_flags_heard(flags, true);
+    edge_flags_take(flags, span_text(text), killed_only, NULL, NULL);
 }
 
 static void assert_value(struct edge_flags *flags, const char *value)
@@ -113,7 +113,7 @@ static void lease_ends_once_nobody_answers(void **state)
         time_ms += (LEASE_S - 1) * 1000;
         edge_flags_turn(flags);
         assert_value(flags, "\"value\":true");
-        edge_flags_heard(flags);
+        edge_flags_heard(flags, true);
     }
     assert_int_equal(edge_flags_next_turn_ms(flags), LEASE_S * 1000);
     time_ms += LEASE_S * 1000;
@@ -121,7 +121,7 @@ static void lease_ends_once_nobody_answers(void **state)
     edge_flags_turn(flags);
     assert_value(flags, "\"value\":false");
     assert_true(edge_flags_next_turn_ms(flags) > LEASE_S * 1000); /* nothing is due any more */
-    edge_flags_heard(flags);
+    edge_flags_heard(flags, true);
     edge_flags_turn(flags);
     assert_value(flags, "\"value\":false");
     take(flags, CAREFUL, false);

@@ -26,31 +26,34 @@ static struct {
 } reported; /* in the agent's last request */
 
 /** Stops the agent when it has handled all answers. */
-bool watch_report(struct agent *agent, const struct sync_answer *last, const struct seen *seen,
-                  const char *incarnation, uint64_t seq, struct bytes *out)
+bool watch_report(struct agent *agent, const struct sync_answer *last, const struct sync_state *state,
+                  const char *incarnation, struct bytes *out)
 {
+    const struct seen *seen = &state->seen;
     snprintf(reported.cluster_id, sizeof reported.cluster_id, "%s", seen->cluster_id ? seen->cluster_id : "");
     reported.generation = seen->generation;
     reported.index = seen->index;
-    if (seq > answer_count)
+    if (state->seq > answer_count)
         agent_stop(agent);
-    return sync_write(agent, last, seen, incarnation, seq, out);
+    return sync_write(agent, last, state, incarnation, out);
 }
 
 static void answer_request(void *context, unsigned number, const char *request, int socket)
 {
-    (void)context, (void)request;
-    if (number <= answer_count)
-        canned_reply(socket, 200, "", answers[number - 1], strlen(answers[number - 1]));
+    unsigned *syncs = context;
+    (void)number;
+    if (strstr(request, "/sync?") && ++*syncs <= answer_count)
+        canned_reply(socket, 200, "", answers[*syncs - 1], strlen(answers[*syncs - 1]));
 }
 
 static void run_agent(const char *const *prepared, unsigned count)
 {
     struct error error = {0};
     struct agent *agent = NULL;
+    unsigned syncs = 0;
     answers = prepared;
     answer_count = count;
-    struct canned *server = canned_open(answer_request, NULL);
+    struct canned *server = canned_open(answer_request, &syncs);
     const char *urls[] = {canned_url(server)};
     const struct edge_settings settings = {.name = "e1", .urls = urls, .url_count = 1, .state_dir = folder};
     assert_int_equal(agent_open(&settings, &agent, &error), ERROR_OK);

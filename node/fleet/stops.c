@@ -1,0 +1,245 @@
+/* What a host's second stream is answered: the other end of agent/sync/second.c.
+ *
+ * The answer has the killed flags, and a notice from which the agent can tell that its home node owes it something. The request
+ * repeats the tags of the last answer, and waits until one of them changes. It needs neither a leader nor the disk.
+ *
+ * Threads: HTTP's, by host_stops_begin() and host_stops_advance() of node/requests/service.h. */
+#include <inttypes.h>
+#include <jansson.h>
+#include <string.h>
+
+#include "base/schema/shape.h"
+#include "fsm/fleet/host.h"
+#include "node/flags/evaluator.h"
+#include "node/flags/flag_text.h"
+#include "node/flags/host_flags.h"
+#include "node/flags/local_switches.h"
+#include "node/fleet/bearings.h"
+
+/* Fuzzed by: route */
+
+#define ARENA_BYTES   (16u * 1024u * 1024u)
+#define FILE_AFTER_MS 1000u /* however often flags change, a stream hears of it no more often */
+#define FIRST_FILE_MS 250u  /* after a kill switch, which other hosts must get first */
+
+struct host_stops {
+    const char *host_id, *incarnation, *cluster_id;
+    uint64_t number;
+    const char *switch_tag, *notice_tag, *file_tag;
+    bool flags_unwritten;
+    /* The request's own, not read from its body: */
+    struct host_sync_desk desk;
+    uint64_t began_ms, until_ms;
+    bool is_heard;
+};
+
+static const struct field request_fields[] = {
+    ROW(host_stops, host_id, FIELD_NAME, .required = true),
+    ROW(host_stops, incarnation, FIELD_TEXT, .max = HOST_AGENT_BYTES - 1, .help = "as in the agent's sync"),
+    ROW_AS(host_stops, number, "seq", FIELD_U64,
+           .help = "of its newest sync. The node at which that one waits answers 409 `home_node`"),
+    ROW(host_stops, cluster_id, FIELD_TEXT, .max = CLUSTER_ID_BYTES - 1, .help = "that the host follows"),
+    ROW(host_stops, switch_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the last answer"),
+    ROW(host_stops, notice_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
+    ROW(host_stops, file_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
+    ROW(host_stops, flags_unwritten, FIELD_BOOL, .help = "the host can't write its flag file"),
+};
+const struct schema host_stops_schema = SCHEMA("host stops request", struct host_stops, request_fields);
+
+static const struct field answer_fields[] = {
+    SHAPE_TEXT("cluster_id"),
+    SHAPE_COUNT("generation"),
+    SHAPE_COUNT("index"),
+    SHAPE_YES_NO("stale", .help = "this node may lack changes"),
+    SHAPE_TEXT("zone", .help = "of this node, if the cluster has several", OR_LEFT_OUT),
+    SHAPE_TEXT("switch_tag", .help = "changes with the active kill switches"),
+    SHAPE_TEXT("notice_tag", .help = "changes with `stale`, `rollbacks` and `staged_count`"),
+    SHAPE_TEXT("file_tag", .help = "SHA-256 of the current flag file; absent with `flags`", OR_LEFT_OUT),
+    SHAPE_TEXTS("rollbacks", .help = "ids of the rollback offers that a sync would bring"),
+    SHAPE_COUNT("staged_count", .help = "how many staged flag changes the host may have"),
+    SHAPE_ANY("order", .help = "as in the answer to a sync", OR_LEFT_OUT),
+    SHAPE_TEXT("flags", .help = "the killed flags, if `switch_tag` has changed", OR_LEFT_OUT),
+};
+const struct schema host_stops_shape = SHAPE("host stops", answer_fields);
+
+/* What one look at the state has found. */
+struct stops_news {
+    struct flag_text *killed, *file; /* `file` is NULL while the host lacks `killed` */
+    json_t *rollbacks;
+    size_t staged_count;
+    bool is_stale;
+    uint64_t switches_version;
+    char switch_tag[BEARINGS_TAG_BYTES], notice_tag[BEARINGS_TAG_BYTES];
+};
+
+void host_stops_begin(struct host_stops *self, const struct host_sync_desk *desk, uint64_t wait_ms)
+{
+    self->desk = *desk;
+    self->began_ms = service_now_ms(desk->service);
+    self->until_ms = self->began_ms + wait_ms;
+    schema_pack(&host_report_schema,
+                &(struct host_report){.host_id = self->host_id, .incarnation = self->incarnation},
+                desk->packed);
+}
+
+static bool is_same_tag(const char *told, const char *tag)
+{
+    return told != NULL && strcmp(told, tag) == 0;
+}
+
+/* Asks what the host would be told if it repeated its last report. */
+static void list_rollbacks(struct view *view, const struct host *host, struct arena *arena, json_t *ids)
+{
+    struct host_report report = {.host_id = host->host_id,
+                                 .agent_version = host->agent_version,
+                                 .labels = host->labels,
+                                 .label_count = host->label_count,
+                                 .artifacts =
+                                     arena_new(arena, host->artifact_count * sizeof *report.artifacts),
+                                 .artifact_count = host->artifact_count};
+    struct host_orders orders;
+    struct error error = {0};
+    for (size_t i = 0; i < host->artifact_count; i++)
+        report.artifacts[i] = host->artifacts[i].told;
+    if (view_host_orders(view, &report, &orders, &error) != ERROR_OK)
+        return; /* kill switches must still arrive */
+    for (size_t i = 0; i < json_array_size(orders.offers); i++) {
+        const json_t *offer = json_array_get(orders.offers, i);
+        if (is_same_tag(json_string_value(json_object_get(offer, "action")),
+                        host_action_names[HOST_REVERT]) ||
+            json_is_true(json_object_get(offer, "at_once")))
+            json_array_append(ids, json_object_get(offer, "offer_id"));
+    }
+    host_orders_done(&orders);
+}
+
+static void read_notice(struct view *view, const char *host_id, struct stops_news *news)
+{
+    const char *staged[STAGED_CHANGES_MAX];
+    size_t staged_rows = 0;
+    bool is_unsettled = false;
+    struct arena arena;
+    struct host host;
+    arena_init(&arena, ARENA_BYTES);
+    const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
+    for (size_t i = 0; is_known && i < host.artifact_count; i++) {
+        const struct host_artifact *row = &host.artifacts[i];
+        if (!host_name_is_staged(row->told.name))
+            is_unsettled |= row->version != NULL ? host_end_of(row, &row->told) != HOST_DONE
+                                                 : host_row_is_interrupted(row);
+        else if (staged_rows < STAGED_CHANGES_MAX)
+            staged[staged_rows++] = row->told.name;
+    }
+    if (is_unsettled)
+        list_rollbacks(view, &host, &arena, news->rollbacks);
+    json_t *changes = staged_rows > 0 ? host_flags_list_staged(view, host_id, staged, staged_rows) : NULL;
+    news->staged_count = json_array_size(changes);
+    json_decref(changes);
+    arena_done(&arena);
+    uint64_t hash = 2 * news->staged_count + news->is_stale;
+    for (size_t i = 0; i < json_array_size(news->rollbacks); i++)
+        hash += span_hash(span_text(json_string_value(json_array_get(news->rollbacks, i))));
+    (void)text_print(news->notice_tag, sizeof news->notice_tag, "%" PRIx64, hash);
+}
+
+static enum error_code read_news(const struct host_stops *self, struct view *view, struct stops_news *news,
+                                 struct error *error)
+{
+    news->switches_version = local_switches_version(self->desk.switches);
+    const uint64_t hash = bearings_hash_switches(view, self->desk.switches);
+    if (evaluator_killed(self->desk.evaluator, view, &news->killed, error) != ERROR_OK)
+        return error->code;
+    (void)text_print(news->switch_tag, sizeof news->switch_tag, "%" PRIx64,
+                     hash + span_hash(span_text(news->killed->tag)));
+    if (is_same_tag(self->switch_tag, news->switch_tag) &&
+        evaluator_file(self->desk.evaluator, view, &news->file, error) != ERROR_OK)
+        return error->code;
+    read_notice(view, self->host_id, news);
+    return ERROR_OK;
+}
+
+/* The call's deadline has passed if an answer is due. */
+static struct service_call plan_wait(const struct host_stops *self, const struct stops_news *news,
+                                     uint64_t index)
+{
+    struct service_call call = {.command = bytes_span(self->desk.packed),
+                                .is_stream = true,
+                                .index = index,
+                                .number = self->number,
+                                .switches = news->switches_version};
+    if (news->file == NULL || !is_same_tag(self->notice_tag, news->notice_tag))
+        return call;
+    const uint64_t file_ms = self->began_ms + (text_given(self->file_tag) ? FILE_AFTER_MS : FIRST_FILE_MS);
+    call.test_switch = self->flags_unwritten ? 0 : news->killed->test_switch;
+    call.is_paused = !is_same_tag(self->file_tag, news->file->tag);
+    call.deadline_ms = call.is_paused && file_ms < self->until_ms ? file_ms : self->until_ms;
+    return call;
+}
+
+static void write_answer(const struct host_stops *self, struct view *view, const struct service_status *node,
+                         const struct stops_news *news, struct host_sync_result *out)
+{
+    out->json = json_pack("{s:s, s:I, s:I, s:b, s:s*, s:s, s:s, s:s*, s:O, s:I}", "cluster_id",
+                          node->consensus.cluster_id, "generation", (json_int_t)node->consensus.generation,
+                          "index", (json_int_t)out->index, "stale", (int)news->is_stale, "zone",
+                          bearings_zone(node), "switch_tag", news->switch_tag, "notice_tag", news->notice_tag,
+                          "file_tag", news->file != NULL ? news->file->tag : NULL, "rollbacks",
+                          news->rollbacks, "staged_count", (json_int_t)news->staged_count);
+    if (news->file != NULL)
+        return;
+    json_object_set_new(out->json, "order",
+                        bearings_order(view, reader_meta(view_reader(view))->time_ms, self->desk.switches));
+    out->flags = news->killed;
+    flag_text_hold(out->flags);
+}
+
+static enum host_sync_step look_for_stops(struct host_stops *self, struct view *view,
+                                          struct host_sync_result *out)
+{
+    struct service_status node;
+    service_status(self->desk.service, &node);
+    if (node.copy ||
+        (text_given(self->cluster_id) && strcmp(self->cluster_id, node.consensus.cluster_id) != 0 &&
+         !(name_valid(self->cluster_id) && view_host_adopted(view, self->cluster_id)))) {
+        (void)error_set(&out->error, ERROR_UNAVAILABLE, "%s",
+                        node.copy ? SERVICE_COPY : "the host follows another cluster");
+        return HOST_SYNC_REFUSE;
+    }
+    struct stops_news news = {.rollbacks = json_array(), .is_stale = node.freshness != NODE_CURRENT};
+    enum host_sync_step step = HOST_SYNC_REFUSE;
+    out->index = view_index(view);
+    if (read_news(self, view, &news, &out->error) == ERROR_OK) {
+        out->call = plan_wait(self, &news, out->index);
+        step = self->is_heard && out->call.deadline_ms <= service_now_ms(self->desk.service)
+                   ? HOST_SYNC_ANSWER
+                   : HOST_SYNC_HEAR;
+        self->is_heard = true;
+    }
+    if (step == HOST_SYNC_ANSWER)
+        write_answer(self, view, &node, &news, out);
+    flag_text_release(news.killed);
+    flag_text_release(news.file);
+    json_decref(news.rollbacks);
+    return step;
+}
+
+enum host_sync_step host_stops_advance(struct host_stops *self, const struct outcome *outcome,
+                                       struct host_sync_result *out)
+{
+    struct view *view = NULL;
+    *out = (struct host_sync_result){0};
+    if (self->is_heard && outcome->error == ERROR_TIMEOUT) {
+        self->until_ms = 0; /* a newer stream has replaced it */
+    } else if (self->is_heard && outcome->error != ERROR_OK) {
+        out->code = outcome->error == ERROR_CONFLICT ? "home_node" : NULL;
+        (void)error_set(&out->error, outcome->error, "%s",
+                        out->code != NULL ? "the host's sync waits at this node; ask another node"
+                                          : outcome->message);
+        return HOST_SYNC_REFUSE;
+    }
+    if (service_view(self->desk.service, &view, &out->error) != ERROR_OK)
+        return HOST_SYNC_REFUSE;
+    const enum host_sync_step step = look_for_stops(self, view, out);
+    service_view_close(self->desk.service, view);
+    return step;
+}

@@ -1,0 +1,29 @@
+/* The second streams that wait at this node. stops.c decides what they are answered.
+ *
+ * A stream is known only while it waits. It doesn't keep its host from counting as silent, because it carries no report. Two agents
+ * under one name have a stream each.
+ *
+ * Threads: the loop thread. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct fsm_records;
+struct host_report;
+struct service_call;
+struct streams;
+
+struct streams *streams_new(void);
+void streams_free(struct streams *self);
+
+/** Keeps the call until it may have news, or until its deadline. It replaces an older one of the same agent. */
+void streams_hold(struct streams *self, const struct host_report *agent, const struct service_call *call);
+/** Ends the agent's stream with ERROR_CONFLICT, if its sync with this number is still the current one. */
+void streams_send_away(struct streams *self, const struct host_report *agent, uint64_t number);
+/** Wakes the streams that these changes concern. @param records  NULL: all */
+void streams_touch(struct streams *self, uint64_t index, const struct fsm_records *records);
+void streams_wake_all(struct streams *self);
+void streams_expire(struct streams *self, uint64_t now_ms);
+/** @return the call of a stream of this host; NULL: none waits here */
+const struct service_call *streams_find(struct streams *self, const char *host_id);

@@ -110,7 +110,7 @@ class Fleet:
     def add_hosts(self, count, urls, **settings):
         tokens = {f"web-{number}": enrol(self.cluster, f"web-{number}") for number in range(count)}
         self.cluster.wait_equal()
-        self.hosts = [self.stack.enter_context(Host(urls, name=name, **token, **settings)) for name, token in tokens.items()]
+        self.hosts = [self.stack.enter_context(Host(urls, name=name, spread=True, **token, **settings)) for name, token in tokens.items()]
 
     def change(self, method, path, body, start=0):
         answer = self.cluster.client().change(method, path, body, start=start)
@@ -137,4 +137,4 @@ class Fleet:
 
 
 def has_second_node(host):
-    return host.read("/v1/status")["SECOND"]
+    return host.read("/v1/status")["control_plane"].get("second_url")

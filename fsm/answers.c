@@ -227,6 +227,7 @@ static const struct field recovered_fields[] = {
     VERB,
     SHAPE_WORD("strategy", recover_strategy_names),
     SHAPE_TEXT("message", OR_NULL),
+    SHAPE_ANY("older_plans", .help = "a list with such an answer for each of with_plans", OR_LEFT_OUT),
 };
 const struct schema plan_recovered_shape = SHAPE("plan recovered", recovered_fields);
 

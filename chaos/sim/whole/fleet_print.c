@@ -14,7 +14,7 @@
 static void print_nodes(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     for (uint32_t i = 0; i < fleet.count; i++) {
-        struct plan_node node;
+        struct plan_node node = {0};
         const char *host_id = fleet.hosts[i].name;
         if (plan_node_read(reader, plan, host_id, arena, &node))
             fprintf(stderr, "; %s %s%s in %" PRIu64, host_id, node_state_names[node.state],
@@ -23,6 +23,8 @@ static void print_nodes(struct reader reader, const struct plan *plan, struct ar
                     : node.ran          ? " (ran it)"
                                         : "",
                     node.stage);
+        if (node.budget.slot != SLOT_NONE || node.budget.list != CLAIM_NONE)
+            fprintf(stderr, " (slot %u, list %u)", node.budget.slot, node.budget.list);
     }
     fprintf(stderr, "\n");
 }

@@ -281,8 +281,23 @@ static void offer_again(struct apply *apply, struct plan *plan, struct plan_verd
     plan_lineup_close(apply, lineup);
 }
 
+static struct bytes *answer_recovery(struct apply *apply, const struct plan *plan,
+                                     const struct plan_recover *request, const struct plan_verdict *verdict,
+                                     uint32_t more)
+{
+    struct bytes *answer = plan_answer(apply, plan, verdict, 2 + more);
+    value_text(answer, "strategy", recover_strategy_names[request->strategy]);
+    value_text(answer, "message", verdict->message);
+    return answer;
+}
+
+struct other_answers {
+    struct bytes packed;
+    uint32_t count;
+};
+
 static void roll_back_other(struct apply *apply, const struct plan_recover *request, const struct plan *first,
-                            const char *plan_id)
+                            const char *plan_id, struct other_answers *answers)
 {
     struct plan plan;
     struct plan_verdict verdict;
@@ -296,19 +311,22 @@ static void roll_back_other(struct apply *apply, const struct plan_recover *requ
     if (strcmp(plan.artifact.name, first->artifact.name) != 0 || plan_stages_flags(&plan))
         apply_refuse_with(apply, RESULT_INVALID, "path", "with_plans",
                           "with_plans: plan \"%s\" isn't a release of %s", plan_id, first->artifact.name);
-    else
-        (void)plan_recover_with(apply, &plan, request, &verdict);
+    if (apply_refused(apply) || !plan_recover_with(apply, &plan, request, &verdict))
+        return;
+    const struct bytes *answer = answer_recovery(apply, &plan, request, &verdict, 0);
+    bytes_append(&answers->packed, answer->data, answer->length);
+    answers->count++;
 }
 
 /* All are withdrawn before any host gets an offer, so that each host switches once. Ticks begin their waves.
  * @return false after a refusal, which undoes the whole entry */
 static bool roll_back_others(struct apply *apply, const struct plan_recover *request,
-                             const struct plan *first)
+                             const struct plan *first, struct other_answers *answers)
 {
     for (size_t i = 0; i < request->with_plan_count && !apply_refused(apply); i++) {
         struct apply_part part;
         apply_part_begin(apply, &part);
-        roll_back_other(apply, request, first, request->with_plans[i]);
+        roll_back_other(apply, request, first, request->with_plans[i], answers);
         apply_part_end(apply, &part);
     }
     return !apply_refused(apply);
@@ -320,16 +338,22 @@ static void recover_plan(struct apply *apply, const void *body)
     struct plan plan;
     struct plan_verdict verdict;
     name_attempt(apply, PLAN_EVENT_ROLLBACK, "recover", request->plan_id, NULL, request->reason);
-    if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict) ||
-        !roll_back_others(apply, request, &plan))
+    if (!plan_load(apply, request->plan_id, &plan) || !plan_recover_with(apply, &plan, request, &verdict))
         return;
+    struct other_answers others = {.count = 0};
+    bytes_init(&others.packed, 0);
+    if (!roll_back_others(apply, request, &plan, &others)) {
+        bytes_done(&others.packed);
+        return;
+    }
     if (apply->level >= LEVEL_3 && plan.phase == PLAN_ROLLED_BACK && !plan_stages_flags(&plan))
         begin_wave(apply, &plan, &verdict);
     if (apply->level >= LEVEL_3 && request->strategy == RECOVER_RETRY && host_any(apply_reader(apply)))
         offer_again(apply, &plan, &verdict);
-    struct bytes *answer = plan_answer(apply, &plan, &verdict, 2);
-    value_text(answer, "strategy", recover_strategy_names[request->strategy]);
-    value_text(answer, "message", verdict.message);
+    struct bytes *answer = answer_recovery(apply, &plan, request, &verdict, others.count > 0);
+    if (others.count > 0)
+        value_list(answer, "older_plans", others.count, bytes_span(&others.packed));
+    bytes_done(&others.packed);
 }
 
 const struct command_type rollout_recover_command = {

@@ -11,6 +11,7 @@
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
 
@@ -60,6 +61,27 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
     return true;
 }
 
+/* One undo pauses and resumes as a whole. */
+static void hold_other_plans(struct apply *apply, const struct plan *plan)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const uint32_t count =
+        plan_started(apply_reader(apply), plan->artifact.name, apply->arena, PLAN_STARTED_MAX, plan_ids);
+    for (uint32_t i = 0; plan->budget.undo != 0 && i < count; i++) {
+        struct apply_part part;
+        struct plan other;
+        apply_part_begin(apply, &part);
+        if (plan_read(apply_reader(apply), plan_ids[i], apply->arena, &other) &&
+            other.budget.undo == plan->budget.undo &&
+            (other.revert.state == REVERT_RUNNING || other.revert.state == REVERT_DONE)) {
+            other.budget.is_paused = plan->budget.is_paused;
+            plan_move(apply, &other);
+            plan_save(apply, &other);
+        }
+        apply_part_end(apply, &part);
+    }
+}
+
 /* The plan keeps the name and the reason of its rollback. */
 static bool hold_rollback(struct apply *apply, struct plan *plan, enum plan_event event, const char *reason,
                           struct plan_verdict *verdict)
@@ -71,6 +93,7 @@ static bool hold_rollback(struct apply *apply, struct plan *plan, enum plan_even
     plan_begin_survey(apply, plan);
     record_phase(apply, plan, event, plan_event_info(event)->name, reason, plan->phase);
     plan_save(apply, plan);
+    hold_other_plans(apply, plan);
     return true;
 }
 
@@ -380,8 +403,7 @@ static void record_recovery(struct apply *apply, struct plan *plan, const struct
                 "stage_id", stage_id, "nodes", rollback ? apply_number(apply, plan->revert.nodes) : NULL,
                 "policy", rollback ? revert_policy_names[plan->revert.policy] : NULL, "pace",
                 rollback && sends ? revert_pace_names[plan->revert.pace] : NULL, "previous_version", version,
-                "destinations", detail, "despite_down", request->despite_down ? "true" : NULL,
-                "despite_one_per", request->despite_one_per ? "true" : NULL, NULL);
+                "destinations", detail, NULL);
 }
 
 static const char *cancelled_message(struct apply *apply, const struct plan *plan)

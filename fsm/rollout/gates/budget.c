@@ -180,9 +180,11 @@ static uint64_t count_first_tries(const struct plan *plan)
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
 {
     const struct plan_budget *own = &plan->budget;
+    if (own->is_paused)
+        return 0;
     if (!budget_applies(plan) || !budget_is_limited(plan, stage))
-        return own->is_paused ? 0 : UINT64_MAX;
-    if (own->is_paused || own->failed != NULL || (own->is_surveying && budget_one_per(plan) != NULL))
+        return UINT64_MAX;
+    if (own->failed != NULL || (own->is_surveying && budget_one_per(plan) != NULL))
         return 0;
     const bool is_untried = plan_is_withdrawn(plan) && own->arrived_ms == 0;
     if (is_untried && count_first_tries(plan) == 0)

@@ -14,8 +14,16 @@ bool budget_host_is_down(const struct host *host, const struct host_artifact *ro
 {
     if (row == NULL || host_version_on(row) == NULL)
         return false;
-    return host->silent_ms != 0 || !budget_host_is_up(host, row) || row->told.restarts > 0 ||
-           row->told.facts.health == ARTIFACT_CRASHING;
+    return host->silent_ms != 0 || !budget_host_is_up(host, row);
+}
+
+/* Agents call a worker crashing for an hour after its last exit, which is too long to hold up a rollback. */
+bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms)
+{
+    return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
+           text_given(row->told.version) &&
+           now_ms <
+               (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + BUDGET_ANSWER_MS;
 }
 
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */

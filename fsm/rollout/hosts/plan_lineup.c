@@ -73,7 +73,7 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
     budget->others = budget_has_waiting(plan) ? budget_count_others(plan) : (struct budget_others){0};
     if (before.down != budget->others.down || before.is_moving != budget->others.is_moving)
         budget->changed_ms = apply->time_ms;
-    if (budget_count_switching(plan) == 0 && plan->one_per == NULL)
+    if (budget_count_switching(plan) + budget_count_unserved(plan) == 0 && plan->one_per == NULL)
         budget->look_ms = 0;
     if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->artifact))
         return;

@@ -15,9 +15,10 @@ static bool is_switching(const struct seats *seats)
     return host_activity_is_switch(host_last_status(seats->row).activity);
 }
 
-static bool is_down(const struct seats *seats)
+static bool is_down(const struct slots *self)
 {
-    return budget_host_is_down(&seats->host, seats->row);
+    return budget_host_is_down(&self->seats->host, self->seats->row) ||
+           budget_host_is_shaky(self->seats->row, self->apply->time_ms);
 }
 
 static bool is_overdue(const struct slots *self, uint64_t patience_ms)
@@ -65,7 +66,7 @@ static bool is_excused(const struct slots *self)
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
             return true;
-    return seat_is_late(holder) && !is_switching(seats) && !is_down(seats);
+    return seat_is_late(holder) && !is_switching(seats) && !is_down(self);
 }
 
 /* --- the canary of a rollback --- */
@@ -149,7 +150,7 @@ static enum slot find_silent_slot(const struct seat *seat)
 
 static enum slot find_final_slot(const struct slots *self)
 {
-    if (!is_down(self->seats))
+    if (!is_down(self))
         return SLOT_NONE;
     return self->holder->node.budget.was_down ? SLOT_EXCUSED : SLOT_DOWN;
 }
@@ -178,9 +179,9 @@ static enum slot find_next_slot(const struct slots *self)
         return follow_waiting_host(self, slot);
     const bool has_begun = is_switching(seats), has_offer = host_row_has_offer(row);
     const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
-    if (!is_open && !is_down(seats))
+    if (!is_open && !is_down(self))
         return SLOT_NONE;
-    if (has_offer && host_waits(row) != NULL && (!is_down(seats) || self->holder->node.budget.was_down))
+    if (has_offer && host_waits(row) != NULL && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
     if (slot == SLOT_EXCUSED || is_excused(self))
         return SLOT_EXCUSED;
@@ -213,13 +214,14 @@ static bool must_take_again(const struct seats *seats, const struct seat *seat)
            row->offered_ms > plan->ended_ms;
 }
 
-static struct seat *find_holder(const struct seats *seats)
+static struct seat *find_holder(const struct slots *self)
 {
+    const struct seats *seats = self->seats;
     for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->there && seat->node.budget.slot != SLOT_NONE)
             return seat;
     if (seats->is.on == NULL || seats->is.ran_count == 0 || host_row_is_by_hand(seats->row) ||
-        !(is_down(seats) || host_row_has_offer(seats->row)))
+        !(is_down(self) || host_row_has_offer(seats->row)))
         return NULL;
     for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->there && must_take_again(seats, seat))
@@ -246,6 +248,21 @@ static void watch_holder(const struct slots *self)
         plan_earlier(seat->plan->budget.look_ms, look_ms > now_ms ? look_ms : now_ms + patience_ms);
 }
 
+/* No report says that a worker has stopped crashing. */
+static void watch_shaky_host(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    if (!budget_host_is_shaky(seats->row, self->apply->time_ms))
+        return;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
+        struct plan_budget *budget = &seat->plan->budget;
+        if (self->holder != NULL ? seat != self->holder : seat->plan->one_per == NULL)
+            continue;
+        budget->look_ms = plan_earlier(budget->look_ms, self->apply->time_ms + BUDGET_ANSWER_MS);
+        return;
+    }
+}
+
 /* A machine that has just died looks healthy for minutes, so one_per trusts only fresh answers. */
 static void survey_host(const struct slots *self)
 {
@@ -266,13 +283,14 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
                          .holds_offer = seats->row != NULL && seats->row->holds_offer};
     if (!self.applies)
         return self;
-    self.holder = find_holder(seats);
+    self.holder = find_holder(&self);
     if (self.holder != NULL) {
         const enum slot next = find_next_slot(&self);
         follow_canary(&self, self.holder->node.budget.slot, next);
         move_slot(&self, next);
         watch_holder(&self);
     }
+    watch_shaky_host(&self);
     survey_host(&self);
     return self;
 }
@@ -309,8 +327,9 @@ void slots_take(struct slots *self, struct seat *seat)
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;
-    plan->budget.look_ms =
-        self->apply->time_ms + (seats->host.answers ? find_patience_ms(seat) : plan_wave_ms(plan));
+    if (plan->budget.look_ms == 0 || plan->budget.look_ms > self->apply->time_ms + BUDGET_ANSWER_MS)
+        plan->budget.look_ms =
+            self->apply->time_ms + (seats->host.answers ? find_patience_ms(seat) : plan_wave_ms(plan));
     if (has_canary(plan))
         plan->revert.offered_ms = self->apply->time_ms;
     if (has_canary(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)
@@ -325,8 +344,7 @@ void slots_recall(struct slots *self)
         return;
     const enum slot slot = seat->node.budget.slot;
     const bool has_begun = is_switching(self->seats);
-    if (slot == SLOT_PARKED || slot == SLOT_AWAY ||
-        (slot == SLOT_EXCUSED && !has_begun && !is_down(self->seats)))
+    if (slot == SLOT_PARKED || slot == SLOT_AWAY || (slot == SLOT_EXCUSED && !has_begun && !is_down(self)))
         give_up_slot(self, SLOT_NONE);
     if (slot != SLOT_SWITCHING)
         return;

@@ -113,7 +113,8 @@ static bool is_busy(const struct slots *self)
     for (uint64_t i = 0; seats->row->restart_id != NULL && i < restart->switching; i++)
         if (version_same(restart->hosts[i], seats->host.host_id))
             return true;
-    return is_on_its_way(self) || budget_host_is_down(&seats->host, seats->row) ||
+    return is_on_its_way(self) || budget_host_is_shaky(seats->row, self->apply->time_ms) ||
+           budget_host_is_down(&seats->host, seats->row) ||
            seats->row->told.facts.activity >= ACTIVITY_SWITCHING ||
            (seats->host.answers && seats->row->evidence.asked != 0);
 }

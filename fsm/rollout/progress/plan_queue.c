@@ -82,8 +82,7 @@ static void run_timers(struct apply *apply, struct plan *plan)
     if (own->look_ms == 0 || own->look_ms > apply->time_ms)
         return;
     own->look_ms = 0;
-    if (budget_count_switching(plan) > 0)
-        plan_round_begin(apply, plan->artifact.name);
+    plan_round_begin(apply, plan->artifact.name);
 }
 
 void plan_lists_run(struct apply *apply, struct plan *plan, uint32_t *budget)

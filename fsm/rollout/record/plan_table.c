@@ -192,7 +192,8 @@ static bool rule_fits(const struct plan *plan, const struct plan_rule *rule)
     if (rule->need == NEED_HALTED)
         return plan_halted(plan);
     if (rule->need == NEED_REVERT_UNPAUSED || rule->need == NEED_REVERT_PAUSED)
-        return plan->revert.state == REVERT_RUNNING &&
+        return (plan->revert.state == REVERT_RUNNING ||
+                (plan->revert.state == REVERT_DONE && plan->budget.undo != 0)) &&
                plan->budget.is_paused == (rule->need == NEED_REVERT_PAUSED);
     if (rule->need == NEED_REVERT_RUNNING)
         return plan->revert.state == REVERT_RUNNING && plan->revert.pace == REVERT_STAGED;

@@ -61,7 +61,7 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
     revert->nodes =
         concerned > revert->nodes ? concerned : revert->nodes; /* some had activated it meanwhile */
     revert->state = plan_wave_is_answered(plan) ? REVERT_DONE : REVERT_RUNNING;
-    plan->budget.is_paused &= revert->state == REVERT_RUNNING;
+    plan->budget.is_paused &= revert->state == REVERT_RUNNING || plan->budget.undo != 0;
     if (revert->state == REVERT_RUNNING)
         revert->ended_ms = 0;
     else if (revert->ended_ms == 0)

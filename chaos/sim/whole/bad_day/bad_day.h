@@ -8,7 +8,11 @@
 
 struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
-    uint32_t max_parallel;           /* of every release and restart */
+    uint32_t max_parallel; /* of every release and restart */
+    bool has_one_per,
+        ignores_one_per;             /* every release has `one_per: site`; the operator has overridden that */
+    uint64_t overridden_ms;          /* when the operator last lifted the budget, or continued past hosts */
+    uint64_t restarted_ms;           /* when the newest restart began */
     uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
     uint64_t sick_ms, sick_until_ms; /* the newest fault of a node */
 };
@@ -32,6 +36,15 @@ void promises_check_views(void);
 bool promises_are_all_served(void);
 /** Call it when the trouble has been over for long enough. */
 void promises_check_comeback(void);
+
+/* promise_up.c: 2 */
+enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
+void up_note_service(void);
+void up_note_offers(void);
+/** The host's worker is about to be drained or stopped. */
+void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release);
+/** The operator continues past the hosts that are out for this; MOVE_NONE: for anything. */
+void up_excuse_hosts(enum move move);
 
 /* promise_stop.c: 4 */
 void stop_watch_begin(void);

@@ -4,6 +4,9 @@
 #include "agent/sync/artifact_report.h"
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/wrap.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 WRAP(wanted_is_rollback, bool, const struct wanted_plan *plans, size_t plan_count,
@@ -58,4 +61,20 @@ WRAP(sync_note_answer, struct sync_verdict, struct sync_state *self, const struc
     if (answer->hold != NULL && mutant_is("seen-forgotten"))
         (void)sync_note_seen(self, &answer->seen);
     return REAL(sync_note_answer)(self, answer, has_changed, now_ms);
+}
+
+WRAP(budget_room, uint64_t, const struct plan *plan, uint64_t stage, enum claim claim)
+{
+    const bool is_ignored = plan_is_withdrawn(plan)
+                                ? mutant_is("pace-forgotten") || mutant_is("rollback-unbudgeted")
+                                : mutant_is("room-for-all") || mutant_is("budget-ignored") ||
+                                      mutant_is("quota-forgotten") || mutant_is("budget-unshared");
+    return is_ignored ? UINT64_MAX : REAL(budget_room)(plan, stage, claim);
+}
+
+WRAP(group_find_busy, const char *, struct reader reader, const char *artifact, uint64_t group,
+     const char *host_id, struct arena *arena)
+{
+    return mutant_is("partner-ignored") ? NULL
+                                        : REAL(group_find_busy)(reader, artifact, group, host_id, arena);
 }

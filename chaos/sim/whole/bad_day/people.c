@@ -10,13 +10,29 @@ static struct {
     char path[128], json[512];
 } last;
 
+static void note_overrides(void)
+{
+    day.ignores_one_per |= strstr(last.json, "despite_one_per") != NULL;
+    if (strstr(last.json, "despite_down") != NULL)
+        up_excuse_hosts(MOVE_NONE);
+    if (strstr(last.json, "despite_down") != NULL || strstr(last.json, "immediate") != NULL)
+        day.overridden_ms = world.now_ms;
+}
+
 static bool repeat_command(void)
 {
-    return last.method != NULL &&
-           world_insist((struct question){.method = last.method, .path = last.path, .json = last.json})
-                       .status /
-                   100 ==
-               2;
+    if (last.method == NULL)
+        return false;
+    note_overrides();
+    const struct reply reply =
+        world_insist((struct question){.method = last.method, .path = last.path, .json = last.json});
+    note_overrides();
+    if (reply.status / 100 == 2 &&
+        strstr(last.path, "/restarts/") != NULL) { /* it replaces one that has stopped */
+        up_excuse_hosts(MOVE_RESTART);
+        day.restarted_ms = world.now_ms;
+    }
+    return reply.status / 100 == 2;
 }
 
 static bool send_command(const char *method, const char *path, const char *json)
@@ -57,8 +73,9 @@ void people_release(struct sim_version version, bool is_guarded)
     world_note("release", WORLD_OUTSIDE, number, version.flaw);
     (void)send_command("POST", "/v1/rollouts",
                        text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "
-                               "'no_rollback': %s}, 'publish': true, %s}",
-                               number, number, version.no_rollback ? "true" : "false", pace));
+                               "'no_rollback': %s}, 'publish': true, %s%s}",
+                               number, number, version.no_rollback ? "true" : "false", pace,
+                               day.has_one_per ? ", 'one_per': 'site'" : ""));
 }
 
 static void release_next(void)
@@ -80,6 +97,27 @@ static void undo_release(void)
                        text_of("{'strategy': 'rollback', 'pace': '%s', 'reason': 'r'}",
                                world_chance(80) ? "staged" : "immediate"));
     trouble_invite();
+}
+
+static void steer_rollback(void)
+{
+    static const char *const ways[] = {"'pace': 'staged'", "'pace': 'immediate'", "'policy': 'keep'",
+                                       "'despite_down': true", "'despite_one_per': true"};
+    uint32_t number = (uint32_t)fleet.shipped;
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    while (number > 0 &&
+           !(fleet_plan(reference_view(), number, &arena, &plan) && plan.revert.state == REVERT_RUNNING))
+        number--;
+    arena_done(&arena);
+    if (number > 0 && (plan.budget.is_paused || world_chance(20)))
+        (void)send_command("POST",
+                           text_of("/v1/rollouts/h%u/%s", number, plan.budget.is_paused ? "resume" : "pause"),
+                           REASON);
+    else if (number > 0)
+        (void)send_command("POST", text_of("/v1/rollouts/h%u/recover", number),
+                           text_of("{'strategy': 'rollback', 'reason': 'r', %s}", ways[world_draw(0, 4)]));
 }
 
 static void steer_plan(void)
@@ -155,7 +193,8 @@ void people_act(void)
     static void (*const acts[])(void) = {
         release_next,       release_next,       release_next,    release_next,    undo_release,
         undo_release,       undo_release,       steer_plan,      pin_host,        freeze_releases,
-        toggle_kill_switch, toggle_kill_switch, restart_workers, repeat_or_raise, command_on_host};
+        toggle_kill_switch, toggle_kill_switch, restart_workers, repeat_or_raise, command_on_host,
+        steer_rollback,     steer_rollback};
     if (fleet.outage != OUTAGE_NONE && day.killed_ms == 0 && world_chance(50))
         toggle_kill_switch();
     acts[world_draw(0, sizeof acts / sizeof acts[0] - 1)]();

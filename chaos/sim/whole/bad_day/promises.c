@@ -8,13 +8,10 @@
 #define STARTED_MS (4 * MINUTE_MS)   /* in which a keeper gets a sound version to serve */
 #define NAMES_MAX  3u                /* that a wait lists */
 
-enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
-
 static struct history {
     enum move move;    /* its newest switch; none: a person's */
     uint32_t from, to; /* of that */
-    enum move out_for; /* we stopped a worker that served, and none has since */
-    uint64_t moved_ms, out_ms, served_ms;
+    uint64_t moved_ms, served_ms;
     uint64_t served;       /* versions, as bits */
     uint32_t barrier;      /* the newest version with no_rollback that it has started */
     bool was_serving;      /* when the switch began */
@@ -53,11 +50,11 @@ static struct order read_order(uint32_t number)
 
 static void note_service(void)
 {
+    up_note_service();
     EACH_HOST (host) {
         struct history *history = history_of(host);
         if (!worker_serves(&host->programs[PROGRAM_WEB]))
             continue;
-        history->out_for = MOVE_NONE;
         history->owes_service = false;
         history->served_ms = world.now_ms;
         history->served |= 1ull << fleet_number(host->programs[PROGRAM_WEB].keeper.version);
@@ -66,48 +63,13 @@ static void note_service(void)
 
 /* --- it stays up --- */
 
-static bool is_still_offered(const struct sim_program *program)
-{
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(reference_view()), program->host->name, program->name, &arena);
-    const bool is =
-        row != NULL && row->offer_id != NULL && strcmp(row->offer_id, program->core.journal.next_offer) == 0;
-    arena_done(&arena);
-    return is;
-}
-
-/* Is the other host in the middle of the same operation, with an offer that stands and an agent that has been there all along? */
-static bool shares_operation(const struct history *mine, const struct sim_host *other)
-{
-    const struct history *theirs = history_of(other);
-    const struct sim_program *program = &other->programs[PROGRAM_WEB];
-    return theirs->out_for == mine->out_for && program->core.report.doing == UNIT_SWITCHING &&
-           is_still_offered(program) && other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
-}
-
 static void check_budget(const struct sim_program *program, enum move move)
 {
-    struct history *history = history_of(program->host);
-    uint32_t out = 0, together = 0;
-    if (move == MOVE_NONE || !worker_serves(program) ||
-        (move == MOVE_ROLLBACK && read_order(history->from).is_immediate))
-        return;
-    history->out_for = move;
-    history->out_ms = world.now_ms;
-    EACH_HOST (host) {
-        out += history_of(host)->out_for != MOVE_NONE;
-        together += shares_operation(history, host);
-    }
-    const bool is_one_plan = together > day.max_parallel && move == MOVE_RELEASE &&
-                             history->to == fleet.shipped && read_order(history->to).is_active;
-    PROMISE(out <= day.max_parallel,
-            is_one_plan             ? "stays-up/release"
-            : move == MOVE_ROLLBACK ? "stays-up/rollback"
-                                    : "stays-up/shared",
-            "with %s, we have taken down %u hosts, and %u may be", program->host->name, out,
-            day.max_parallel);
+    const struct history *history = history_of(program->host);
+    if (move != MOVE_ROLLBACK || !read_order(history->from).is_immediate)
+        up_check_stop(program->host, move, history->to,
+                      move == MOVE_RELEASE && history->to == fleet.shipped &&
+                          read_order(history->to).is_active);
 }
 
 /* --- it goes where it said --- */
@@ -175,11 +137,14 @@ void promises_watch_action(const struct sim_program *program)
         check_switch(program);
     if (program->action.kind == ACTION_LINK)
         check_link(program);
+    if (core->state == STATE_DRAINING)
+        check_budget(program, history->move);
     if (core->state == STATE_STOPPING) {
         check_budget(program, history->move);
         history->owes_service = true;
     }
-    if (core->state == STATE_RESTART_STOPPING && !core->is_offer_dealt)
+    if ((core->state == STATE_RESTART_STOPPING || core->state == STATE_RESTART_DRAINING) &&
+        !core->is_offer_dealt)
         check_budget(program, MOVE_RESTART);
     if (core->state == STATE_STARTING && history->move != MOVE_NONE && day.versions[linked].no_rollback) {
         history->barrier = linked;
@@ -321,4 +286,5 @@ void promises_check_views(void)
             has_ended[number][order.is_withdrawn] = check_wait(number);
     }
     check_status();
+    up_note_offers();
 }

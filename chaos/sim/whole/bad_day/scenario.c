@@ -29,6 +29,8 @@ static void open_day(void)
     fleet.starts_empty = world_chance(50);
     fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
+    day.has_one_per = world.first_level == 0 && world_chance(35);
+    day.max_parallel += day.has_one_per;
     for (uint32_t releases = world_draw(0, 2); releases > 0; releases--) {
         people_release((struct sim_version){.has_hold = world_chance(30)}, true);
         AWAIT(has_ended(fleet.shipped), END_MS, "release", "a release doesn't end on a calm day");

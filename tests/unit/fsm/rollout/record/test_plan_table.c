@@ -153,7 +153,7 @@ static void rules_are_sound(void **state)
                     rule->event == PLAN_EVENT_ROLLBACK);
         assert_non_null(plan_event_info(rule->event)->verb);
     }
-    assert_int_equal(count, 40);
+    assert_int_equal(count, 42);
 }
 
 /* Goal: a node's way is as its table lists it; any other report is refused and changes nothing.
@@ -234,7 +234,9 @@ static void append_plan_rules(struct bytes *out)
                                         "no node runs its version",
                                         "it is halted",
                                         "its nodes go back stage by stage",
-                                        "it is not halted"};
+                                        "it is not halted",
+                                        "its rollback is under way",
+                                        "its rollback is paused"};
     bytes_append_text(out, "| event | from | to | if | record |\n| --- | --- | --- | --- | --- |\n");
     const struct plan_rule *rule;
     for (size_t i = 0; (rule = plan_rule_at(i)) != NULL; i++) {

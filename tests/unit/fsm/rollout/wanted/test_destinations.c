@@ -279,6 +279,9 @@ static void wave_needs_no_previous_version(void **state)
     fleet.hosts[0].silent = true;
     (void)roll_back(&fleet, "p", ", \"pace\": \"staged\"");
     fleet_settle(&fleet);
+    pass_time(*state, 15000); /* a canary that doesn't begin is replaced */
+    tick(*state);
+    fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "2"), 2);
     fleet.hosts[0].silent = false;
     fleet_settle(&fleet);

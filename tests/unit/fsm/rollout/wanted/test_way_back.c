@@ -107,11 +107,14 @@ static void repeated_rollback_keeps_its_pace(void **state)
     roll_back(&fleet, "p5");
     fleet.broken = NULL;
     act(*state, "p5", "rollout.recover", ROLLBACK ", \"pace\": \"staged\"");
-    while (next_deadline(*state) == FSM_DEADLINE_SWEEP)
-        tick(*state);
-    for (uint32_t i = 0; i < fleet.count; i++)
-        (void)fleet_sync(&fleet, &fleet.hosts[i]);
-    assert_int_equal(fleet_on(&fleet, "4"), 2);
+    static const uint32_t back[] = {1, 1, 3}; /* the canary switches, then reports, and two follow */
+    for (size_t step = 0; step < 3; step++) {
+        while (next_deadline(*state) == FSM_DEADLINE_SWEEP)
+            tick(*state);
+        for (uint32_t i = 0; i < fleet.count; i++)
+            (void)fleet_sync(&fleet, &fleet.hosts[i]);
+        assert_int_equal(fleet_on(&fleet, "4"), back[step]);
+    }
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "4"), 8);
     json_t *plan = plan_get(*state, "p5");

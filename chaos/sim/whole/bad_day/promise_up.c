@@ -1,0 +1,132 @@
+/* It stays up. Which hosts serve comes from their workers; the cluster's state only tells what was ordered, and when. */
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/bad_day.h"
+
+#define NEWS_MS    (15 * SECOND_MS) /* in which a probe finds a change, and the cluster hears of it */
+#define TIMEOUT_MS (55 * SECOND_MS) /* after which the cluster may give up on a host */
+
+static struct outage {
+    enum move out_for; /* we stopped a worker that served, and none has since */
+    uint32_t to;
+    uint64_t out_ms, unserved_ms;
+    char offer_id[HOST_OFFER_BYTES + 1]; /* the newest on record */
+    uint64_t offered_ms;
+    bool is_old_offer;       /* from level 4 */
+    bool had_no_service;     /* when it got that offer */
+    bool is_old, is_excused; /* of the outage: ordered at level 4; the operator has continued past it */
+} outages[FLEET_HOSTS_MAX];
+
+static uint64_t level_4_ms; /* when the cluster was last seen at that level */
+
+static struct outage *outage_of(const struct sim_host *host)
+{
+    return &outages[host - fleet.hosts];
+}
+
+static bool serves(const struct sim_host *host)
+{
+    return worker_serves(&host->programs[PROGRAM_WEB]) && !host->programs[PROGRAM_WEB].is_drained;
+}
+
+void up_note_service(void)
+{
+    EACH_HOST (host) {
+        struct outage *outage = outage_of(host);
+        if (!serves(host) || !host->programs[PROGRAM_WEB].core.report.well)
+            outage->unserved_ms = program_is_switching(&host->programs[PROGRAM_WEB]) && serves(host)
+                                      ? outage->unserved_ms
+                                      : world.now_ms;
+        if (serves(host) && outage->out_ms < world.now_ms)
+            outage->out_for = MOVE_NONE;
+    }
+}
+
+void up_note_offers(void)
+{
+    const struct reader reader = view_reader(reference_view());
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    level_4_ms = reader_meta(reader)->level < LEVEL_5 ? world.now_ms : level_4_ms;
+    EACH_HOST (host) {
+        struct outage *outage = outage_of(host);
+        const struct host_artifact *row = host_read_artifact(reader, host->name, "web", &arena);
+        if (row == NULL || row->offer_id == NULL || strcmp(row->offer_id, outage->offer_id) == 0)
+            continue;
+        (void)text_print(outage->offer_id, sizeof outage->offer_id, "%s", row->offer_id);
+        outage->offered_ms = world.now_ms;
+        outage->is_old_offer = level_4_ms != 0 && world.now_ms < level_4_ms + NEWS_MS;
+        outage->had_no_service =
+            world.now_ms < outage->unserved_ms + NEWS_MS || !text_given(row->told.version);
+    }
+    arena_done(&arena);
+}
+
+void up_excuse_hosts(enum move move)
+{
+    EACH_HOST (host)
+        outage_of(host)->is_excused |= move == MOVE_NONE || outage_of(host)->out_for == move;
+}
+
+/* Is the other host in the middle of the same operation, with an offer that stands and an agent that has been there all along? */
+static bool shares_operation(const struct outage *mine, const struct sim_host *other)
+{
+    const struct outage *theirs = outage_of(other);
+    const struct unit_core *core = &other->programs[PROGRAM_WEB].core;
+    return theirs->out_for == mine->out_for && core->report.doing == UNIT_SWITCHING &&
+           strcmp(theirs->offer_id, core->journal.next_offer) == 0 &&
+           other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
+}
+
+struct count {
+    uint32_t out, together, partners;
+    const char *names;
+    const char *exception; /* the check for a case that the product can't cover; NULL: none */
+};
+
+static struct count count_outages(const struct sim_host *mine)
+{
+    struct count count = {.names = ""};
+    EACH_HOST (host) {
+        const struct outage *outage = outage_of(host);
+        if (outage->out_for == MOVE_NONE || outage->is_excused)
+            continue;
+        count.out++;
+        count.names = text_of("%s %s", count.names, host->name);
+        count.together += shares_operation(outage_of(mine), host);
+        count.partners += host != mine && host->site != NULL && mine->site != NULL;
+        if (outage->is_old)
+            count.exception = "stays-up/level-4";
+        else if (host != mine && host->absent_until_ms > outage->out_ms + TIMEOUT_MS &&
+                 world.now_ms > outage->out_ms + TIMEOUT_MS)
+            count.exception = "stays-up/cut-off";
+    }
+    return count;
+}
+
+void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release)
+{
+    struct outage *outage = outage_of(host);
+    if (move == MOVE_NONE || !serves(host))
+        return;
+    up_note_offers();
+    if (move == MOVE_RESTART ? world.now_ms < outage->unserved_ms + NEWS_MS : outage->had_no_service)
+        return; /* it had nothing to lose when its turn came */
+    outage->out_for = move;
+    outage->out_ms = world.now_ms;
+    outage->to = to;
+    outage->is_excused = move != MOVE_RESTART && outage->offered_ms <= day.overridden_ms + SECOND_MS;
+    outage->is_old = move == MOVE_RESTART ? level_4_ms != 0 && day.restarted_ms < level_4_ms + NEWS_MS
+                                          : outage->is_old_offer;
+    if (outage->is_excused)
+        return;
+    const struct count count = count_outages(host);
+    PROMISE(count.out <= day.max_parallel,
+            count.together > day.max_parallel && is_newest_release ? "stays-up/release"
+            : count.exception != NULL                              ? count.exception
+            : move == MOVE_ROLLBACK                                ? "stays-up/rollback"
+                                                                   : "stays-up/shared",
+            "with %s, we have taken down%s, and %u may be", host->name, count.names, day.max_parallel);
+    PROMISE(count.partners == 0 || !day.has_one_per || day.ignores_one_per || fleet.shipped == 0,
+            "stays-up/one-per", "%s stops while its partner is out, among%s", host->name, count.names);
+}

@@ -29,10 +29,13 @@ void trouble_invite(void);
 void people_release(struct sim_version version, bool is_guarded);
 void people_act(void);
 
-/* promises.c: 1, 2, 3 and 6 */
+/* promises.c: 2 and 6 */
 void promises_watch_action(const struct sim_program *program);
 /** Asks the cluster, so a little time passes. */
 void promises_check_views(void);
+
+/* promise_back.c: 1 and 3 */
+void back_watch_action(const struct sim_program *program);
 bool promises_are_all_served(void);
 /** Call it when the trouble has been over for long enough. */
 void promises_check_comeback(void);

@@ -3,14 +3,8 @@
 
 /* clang-format off */
 const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
-    {"comes-back/empty-host", 400, "a host whose first start failed stays empty"},
-    {"comes-back/forgotten", 4000, "a rollback uninstalls after the host's good version, from no plan or an undone one, is forgotten"},
-    {"comes-back/borrowed-hook", 600, "the broken `apply` of a bad version keeps the good one down"},
     {"stays-up/level-4", 200, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
     {"stays-up/cut-off", 20000, "a host that loses contact for over a minute in its switch stops counting, so that it locks out no fix"},
-    {"destination/dead-host", 200, "a host that wasn't serving returns to the withdrawn version"},
-    {"destination/unproven", 4000, "a rollback moves on to an older version if its destination hadn't completed, or served there"},
-    {"destination/late-barrier", 2000, "a rollback crosses no_rollback on a host that has yet to report that version"},
     {"recovery/caught-up", 200, "hosts follow reverted disks once the log is as long as before"},
     {"green/status-in-switch", 10000, "`status` sees no problem while all hosts are down in a long switch"},
     {"green/status-at-level-4", 10000, "without stored facts, `status` misses a worker that is down after a failed offer"},

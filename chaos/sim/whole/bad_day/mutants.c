@@ -26,7 +26,19 @@ WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_ev
     if (was_starting && self->state == STATE_RECORDING && mutant_is("rollback-on-trial"))
         self->journal.on_trial = !self->journal.next_is_back;
     self->journal.is_one_way &= !mutant_is("agent-crosses-back");
+    self->journal.was_serving |= mutant_is("dead-host-returns");
+    self->journal.was_serving &= !mutant_is("serving-host-stays");
+    self->journal.may_retry &= !mutant_is("host-gives-up");
+    self->journal.is_immediate |=
+        self->state == STATE_CLAIMING && self->journal.goes_back && mutant_is("rollback-undrained");
     return action;
+}
+
+WRAP(unit_core_start, void, struct unit_core *self, const char *name)
+{
+    if (mutant_is("drain-forgotten"))
+        self->journal.drainer = (struct release){0};
+    REAL(unit_core_start)(self, name);
 }
 
 WRAP(patience_note_request, void, struct patience *self, uint64_t now_ms)

@@ -50,6 +50,7 @@ static struct sim_version draw_version(void)
     struct sim_version version = {.flaw = world_chance(40) ? world_draw(1, FLAW_COUNT - 1) : FLAW_NONE};
     version.has_before = world_chance(25) || version.flaw == FLAW_BEFORE || version.flaw == FLAW_HOOK_HANGS;
     version.has_apply = world_chance(25) || version.flaw == FLAW_APPLY;
+    version.has_drain = world_chance(40) || version.flaw == FLAW_DRAIN || version.flaw == FLAW_UNDRAIN;
     version.has_hold = world_chance(30);
     version.lacks_probe = world_chance(10) && version.flaw != FLAW_NEVER_UP;
     version.no_rollback = world_chance(10);

@@ -1,23 +1,18 @@
-/* It comes back, it stays up, it goes where it said, and green is true. What hosts do comes from their links and workers. The
+/* It stays up, and green is true. What hosts do comes from their links and workers. The
  * cluster's state only tells what was ordered: which plan has completed, which was rolled back, and at which pace. */
 #include <string.h>
 
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
-#define NOTICE_MS  (100 * SECOND_MS) /* in which `status` must learn that the service is down */
-#define STARTED_MS (4 * MINUTE_MS)   /* in which a keeper gets a sound version to serve */
-#define NAMES_MAX  3u                /* that a wait lists */
+#define NOTICE_MS (100 * SECOND_MS) /* in which `status` must learn that the service is down */
+#define NAMES_MAX 3u                /* that a wait lists */
 
 static struct history {
     enum move move;    /* its newest switch; none: a person's */
     uint32_t from, to; /* of that */
     uint64_t moved_ms, served_ms;
-    uint64_t served;       /* versions, as bits */
-    uint32_t barrier;      /* the newest version with no_rollback that it has started */
-    bool was_serving;      /* when the switch began */
-    bool owes_service;     /* it has stopped a worker for that switch, and hasn't served since */
-    bool has_arrived;      /* `to` has come up */
-    bool has_told_barrier; /* a node has heard since that it serves, and had no offer */
+    uint64_t served;   /* versions, as bits */
+    bool owes_service; /* it has stopped a worker for that switch, and hasn't served since */
 } histories[FLEET_HOSTS_MAX];
 
 static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */
@@ -72,71 +67,28 @@ static void check_budget(const struct sim_program *program, enum move move)
                           read_order(history->to).is_active);
 }
 
-/* --- it goes where it said --- */
-
-static bool has_standing_release(const struct history *history)
-{
-    for (uint32_t number = 1; number <= fleet.shipped; number++)
-        if ((history->served >> number & 1) && read_order(number).is_completed)
-            return true;
-    return false;
-}
-
-static void check_switch(const struct sim_program *program)
+static void note_switch(const struct sim_program *program)
 {
     const struct journal *journal = &program->core.journal;
-    const char *name = program->host->name;
     struct history *history = history_of(program->host);
     const uint32_t from = fleet_number(program->link.version), to = fleet_number(journal->next.version);
     const enum move move = journal->next_offer[0] == '\0'               ? MOVE_NONE
                            : to < from && read_order(from).is_withdrawn ? MOVE_ROLLBACK
                                                                         : MOVE_RELEASE;
-    PROMISE(journal->next.version[0] != '\0' || (history->served & completed) == 0,
-            has_standing_release(history) ? "comes-back/uninstalled" : "comes-back/forgotten",
-            "%s has served a good version, and is told to uninstall", name);
-    if (move == MOVE_ROLLBACK && history->move == MOVE_ROLLBACK && history->from == from && to < history->to)
-        PROMISE(read_order(history->to).is_withdrawn,
-                (completed & history->served) >> history->to & 1 ? "destination/cascade"
-                                                                 : "destination/unproven",
-                "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name, from, history->to, to);
     history->move = move;
     history->moved_ms = world.now_ms;
     history->from = from;
     history->to = to;
-    history->was_serving = worker_serves(program);
-    history->has_arrived = history->owes_service = false;
-    history->barrier = move == MOVE_NONE ? 0 : history->barrier;
-}
-
-static void check_link(const struct sim_program *program)
-{
-    struct history *history = history_of(program->host);
-    const char *name = program->host->name;
-    const uint32_t from = fleet_number(program->link.version),
-                   to = fleet_number(program->action.release->version);
-    PROMISE(to >= history->barrier,
-            program->core.state == STATE_LINKING && !history->has_told_barrier ? "destination/late-barrier"
-                                                                               : "destination/no-rollback",
-            "%s goes back to 1.%u, although 1.%u has no_rollback", name, to, history->barrier);
-    history->barrier = to < history->barrier ? 0 : history->barrier;
-    if (history->move != MOVE_ROLLBACK || from != history->to || to != history->from)
-        return;
-    PROMISE(!history->has_arrived, "destination/left-again",
-            "%s was back on 1.%u, and returns to the withdrawn 1.%u", name, from, to);
-    PROMISE(history->was_serving, "destination/dead-host",
-            "%s returns to the withdrawn 1.%u, which didn't serve either", name, to);
+    history->owes_service = false;
 }
 
 void promises_watch_action(const struct sim_program *program)
 {
     const struct unit_core *core = &program->core;
     struct history *history = history_of(program->host);
-    const uint32_t linked = fleet_number(program->link.version);
     note_service();
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
-        check_switch(program);
-    if (program->action.kind == ACTION_LINK)
-        check_link(program);
+        note_switch(program);
     if (core->state == STATE_DRAINING)
         check_budget(program, history->move);
     if (core->state == STATE_STOPPING) {
@@ -146,58 +98,7 @@ void promises_watch_action(const struct sim_program *program)
     if ((core->state == STATE_RESTART_STOPPING || core->state == STATE_RESTART_DRAINING) &&
         !core->is_offer_dealt)
         check_budget(program, MOVE_RESTART);
-    if (core->state == STATE_STARTING && history->move != MOVE_NONE && day.versions[linked].no_rollback) {
-        history->barrier = linked;
-        history->has_told_barrier = false;
-    }
-    history->has_told_barrier |= core->state == STATE_RESTING && core->is_idle && core->report.well &&
-                                 linked == history->barrier &&
-                                 program->wishes.heard_ms > core->up_ms + SECOND_MS;
-    history->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == history->to;
-}
-
-/* --- it comes back --- */
-
-static bool is_sound(uint32_t number)
-{
-    return day.versions[number].flaw == FLAW_NONE && !day.versions[number].is_outdated;
-}
-
-static bool must_serve(const struct sim_program *program)
-{
-    return program->link.version[0] != '\0' && is_sound(fleet_number(program->link.version));
-}
-
-bool promises_are_all_served(void)
-{
-    EACH_HOST (host) {
-        const struct sim_program *program = &host->programs[PROGRAM_WEB];
-        if (!host->sync.in_touch || program_is_switching(program) ||
-            (must_serve(program) && !worker_serves(program)))
-            return false;
-    }
-    return true;
-}
-
-void promises_check_comeback(void)
-{
-    uint32_t released = (uint32_t)fleet.shipped;
-    while (released > 0 && !read_order(released).is_completed)
-        released--;
-    note_service();
-    EACH_HOST (host) {
-        const struct sim_program *program = &host->programs[PROGRAM_WEB];
-        const struct journal *journal = &program->core.journal;
-        const bool borrows =
-            journal->owes_apply && !program_version(program, program->link.version).has_apply;
-        PROMISE(!must_serve(program) || world.now_ms < history_of(host)->served_ms + STARTED_MS ||
-                    world.now_ms < history_of(host)->moved_ms + STARTED_MS,
-                borrows ? "comes-back/borrowed-hook" : "comes-back/serves",
-                "%s has the sound version %s, and doesn't serve", host->name, program->link.version);
-        if (program->link.version[0] == '\0' && released > 0 && (program->gave_up >> released & 1))
-            PROMISE(!is_sound(released) || day.versions[released].is_lost, "comes-back/empty-host",
-                    "%s runs nothing, although 1.%u has completed", host->name, released);
-    }
+    back_watch_action(program);
 }
 
 /* --- green is true --- */

@@ -32,7 +32,7 @@ static void open_day(void)
     day.has_one_per = world.first_level == 0 && world_chance(35);
     day.max_parallel += day.has_one_per;
     for (uint32_t releases = world_draw(0, 2); releases > 0; releases--) {
-        people_release((struct sim_version){.has_hold = world_chance(30)}, true);
+        people_release((struct sim_version){.has_hold = world_chance(30), .has_drain = releases == 1}, true);
         AWAIT(has_ended(fleet.shipped), END_MS, "release", "a release doesn't end on a calm day");
     }
 }

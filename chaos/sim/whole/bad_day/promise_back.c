@@ -1,0 +1,229 @@
+/* It comes back, and it goes where it said. What hosts do comes from their links, workers and hooks. The cluster's state only
+ * tells what was ordered. */
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/bad_day.h"
+#include "fsm/rollout/record/record.h"
+
+#define STARTED_MS (4 * MINUTE_MS) /* in which a keeper gets a sound version to serve */
+
+static struct journey {
+    uint32_t from, to;            /* of its newest switch */
+    bool is_ordered, is_rollback; /* by the cluster */
+    bool was_serving, was_steady; /* when that began; and it had never exited, and wasn't drained */
+    bool has_applied, has_arrived;
+    bool was_disturbed; /* by read errors, or by another order */
+    bool has_restored;  /* in a return */
+    uint64_t moved_ms, served_ms;
+    uint64_t served;  /* versions, as bits */
+    uint32_t barrier; /* the newest version with no_rollback that it has started */
+} journeys[FLEET_HOSTS_MAX];
+
+static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */
+
+static struct journey *journey_of(const struct sim_program *program)
+{
+    return &journeys[program->host - fleet.hosts];
+}
+
+struct standing {
+    bool is_completed, is_withdrawn, is_immediate, is_frozen;
+};
+
+static struct standing read_standing(uint32_t number)
+{
+    struct standing standing = {0};
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    if (fleet_plan(reference_view(), number, &arena, &plan)) {
+        standing = (struct standing){.is_completed = plan.phase == PLAN_COMPLETED,
+                                     .is_withdrawn =
+                                         plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
+                                     .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
+                                     .is_frozen = plan_is_frozen(&plan)};
+        completed |= (uint64_t)(standing.is_completed || plan.guard.has_completed) << number;
+    }
+    arena_done(&arena);
+    return standing;
+}
+
+static bool is_serving(const struct sim_program *program)
+{
+    return worker_serves(program) && !program->is_drained;
+}
+
+static void note_service(const struct sim_program *program)
+{
+    if (!is_serving(program))
+        return;
+    journey_of(program)->served_ms = world.now_ms;
+    journey_of(program)->served |= 1ull << fleet_number(program->keeper.version);
+}
+
+/* --- it goes where it said --- */
+
+static void check_switch(const struct sim_program *program)
+{
+    const struct journal *journal = &program->core.journal;
+    const char *name = program->host->name;
+    struct journey *journey = journey_of(program);
+    const uint32_t from = fleet_number(program->link.version), to = fleet_number(journal->next.version);
+    const bool is_ordered = journal->next_offer[0] != '\0',
+               is_rollback = is_ordered && to < from && read_standing(from).is_withdrawn;
+    for (uint32_t number = 1; journal->next.version[0] == '\0' && number <= fleet.shipped; number++)
+        (void)read_standing(number);
+    PROMISE(journal->next.version[0] != '\0' || (journey->served & completed) == 0, "comes-back/uninstalled",
+            "%s has served a good version, and is told to uninstall", name);
+    if (is_ordered && journey->is_rollback && to < journey->to &&
+        (from == journey->from || from == journey->to))
+        PROMISE(read_standing(journey->to).is_withdrawn, "destination/cascade",
+                "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name, journey->from,
+                journey->to, to);
+    *journey = (struct journey){.from = from,
+                                .to = to,
+                                .is_ordered = is_ordered,
+                                .is_rollback = is_rollback,
+                                .was_serving = worker_serves(program) || program->core.report.unreadable,
+                                .was_steady = is_serving(program) && program->keeper.status.exits == 0 &&
+                                              program->core.report.well,
+                                .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
+                                .served_ms = journey->served_ms,
+                                .served = journey->served,
+                                .barrier = is_ordered ? journey->barrier : 0};
+}
+
+static void check_link(const struct sim_program *program)
+{
+    const struct journey *journey = journey_of(program);
+    const char *name = program->host->name;
+    const uint32_t from = fleet_number(program->link.version),
+                   to = fleet_number(program->action.release->version);
+    PROMISE(to >= journey->barrier, "destination/no-rollback",
+            "%s goes back to 1.%u, although 1.%u has no_rollback", name, to, journey->barrier);
+    if (!journey->is_rollback || from != journey->to || to != journey->from)
+        return;
+    PROMISE(!journey->has_arrived, "destination/left-again",
+            "%s was back on 1.%u, and returns to the withdrawn 1.%u", name, from, to);
+    PROMISE(journey->was_serving, "destination/dead-host",
+            "%s returns to the withdrawn 1.%u, which didn't serve either", name, to);
+    PROMISE(!journey->has_applied, "destination/restored", "%s returns to 1.%u with the data of 1.%u", name,
+            to, from);
+}
+
+static void check_stay(const struct sim_program *program)
+{
+    const struct journey *journey = journey_of(program);
+    PROMISE(!journey->is_rollback || !journey->was_steady || journey->was_disturbed ||
+                day.versions[journey->from].has_apply || day.versions[journey->to].has_apply ||
+                read_standing(journey->from).is_immediate,
+            "destination/no-return", "%s was serving 1.%u, and stays on 1.%u, which doesn't start",
+            program->host->name, journey->from, journey->to);
+}
+
+static void check_drain(const struct sim_program *program)
+{
+    const struct unit_core *core = &program->core;
+    const char *name = program->host->name;
+    PROMISE(!core->report.well || !program->is_drained, "drain/forgotten",
+            "%s is drained, and says that it serves", name);
+    if (core->state == STATE_STOPPING && is_serving(program) && !journey_of(program)->was_disturbed)
+        PROMISE(!program_version(program, program->keeper.version).has_drain, "drain/skipped",
+                "%s stops its worker without a drain", name);
+}
+
+void back_watch_action(const struct sim_program *program)
+{
+    const struct unit_core *core = &program->core;
+    const struct offer *wish = wishes_first(&program->wishes);
+    struct journey *journey = journey_of(program);
+    const uint32_t linked = fleet_number(program->link.version);
+    note_service(program);
+    if (core->state == STATE_BEGINNING && core->journal.tries == 1)
+        check_switch(program);
+    journey->was_disturbed |=
+        program->host->has_read_errors ||
+        (wish != NULL && (wish->is_immediate || fleet_number(wish->release.version) != journey->to));
+    if (program->action.kind == ACTION_LINK)
+        check_link(program);
+    if (core->state == STATE_READING_LINK && linked == journey->to)
+        check_stay(program);
+    check_drain(program);
+    if (core->state == STATE_STARTING && journey->is_ordered && day.versions[linked].no_rollback)
+        journey->barrier = linked;
+    journey->has_applied |= core->state == STATE_STARTING && day.versions[linked].has_apply;
+    journey->has_restored |= core->state == STATE_APPLYING_BACK ||
+                             (core->journal.step == STEP_RETURNING && program->host->has_read_errors);
+    journey->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == journey->to;
+}
+
+/* --- it comes back --- */
+
+static bool is_sound(uint32_t number)
+{
+    return day.versions[number].flaw == FLAW_NONE && !day.versions[number].is_outdated;
+}
+
+/* Unless it depends on the broken `undrain` of another version. */
+static bool must_serve(const struct sim_program *program)
+{
+    const uint32_t linked = fleet_number(program->link.version);
+    const enum sim_flaw flaw = program_version(program, program->core.journal.drainer.version).flaw;
+    return program->link.version[0] != '\0' && is_sound(linked) &&
+           (day.versions[linked].has_drain || (flaw != FLAW_UNDRAIN && flaw != FLAW_HOOK_HANGS));
+}
+
+static bool is_pinned(const struct sim_program *program)
+{
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(reference_view()), program->host->name, program->name, &arena);
+    const bool is = row != NULL && row->pin != NULL;
+    arena_done(&arena);
+    return is;
+}
+
+/* Has it given up the completed version, which would serve now? An agent before 0.5.0 gets that again only on an empty host. */
+static bool must_retry(const struct sim_program *program)
+{
+    const struct journey *journey = journey_of(program);
+    const bool is_empty = program->link.version[0] == '\0';
+    uint32_t released = (uint32_t)fleet.shipped;
+    if (worker_serves(program) || !journey->is_ordered || program->core.journal.by_hand)
+        return false;
+    while (released > 0 && !read_standing(released).is_completed)
+        if (day.versions[released--].no_rollback)
+            return false;
+    return released > fleet_number(program->link.version) && (program->gave_up >> released & 1) &&
+           is_sound(released) && !day.versions[released].is_lost && !read_standing(released).is_frozen &&
+           !is_pinned(program) &&
+           (is_empty ||
+            (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
+}
+
+bool promises_are_all_served(void)
+{
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (!host->sync.in_touch || program_is_switching(program) ||
+            (must_serve(program) && !is_serving(program)) || must_retry(program))
+            return false;
+    }
+    return true;
+}
+
+void promises_check_comeback(void)
+{
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        const struct journey *journey = journey_of(program);
+        note_service(program);
+        if (world.now_ms < journey->served_ms + STARTED_MS || world.now_ms < journey->moved_ms + STARTED_MS)
+            continue;
+        PROMISE(!must_serve(program), worker_serves(program) ? "drain/unpaid" : "comes-back/serves",
+                "%s has the sound version %s, and doesn't serve", host->name, program->link.version);
+        PROMISE(!must_retry(program), "comes-back/retries",
+                "nothing serves on %s, although the completed version would", host->name);
+    }
+}

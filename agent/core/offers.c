@@ -199,6 +199,11 @@ enum unit_state after_inspecting(struct unit_core *self, const struct unit_event
                  self->journal.now.version, event->error.message);
         return refuse_offer(self, FAILURE_VERIFICATION, reason, "");
     }
+    if (self->offer.remove && is_rollback(self) && self->journal.kept[1].version[0]) {
+        SET_TEXT(reason, "a rollback doesn't uninstall it, because this host ran %s before",
+                 self->journal.kept[1].version);
+        return refuse_offer(self, FAILURE_VERIFICATION, reason, "");
+    }
     if (self->offer.remove)
         self->journal.is_removed = is_update;
     self->is_offer_dealt = true;

@@ -83,7 +83,7 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.restart = (struct host_restart_end){0};
 }
 
-/* After a failure, plans wait for a healthy version before they place the host again.
+/* A version that has failed doesn't place the host until it is healthy.
  * @return whether plans must look again */
 static bool take_facts(const struct apply *apply, struct host_artifact *row, const struct host_told *before,
                        const struct host_told *told)
@@ -92,7 +92,9 @@ static bool take_facts(const struct apply *apply, struct host_artifact *row, con
     if (apply->level < LEVEL_5 || (!host_has_facts(before) && (told == NULL || !host_has_facts(told))))
         return false;
     *facts = told != NULL ? told->facts : (struct host_facts){0};
-    if (facts->installed != NULL && facts->activity == ACTIVITY_IDLE && !row->told.failed)
+    const bool has_returned =
+        host_end_of(row, &row->told) == HOST_GAVE_UP && !host_text_same(facts->installed, row->version);
+    if (facts->installed != NULL && facts->activity == ACTIVITY_IDLE && (!row->told.failed || has_returned))
         row->on = facts->installed;
     if (host_facts_same(&before->facts, facts))
         return false;

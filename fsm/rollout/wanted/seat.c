@@ -104,6 +104,7 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         return false;
     out->row = host_artifact(&out->host, artifact);
     out->is = (struct wanted_host){.has_agent = true,
+                                   .skips_unproven = out->level >= LEVEL_5,
                                    .has_nothing = host_row_has_nothing(out->row),
                                    .has_one_destination = out->level >= LEVEL_5 || reader.view != NULL,
                                    .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};

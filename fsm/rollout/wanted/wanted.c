@@ -204,7 +204,9 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
     for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
         const uint64_t word_ms = last_word_ms(plan);
         const bool is_on = version_same(host->on, plan->version);
-        if (host->is_pinned && plan < leaves)
+        const bool is_way_back = host->has_one_destination && leaves != NULL && plan > leaves;
+        if ((host->is_pinned && plan < leaves) ||
+            (is_way_back && host->skips_unproven && plan->phase == PLAN_ACTIVE && !plan->ran))
             continue;
         if (brings_back(&all, plan) && word_ms >= home_ms) {
             const bool keeps = host->by_hand_ms > plan->repeated_ms;
@@ -228,7 +230,6 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
             return (struct wanted){plan->version, plan, waits_for, WANTED_RUNS_IT};
         if (host->by_hand_ms > later(plan->started_ms, plan->retried_ms) && !adrift)
             return (struct wanted){NULL, plan, waits_for, WANTED_BY_HAND};
-        const bool is_way_back = host->has_one_destination && leaves != NULL && plan > leaves;
         if (plan->had_turn || all_turns ||
             (plan->phase == PLAN_COMPLETED && (host->is_pinned || waits_for != NULL || is_way_back)))
             return (struct wanted){plan->version, plan, waits_for, WANTED_OFFERED};
@@ -247,6 +248,17 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
 }
 
 /* --- the way back --- */
+
+static struct wanted prefer_proven(const struct wanted_plan *plans, size_t plan_count,
+                                   const struct wanted_host *host, bool all_turns)
+{
+    const struct wanted wanted = follow_plans(plans, plan_count, host, all_turns);
+    struct wanted_host lenient = *host;
+    lenient.skips_unproven = false;
+    const bool has_none = wanted.why == WANTED_NO_WAY_BACK ||
+                          (wanted.why == WANTED_TAKEN_BACK && version_same(wanted.version, HOST_NO_VERSION));
+    return host->skips_unproven && has_none ? follow_plans(plans, plan_count, &lenient, all_turns) : wanted;
+}
 
 /* An agent names no version while its worker is down, so the last healthy one stands for it. */
 static const struct wanted_plan *find_plan_left(const struct question *all)
@@ -327,7 +339,7 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
     if (host->is_pinned && (host->on == NULL || !wanted_adrift(plans, plan_count, host)))
         return (struct wanted){.why = WANTED_PINNED};
     const struct wanted wanted = keep_destination(&(struct question){plans, plan_count, host},
-                                                  follow_plans(plans, plan_count, host, all_turns));
+                                                  prefer_proven(plans, plan_count, host, all_turns));
     const char *to = wanted.version != NULL     ? wanted.version
                      : wanted.waits_for != NULL ? wanted.waits_for->version
                                                 : NULL;

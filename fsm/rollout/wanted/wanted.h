@@ -13,6 +13,7 @@
  *       cause may be an outage that fails every version. Since level 5. Views apply it at every level, so that nodes
  *       withhold the offers which older levels store.
  *   (6) A host with nothing installed gets nothing older than a completed version that it gave up. Likewise.
+ *   (7) An open plan whose version the host never ran is its way back only if there is no other. Since level 5.
  *
  * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
 #pragma once
@@ -67,6 +68,7 @@ struct wanted_host {
     bool has_agent;
     bool has_nothing;         /* installed, though `on` may be "unknown" */
     bool has_one_destination; /* rule (5) applies */
+    bool skips_unproven;      /* rule (7) does */
     const char *const *ran;   /* versions that were healthy on it, newest first; none: unknown */
     size_t ran_count;
     uint64_t enrolled_ms;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "chaos/sim/whole/bad_day/bad_day.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
 #define STARTED_MS (4 * MINUTE_MS) /* in which a keeper gets a sound version to serve */
@@ -27,7 +28,7 @@ static struct journey *journey_of(const struct sim_program *program)
 }
 
 struct standing {
-    bool is_completed, is_withdrawn, is_immediate, is_frozen;
+    bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
 };
 
 static struct standing read_standing(uint32_t number)
@@ -41,6 +42,8 @@ static struct standing read_standing(uint32_t number)
                                      .is_withdrawn =
                                          plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
                                      .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
+                                     .is_open = !plan_phase_terminal(plan.phase),
+                                     .is_paused = plan.phase == PLAN_PAUSED,
                                      .is_frozen = plan_is_frozen(&plan)};
         completed |= (uint64_t)(standing.is_completed || plan.guard.has_completed) << number;
     }
@@ -63,23 +66,30 @@ static void note_service(const struct sim_program *program)
 
 /* --- it goes where it said --- */
 
+/* At level 4, or with nowhere else to go, a host leaves a withdrawn version by taking its turn in an older plan that is still open. */
+static bool takes_turn(const struct sim_program *program, uint32_t to)
+{
+    return program->core.offer.direction != DIRECTION_ROLLBACK && read_standing(to).is_open;
+}
+
 static void check_switch(const struct sim_program *program)
 {
     const struct journal *journal = &program->core.journal;
     const char *name = program->host->name;
     struct journey *journey = journey_of(program);
     const uint32_t from = fleet_number(program->link.version), to = fleet_number(journal->next.version);
-    const bool is_ordered = journal->next_offer[0] != '\0',
-               is_rollback = is_ordered && to < from && read_standing(from).is_withdrawn;
+    const bool is_ordered = journal->next_offer[0] != '\0', is_rollback = is_ordered && to < from &&
+                                                                          read_standing(from).is_withdrawn &&
+                                                                          !takes_turn(program, to);
     for (uint32_t number = 1; journal->next.version[0] == '\0' && number <= fleet.shipped; number++)
         (void)read_standing(number);
     PROMISE(journal->next.version[0] != '\0' || (journey->served & completed) == 0, "comes-back/uninstalled",
             "%s has served a good version, and is told to uninstall", name);
     if (is_ordered && journey->is_rollback && to < journey->to &&
         (from == journey->from || from == journey->to))
-        PROMISE(read_standing(journey->to).is_withdrawn, "destination/cascade",
-                "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name, journey->from,
-                journey->to, to);
+        PROMISE(read_standing(journey->to).is_withdrawn || read_standing(journey->to).is_paused,
+                "destination/cascade", "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name,
+                journey->from, journey->to, to);
     *journey = (struct journey){.from = from,
                                 .to = to,
                                 .is_ordered = is_ordered,
@@ -164,11 +174,16 @@ static bool is_sound(uint32_t number)
     return day.versions[number].flaw == FLAW_NONE && !day.versions[number].is_outdated;
 }
 
-/* Unless it depends on the broken `undrain` of another version. */
+/* Unless it depends on the broken `undrain` of another version, or has crossed no_rollback with its broken `apply`. */
 static bool must_serve(const struct sim_program *program)
 {
     const uint32_t linked = fleet_number(program->link.version);
     const enum sim_flaw flaw = program_version(program, program->core.journal.drainer.version).flaw;
+    const struct journal *journal = &program->core.journal;
+    const enum sim_flaw left = program_version(program, journal->next.version).flaw;
+    if (journal->is_one_way && fleet_number(journal->next.version) < linked &&
+        !day.versions[linked].has_apply && (left == FLAW_APPLY || left == FLAW_HOOK_HANGS))
+        return false;
     return program->link.version[0] != '\0' && is_sound(linked) &&
            (day.versions[linked].has_drain || (flaw != FLAW_UNDRAIN && flaw != FLAW_HOOK_HANGS));
 }

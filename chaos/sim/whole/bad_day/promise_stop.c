@@ -37,7 +37,7 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
     const struct host_artifact *row =
         host_read_artifact(view_reader(reference_view()), host->name, program->name, arena);
-    if (host->is_down || row == NULL || row->offer_id == NULL ||
+    if (host->is_down || row == NULL || row->offer_id == NULL || program->wishes.aborted[0] != '\0' ||
         strcmp(row->offer_id, program->wishes.offer.offer_id) == 0 ||
         strcmp(row->offer_id, program->core.report.offer_id) == 0)
         return false;

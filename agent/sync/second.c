@@ -197,7 +197,7 @@ bool second_turn(struct second *self)
     struct edge_flags *flags = agent_flags(self->owner.agent);
     char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES];
     const bool is_written = edge_flags_tags(flags, tag, seen);
-    const struct second_host host = {self->owner.last, tag, edge_flags_count_staged(flags)};
+    const struct second_host host = {self->owner.last, tag, edge_flags_count_staged(flags), !is_written};
     const size_t home = sync->choice.home;
     const uint32_t route = sync->route;
     if (self->token_changes !=

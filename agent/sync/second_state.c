@@ -225,6 +225,9 @@ enum second_action second_next(struct second_state *self, struct sync_state *syn
     self->wake_ms = NEVER;
     track_since(&self->started_ms, true, now_ms);
     follow_sync(self, sync, now_ms);
+    if (self->was_unwritten != host->is_unwritten)
+        outdate_report(self, sync, now_ms);
+    self->was_unwritten = host->is_unwritten;
     if ((!wants_stream && (self->is_asking || self->is_open)) ||
         (self->leave_ms != 0 && is_due(self, self->leave_ms, now_ms))) {
         close_stream(self);

@@ -40,13 +40,14 @@ struct second_state {
     /* Of the sync, at the last call. */
     size_t home;
     uint32_t home_route, list_version;
-    bool was_lost;
+    bool was_lost, was_unwritten;
 };
 
 struct second_host {
     const struct sync_answer *last; /* of the sync */
     const char *file_tag;
     size_t staged_count;
+    bool is_unwritten; /* its flag file */
 };
 
 enum second_action {

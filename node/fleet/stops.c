@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "base/schema/shape.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_status.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/host_flags.h"
@@ -113,6 +113,13 @@ static void list_rollbacks(struct view *view, const struct host *host, struct ar
     host_orders_done(&orders);
 }
 
+/* Spares the plans a look for a host that is at rest. */
+static bool may_get_offer(const struct host_artifact *row)
+{
+    return row->told.facts.activity == ACTIVITY_SWITCHING ||
+           (row->version != NULL && host_end_of(row, &row->told) != HOST_DONE);
+}
+
 static void read_notice(struct view *view, const char *host_id, struct stops_news *news)
 {
     const char *staged[STAGED_CHANGES_MAX];
@@ -125,8 +132,7 @@ static void read_notice(struct view *view, const char *host_id, struct stops_new
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         if (!host_name_is_staged(row->told.name))
-            is_unsettled |= row->version != NULL ? host_end_of(row, &row->told) != HOST_DONE
-                                                 : host_row_is_interrupted(row);
+            is_unsettled |= may_get_offer(row);
         else if (staged_rows < STAGED_CHANGES_MAX)
             staged[staged_rows++] = row->told.name;
     }

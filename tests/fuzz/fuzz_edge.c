@@ -1,11 +1,13 @@
 /* What edged reads from elsewhere: an artifact's manifest, its own settings, the control plane's answer, its journal, and the names in an
  * archive. Refused with a sentence, or within bounds and the same after another trip; no path and no link leaves its folder. */
+#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/flags/flags_state.h"
 #include "agent/install/journal.h"
 #include "agent/settings.h"
-#include "agent/sync/sync_answer.h"
+#include "agent/sync/second_state.h"
 #include "agent/worker/counters.h"
 #include "base/archive/artifact.h"
 #include "base/archive/tarball_rules.h"
@@ -71,6 +73,46 @@ static void check_settings(struct span text, struct arena *arena)
         fuzz_reached("schema hours");
 }
 
+/* As killed flags, then as a file, then as killed flags again. What the host stores, it can read. */
+static void check_order(const struct sync_answer *answer)
+{
+    struct flags_state flags;
+    struct flags_news news;
+    struct error error = {0};
+    json_t *order = sync_order(answer, false);
+    flags_state_init(&flags, 1, 1);
+    for (int i = 0; i < 3 && order && flags_news_read(answer->flags, i != 1, NULL, &news, &error); i++) {
+        struct bytes text;
+        news.order = order;
+        (void)!flags_state_take(&flags, &news, 1);
+        flags_news_done(&news);
+        json_decref(switch_order_report(&flags.order));
+        flags_file_text(flags.file, &text);
+        json_t *stored = flags_file_parse(bytes_span(&text), &error);
+        CHECK(stored, "%s", error.message);
+        switch_order_recall(&flags.order, stored);
+        json_decref(stored);
+        bytes_done(&text);
+    }
+    flags_state_done(&flags);
+    json_decref(order);
+}
+
+static void check_nodes(const struct sync_answer *answer)
+{
+    const char *urls[] = {"https://a"};
+    struct sync_state sync;
+    struct second_state second = {0};
+    sync_init(&sync, &(struct edge_settings){.name = "h", .urls = urls, .url_count = 1});
+    (void)sync_note_answer(&sync, answer, false, 1);
+    second_note_answer(&second, &sync, answer, false, 1);
+    for (size_t i = 0; i < sync.nodes.count; i++)
+        CHECK(node_url_is_encrypted(node_list_url(&sync.nodes, i)), "a plain address was learned");
+    json_t *request = second_request(&second, &sync, "i", true);
+    CHECK(request, "the next request has no JSON form");
+    json_decref(request);
+}
+
 static void check_answer(struct span text, struct arena *arena)
 {
     struct sync_answer *answer = arena_new(arena, sizeof *answer);
@@ -81,6 +123,8 @@ static void check_answer(struct span text, struct arena *arena)
         return;
     }
     CHECK(answer->seen.cluster_id && answer->offer_count <= OFFERS_MAX, "%u offers", answer->offer_count);
+    check_order(answer);
+    check_nodes(answer);
     CHECK(answer->restart_count <= (answer->hold ? 0 : OFFERS_MAX), "%u restarts", answer->restart_count);
     for (uint32_t i = 0; i < answer->offer_count; i++) {
         const struct offer *offer = &answer->offers[i];

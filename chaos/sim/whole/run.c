@@ -40,6 +40,7 @@ static const struct scenario {
     {"drills", play_healthy_drills, 1},
     {"drills-among-faults", play_drills_among_faults, 1},
     {"second-failure", play_second_failure, 1},
+    {"switch-race", play_switch_race, 2},
     {"bad-day", play_bad_day, 0}, /* only by name */
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])

@@ -41,3 +41,4 @@ void play_second_failure(void);
 
 /* bad_day/scenario.c */
 void play_bad_day(void);
+void play_switch_race(void);

@@ -414,6 +414,7 @@ def test_each_role_may_do_what_its_permissions_say():
 
 # All that a host's token is good for, beside the open routes: the operation, and the body that it takes.
 FOR_HOSTS: dict[str, dict[str, object] | None] = {
+    "await_stops": {},
     "sync_host": {}, "report_node": {"state": "activated", "version": "2"}, "report_sample": {"process": "p", "probe_ok": True},
     "get_host": None, "get_whoami": None, "list_rollouts": None, "list_stuck_rollouts": None, "get_rollout": None, "get_gates": None,
     "list_rollout_nodes": None, "get_rollout_node": None, "get_artifact_rollout": None, "evaluate_flag": {}, "evaluate_flags": {},

@@ -86,7 +86,7 @@ def host_at(cluster, nodes):
     settings = enrol(cluster, "web-1")
     cluster.wait_equal()
     port = free_port()
-    with Host([node.url for node in nodes], flags={"listen": f"127.0.0.1:{port}"}, **settings) as host:
+    with Host([node.url for node in nodes], flags={"listen": f"127.0.0.1:{port}"}, listed_urls_only=True, **settings) as host:
         programs = Programs(host, port)
         wait_for("flags on the host", lambda: programs.value("cart", {}) is True)
         cluster.wait_equal()

@@ -2,12 +2,17 @@
 import contextlib
 import json
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from edge import Host, steady, text_of
 from harness import Cluster, cli, cli_env, main, wait_for
+from network import free_port
 from real_faults import stopped
+from agent.test_edge_faults import small_folder
 from agent.test_edge_fleet import enrol
+from api.test_proxy import Site, printed, proxy
 from flags.test_flags import RESET
+from rollout.test_release import pack_rules, release, versions
 
 SWITCH = "/v1/kill-switches/STOP"
 
@@ -18,9 +23,10 @@ def change(cluster, node, method, path, body):
 
 
 @contextlib.contextmanager
-def cluster_with_switch(nodes=3):
+def cluster_with_switch(nodes=3, cluster=None):
     """Yields the cluster, and the settings with web-1's token."""
-    with Cluster(nodes) as cluster:
+    cluster = cluster or Cluster(nodes)
+    with cluster:
         cluster.make_people_admins()
         change(cluster, cluster.nodes[0], "PUT", "/v1/flags/cart/definition", {"type": "bool", "default": True, "safe": False})
         change(cluster, cluster.nodes[0], "PUT", SWITCH, {"flags": ["cart"]})
@@ -86,6 +92,71 @@ def test_refused_twin_gets_the_switch_and_counts_until_then():
                 assert steady(lambda: not is_everywhere())
             wait_for("the switch on both", lambda: cart(first) is False and cart(second) is False)
             wait_for("the status to say so", is_everywhere)
+
+
+def warnings(cluster):
+    return {row["id"] for row in cluster.wait_leader().ask("GET", "/v1/attention?consistency=stale").json()["items"]}
+
+
+def test_status_names_a_host_with_one_node_and_no_flag_file():
+    with cluster_with_switch() as (cluster, token), Host([cluster.nodes[0].url], listed_urls_only=True, **token) as host:
+        wait_for("flags on the host", lambda: cart(host) is True)
+        (obstacle := host.state / "flags.json.fresh").mkdir()
+        change(cluster, cluster.nodes[0], "POST", f"{SWITCH}/activate", {"reason": "test"})
+        wait_for("a warning about the file", lambda: "hosts/flags_unwritten" in warnings(cluster))
+        obstacle.rmdir()
+        wait_for("a warning about the node", lambda: "hosts/one_node" in warnings(cluster))
+        wait_for("the file", lambda: cart(host) is False and "hosts/flags_unwritten" not in warnings(cluster))
+
+
+def test_switch_reaches_the_file_on_a_full_disk():
+    with cluster_with_switch(1) as (cluster, token), small_folder() as disk, Host([cluster.nodes[0].url], state_dir=disk / "state", **token) as host:
+        wait_for("flags and their reserve", lambda: cart(host) is True and text_of(host.state / "flags.json.reserve"))
+        for _ in range(2):
+            with contextlib.suppress(OSError), open(disk / "filler", "ab", buffering=0) as filler:
+                while True:
+                    filler.write(bytes(4096))
+            press_and_reset(cluster, cluster.nodes[0], host)
+
+
+def test_rollback_passes_a_frozen_home_node():
+    with cluster_with_switch() as (cluster, token), Host([cluster.nodes[2].url], **token) as host:
+        cli(cli_env(cluster), "wait", "settled", "--hosts", "web-1", "--timeout", "50s")
+        for version in "12":
+            release(cluster, pack_rules(host, version))
+        wait_for_two_nodes(host)
+        home = next(node for node in cluster.nodes if node.url == contact(host)["url"])
+        with stopped(home):
+            change(cluster, cluster.nodes[home.number % 3], "POST", "/v1/rollouts/rules-2/recover", {"strategy": "rollback", "reason": "test"})
+            began = time.monotonic()
+            wait_for("the old version", lambda: versions([host]) == ["1"])
+            print(f"# the rollback was done after {time.monotonic() - began:.2f} s")
+        assert "moved to the second node" in host.log()
+
+
+def test_two_waiting_syncs_of_one_host_do_not_fill_the_log():
+    """Each would report again when the other's report is recorded, until its wait is over."""
+    with Cluster(2, secure=False) as cluster, ThreadPoolExecutor() as pool:
+        def sync(node, wait):
+            report = {"incarnation": "a", "seq": node.number, "labels": {"at": node.name}}
+            return node.ask("POST", f"/v1/hosts/h/sync?wait={wait}", report).json()["index"]
+        first, second = cluster.nodes
+        before = sync(first, "0s")
+        abandoned = pool.submit(sync, first, "3s")
+        wait_for("the host on record", lambda: first.look("/v1/hosts/h"))
+        assert max(sync(second, "3s"), abandoned.result()) < before + 15
+
+
+def test_host_behind_nginx_holds_two_nodes():
+    site, port = Site(3), free_port()
+    with cluster_with_switch(cluster=site.cluster) as (cluster, token), \
+            proxy("nginx", site.localize(printed("nginx, ending TLS", "nginx"), port), port, cluster.folder), \
+            Host([f"https://127.0.0.1:{port}"], ca_file=str(site.both), listed_urls_only=True, **token) as host:
+        wait_for_two_nodes(host)
+        home = wait_for("its home node", lambda: next((node for node in cluster.nodes if node.ask("GET", f"{SWITCH}/reach").json()["hosts"]), None))
+        with stopped(home):
+            press_and_reset(cluster, cluster.nodes[home.number % 3], host)
+        assert "Timeout" not in host.log()
 
 
 if __name__ == "__main__":

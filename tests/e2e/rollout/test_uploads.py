@@ -34,7 +34,7 @@ def wait_everywhere(cluster, archive):
 
 
 def late_host(cluster, name, node):
-    return Host([node.url], name=name, **enrol(cluster, name))
+    return Host([node.url], name=name, listed_urls_only=True, **enrol(cluster, name))
 
 
 def test_nodes_are_killed_during_the_upload_and_the_download():

@@ -19,11 +19,13 @@ static void check_delay(const struct sim_host *host, const char *what, uint64_t 
 {
     const uint64_t back_ms = host->absent_until_ms + SETTLE_MS;
     since_ms = back_ms > since_ms ? back_ms : since_ms;
-    if (agent_is_older(host) || world.now_ms <= since_ms + PROMISED_MS)
+    if (world.now_ms <= since_ms + PROMISED_MS)
         return;
     const bool is_past_patience = world.now_ms > since_ms + FAILOVER_MS &&
                                   world.now_ms > back_ms + PATIENCE_MS &&
                                   world.now_ms > day.sick_ms + PATIENCE_MS;
+    if (agent_is_older(host) && !is_past_patience) /* it has no second stream */
+        return;
     promise_break(
         is_past_patience
             ? "stop/patience"

@@ -44,6 +44,28 @@ void agent_flags_init(struct sim_host *host)
     flags_state_init(&host->flags, LEASE_MS, CANARY_MS);
 }
 
+static bool kills_flag(const json_t *file)
+{
+    return json_is_false(value_of(file, FLEET_FLAG));
+}
+
+/* No answer undoes a newer one. */
+static void check_order(struct sim_host *host, const struct flags_news *news, bool was_killed,
+                        bool says_killed)
+{
+    const uint64_t index = member_number(news->order, "index");
+    if (news->file == NULL || agent_is_older(host) ||
+        json_object_size(json_object_get(news->order, "local")) > 0)
+        return;
+    REQUIRE(!was_killed || host->flag_is_killed || index >= host->killed_index, "stop/lifted",
+            "%s turns a killed flag on for an older file", host->name);
+    REQUIRE(was_killed || !host->flag_is_killed || index >= host->file_index, "stop/revived",
+            "%s obeys an activation whose reset it knows", host->name);
+    if (says_killed && index > host->killed_index)
+        host->killed_index = index;
+    host->file_index = news->killed_only ? host->file_index : index;
+}
+
 static enum flags_change take_news(struct sim_host *host, const struct sync_answer *answer, bool killed_only)
 {
     struct error error = {0};
@@ -52,8 +74,10 @@ static enum flags_change take_news(struct sim_host *host, const struct sync_answ
     REQUIRE(flags_news_read(answer->flags, killed_only, staged, &news, &error), "http",
             "%s can't read its flags: %s", host->name, error.message);
     news.order = order;
+    const bool was_killed = host->flag_is_killed, says_killed = kills_flag(news.file);
     const enum flags_change change = flags_state_take(&host->flags, &news, world.now_ms);
     (void)show_flags(host, change);
+    check_order(host, &news, was_killed, says_killed);
     flags_news_done(&news);
     json_decref(staged);
     json_decref(order);

@@ -59,7 +59,7 @@ static void turn_second(void *context)
 {
     struct sim_host *host = context;
     const struct second_host facts = {&host->answer, host->flags.tag,
-                                      json_array_size(host->flags.host.staged)};
+                                      json_array_size(host->flags.host.staged), false};
     for (enum second_action action;
          (action = second_next(&host->second, &host->sync, &facts, world.now_ms)) != SECOND_WAIT;) {
         if (action == SECOND_MOVE)

@@ -53,6 +53,8 @@ static int tear_down(void **state)
     (void)chmod(folder, 0700);
     snprintf(path, sizeof path, "%s/" EDGE_FLAGS_FILE, folder);
     (void)unlink(path);
+    snprintf(path, sizeof path, "%s/" EDGE_FLAGS_FILE ".reserve", folder);
+    (void)unlink(path);
     return rmdir(folder);
 }
 

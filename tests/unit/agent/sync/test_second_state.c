@@ -1,0 +1,193 @@
+/* Goal: the second stream finds another node, spares those that refuse it, and moves the host only when that helps.
+ * Method: the pure rules in virtual time, against nodes that answer with a fixed status. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "agent/sync/second_state.h"
+
+static const char *urls[] = {"https://a", "https://b", "https://c"};
+static struct {
+    struct sync_state sync;
+    struct second_state second;
+    struct sync_answer last, told; /* by the home node, and by any other */
+    unsigned status[3], asked[3], moves;
+    const char *zones[3];
+    uint64_t now_ms;
+} host;
+
+static void answer_sync(void)
+{
+    (void)sync_begin_request(&host.sync, &host.last, 0, host.now_ms);
+    sync_end_request(&host.sync, 200, &host.last);
+    (void)sync_note_answer(&host.sync, &host.last, false, host.now_ms);
+}
+
+static void start_host(size_t member_count, unsigned second_status, unsigned third_status)
+{
+    memset(&host, 0, sizeof host);
+    host.now_ms = 1;
+    host.status[1] = second_status;
+    host.status[2] = third_status;
+    sync_init(&host.sync, &(struct edge_settings){.name = "h", .urls = urls, .url_count = 1});
+    host.last.seen = host.told.seen = (struct seen){"c", 1, 10};
+    host.last.node_level = LEVEL_5;
+    host.last.zone = "west";
+    host.last.members = urls;
+    host.last.member_count = member_count;
+    host.last.members_tag = host.told.switch_tag = host.told.notice_tag = host.told.file_tag = "t";
+    answer_sync();
+}
+
+static void answer_stream(void)
+{
+    const size_t place = host.second.place;
+    host.asked[place]++;
+    host.told.zone = host.zones[place] ? host.zones[place] : "";
+    if (host.status[place] == 200)
+        second_note_answer(&host.second, &host.sync, &host.told, false, host.now_ms);
+    else
+        second_note_failure(&host.second, &host.sync, host.status[place], 0, host.now_ms);
+}
+
+/* Requests that wait get no answer meanwhile. */
+static void run_for(uint64_t ms)
+{
+    for (const uint64_t end_ms = host.now_ms + ms; host.now_ms < end_ms;) {
+        const enum second_action action = second_next(
+            &host.second, &host.sync, &(struct second_host){&host.last, "t", 0, false}, host.now_ms);
+        host.moves += action == SECOND_MOVE;
+        if (action == SECOND_ASK && !host.second.is_open)
+            answer_stream();
+        if (action == SECOND_WAIT)
+            host.now_ms = host.second.wake_ms < end_ms ? host.second.wake_ms : end_ms;
+    }
+}
+
+static void hosts_spread_over_all_pairs_of_nodes(void **state)
+{
+    (void)state;
+    unsigned pairs[3][3] = {0};
+    for (unsigned i = 0; i < 600; i++) {
+        char name[16];
+        struct node_list list;
+        (void)text_print(name, sizeof name, "web-%u", i);
+        node_list_init(&list, &(struct edge_settings){.name = name, .urls = urls, .url_count = 3});
+        pairs[node_list_url(&list, 0)[8] - 'a'][node_list_url(&list, 1)[8] - 'a']++;
+    }
+    for (unsigned i = 0; i < 9; i++)
+        assert_in_range(pairs[i / 3][i % 3], i % 4 == 0 ? 0 : 70, i % 4 == 0 ? 0 : 130);
+}
+
+static void only_addresses_of_the_same_scheme_are_learned(void **state)
+{
+    (void)state;
+    const char *members[] = {"http://p", "https://a", "https://b", "https://u@x", "file:///x", ""};
+    struct node_list list;
+    for (size_t listed = 0; listed < 2; listed++) {
+        node_list_init(&list, &(struct edge_settings){.name = "h", .urls = members + listed, .url_count = 1});
+        node_list_learn(&list, members, 6);
+        assert_int_equal(list.count, 1 + listed);
+    }
+    assert_string_equal(node_list_url(&list, 1), "https://b");
+    list.is_listed_only = true;
+    node_list_learn(&list, members, 6);
+    assert_int_equal(list.count, 1);
+}
+
+static void single_node_gets_no_stream_and_no_warning(void **state)
+{
+    (void)state;
+    start_host(1, 0, 0);
+    run_for(60000);
+    assert_false(host.sync.has_one_node);
+    assert_int_equal(host.asked[0], 0);
+    assert_true(host.second.wake_ms == UINT64_MAX);
+}
+
+static void lone_host_warns_late_and_finds_a_returned_node_soon(void **state)
+{
+    (void)state;
+    start_host(3, 0, 404);
+    run_for(10000);
+    assert_false(host.sync.has_one_node);
+    run_for(590000);
+    assert_true(host.sync.has_one_node);
+    assert_in_range(host.asked[2], 1, 10);
+    host.status[1] = 200;
+    run_for(10000);
+    assert_false(host.sync.has_one_node);
+}
+
+static void stream_prefers_another_zone_but_takes_any(void **state)
+{
+    (void)state;
+    for (unsigned status = 0; status <= 200; status += 200) {
+        start_host(3, 200, status);
+        host.zones[1] = "west";
+        host.zones[2] = "east";
+        run_for(100);
+        assert_true(host.second.is_open);
+        assert_int_equal(host.second.place, status == 200 ? 2 : 1);
+    }
+}
+
+static void host_moves_only_for_a_rollback_that_it_lacks(void **state)
+{
+    (void)state;
+    static const char *ids[] = {"11.1"};
+    for (uint32_t has_it = 0; has_it < 2; has_it++) {
+        start_host(3, 200, 200);
+        host.told.seen.index = 11;
+        host.told.rollbacks = ids;
+        host.told.rollback_count = 1;
+        run_for(100);
+        (void)text_print(host.last.offers[0].offer_id, OFFER_ID_BYTES, "%s", ids[0]);
+        host.last.offer_count = has_it;
+        run_for(900);
+        assert_int_equal(host.sync.choice.home, !has_it);
+    }
+}
+
+static void slow_home_is_not_left_for_a_node_that_has_died_silently(void **state)
+{
+    (void)state;
+    start_host(3, 200, 0);
+    (void)sync_begin_request(&host.sync, &host.last, 0, host.now_ms);
+    run_for(100);
+    host.status[1] = 0;
+    run_for(39000);
+    assert_int_equal(host.moves, 0);
+}
+
+static void node_without_a_leader_is_no_contact(void **state)
+{
+    (void)state;
+    start_host(1, 0, 0);
+    host.last.stale = true;
+    for (host.now_ms = 1000; host.now_ms < 4000; host.now_ms += 1000)
+        answer_sync();
+    assert_int_equal(host.sync.lost_ms, 1000);
+    host.last.stale = false;
+    answer_sync();
+    assert_int_equal(host.sync.lost_ms, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(hosts_spread_over_all_pairs_of_nodes),
+        cmocka_unit_test(only_addresses_of_the_same_scheme_are_learned),
+        cmocka_unit_test(single_node_gets_no_stream_and_no_warning),
+        cmocka_unit_test(lone_host_warns_late_and_finds_a_returned_node_soon),
+        cmocka_unit_test(stream_prefers_another_zone_but_takes_any),
+        cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
+        cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),
+        cmocka_unit_test(node_without_a_leader_is_no_contact),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

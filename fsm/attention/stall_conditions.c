@@ -164,6 +164,12 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
 
 /* --- after a rollback --- */
 
+bool stall_awaits_only_recovery(const struct plan *plan)
+{
+    return budget_count_unserved(plan) > 0 && !budget_has_waiting(plan) &&
+           plan_exposed(plan) + budget_count_switching(plan) + plan->budget.slots[SLOT_PARKED] == 0;
+}
+
 struct arrivals {
     struct search search;
     bool is_newest; /* else a later plan may have moved a host since */

@@ -154,6 +154,7 @@ static bool carry_out_on_plan(struct apply *apply, struct execution *execution)
     switch (rollback_event(execution->strategy)) {
     case PLAN_EVENT_ROLLBACK:
         recover.strategy = RECOVER_ROLLBACK;
+        recover.pace = plan->one_per != NULL ? REVERT_STAGED : REVERT_IMMEDIATE;
         break;
     case PLAN_EVENT_RETRY:
         recover.strategy = RECOVER_RETRY;

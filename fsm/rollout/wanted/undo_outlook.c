@@ -120,7 +120,10 @@ static const char *say_staged(const struct undo *self)
     return arena_printf(
         self->arena, "Pace: %s%s%s%s%s.%s", has_budget && limit != 1 ? "one host first, then " : "",
         limit == 0 ? "a whole stage" : arena_printf(self->arena, "%" PRIu64 " host%s", PLAN_NODES(limit)),
-        has_budget ? " at a time" : " at a time in each plan", one_per ? ", and one per " : "",
+        has_budget ? " at a time" : " at a time in each plan",
+        one_per      ? ", but only one per "
+        : limit == 0 ? ", since no max_parallel applies"
+                     : "",
         one_per ? one_per : "",
         say_time(self, plan_earlier(rounds, self->outlook.hosts),
                  one_per && limit != 1 ? "at least" : "about"));

@@ -7,6 +7,7 @@
 #include "fsm/answers.h"
 #include "fsm/attention/attention.h"
 #include "fsm/result.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/undo_view.h"
 #include "fsm/rollout/view/view.h"
@@ -75,6 +76,27 @@ static enum error_code rollout_trial(struct request *request, struct view *view,
         view_plan_trial(view, request->parsed, request->principal, request->credential,
                         service_wall_ms(request->service), &refusal, out, error);
     return answer_refused_trial(request, view, code, &refusal);
+}
+
+/* The released default, immediate, would stop a whole quorum. The log can't tell it from a pace that was asked for. */
+static enum error_code choose_pace(struct request *request, struct error *error)
+{
+    const char *plan_id = request_parameter(request, "plan_id");
+    const json_t *pace = json_object_get(request->json, "pace");
+    struct view *view;
+    struct plan plan;
+    struct arena arena;
+    (void)error;
+    if ((pace != NULL && !json_is_null(pace)) ||
+        service_view(request->service, &view, &(struct error){0}) != ERROR_OK)
+        return ERROR_OK;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    if (name_valid(plan_id) && plan_read_alone(view_reader(view), plan_id, &arena, &plan) &&
+        plan.one_per != NULL)
+        json_object_set_new(request->json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
+    arena_done(&arena);
+    service_view_close(request->service, view);
+    return ERROR_OK;
 }
 
 static enum error_code rollout_list(struct request *request, struct view *view, json_t **out,
@@ -205,14 +227,15 @@ const struct route rollout_routes[] = {
            .about = "Starts a draft, at once or at its start_at.",
            EXAMPLE("{\"reason\": \"release 2.4.1\"}")),
     CHANGE("POST", "/v1/rollouts/{plan_id}/pause", &rollout_pause_command, .id = "pause_rollout",
-           .about = "Pauses a plan: no stage is promoted until it is resumed.", REASON_EXAMPLE),
+           .about = "Pauses a plan or its rollback until it is resumed.", REASON_EXAMPLE),
     CHANGE("POST", "/v1/rollouts/{plan_id}/resume", &rollout_resume_command, .id = "resume_rollout",
            .about = "Resumes a paused plan.", EXAMPLE("{\"reason\": \"it was the load balancer\"}")),
     CHANGE("POST", "/v1/rollouts/{plan_id}/cancel", &rollout_cancel_command, .id = "cancel_rollout",
            .about = "Ends a plan that no host has activated.", REASON_EXAMPLE),
     CHANGE("POST", "/v1/rollouts/{plan_id}/halt", &rollout_halt_command, .id = "halt_rollout",
            .about = "Stops the open stage for good; the plan stays and can be recovered.", REASON_EXAMPLE),
-    CHANGE("POST", "/v1/rollouts/{plan_id}/recover", &rollout_recover_command, .id = "recover_rollout",
+    CHANGE("POST", "/v1/rollouts/{plan_id}/recover", &rollout_recover_command, .prepare = choose_pace,
+           .id = "recover_rollout",
            .about = "Retries a plan's gates, rolls the plan back, or skips its failed stage.",
            EXAMPLE("{\"strategy\": \"rollback\", \"reason\": \"error rate is up\"}")),
     READ("/v1/rollouts/{plan_id}/stages/{stage_id}/gates", rollout_gates, NULL, AGENTS_TOO, .id = "get_gates",

@@ -6,7 +6,9 @@ import shlex
 from edge import Archive, Host, text_of
 from harness import Cluster, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol
+from rollout import test_outages
 from rollout.test_release import describe, run
+from rollout.test_safeguards import preview
 
 SERVE = 'echo $0 >>"$EDGED_DATA/starts"; [ ! -e "$1/broken-$0" ] || exit 1; echo $0 >"$EDGED_DATA/up"; exec sleep 900'
 
@@ -80,6 +82,8 @@ def test_stalled_rollback_and_its_remedies():
         shop.ship("1")
         shop.ship("2")
         shop.ship("3", words=["--one-per", "env"])
+        assert "had one_per: env" in run(shop.cluster, "release", shop.pack("4").path, "--dry-run")
+        assert "stage by stage" in preview(shop.cluster, "/v1/rollouts/prod-3/recover", strategy="rollback")["text"]
         (shop.cluster.folder / "broken-2").touch()
         said = shop.undo("--wait", code=9)
         assert "one per env" in said and "2 no longer starts on a" in said and "the others stay on 3" in said, said
@@ -111,8 +115,22 @@ def test_failed_hooks_are_no_success():
         said = shop.undo("--pace", "staged", "--wait", code=9)
         assert "undrain fails on a0" in said and "no longer starts" not in said, said
         assert "still drained" in shop.status() and "autonomy fleet describe a0" in shop.status()
+        assert "1 of 1 host is down already" in run(shop.cluster, "release", shop.pack("4").path, "--dry-run")
         fault.unlink()
         wait_for("the undrain", lambda: describe(shop.cluster, "prod-3")["outcome"] == "rolled_back")
+
+
+def test_level_4_refuses_what_it_lacks():
+    with test_outages.open_shop("0.4.0", hosts=1) as shop:
+        for version in "123":
+            shop.release(version, "--wait")
+        for more in ["--dry-run"], []:
+            assert "level 5" in (said := shop.release("4", "--one-per", "pair", *more, code=1)), said
+        for words in "--to 1", "--despite one_per":
+            assert "level 5" in (said := run(shop.cluster, "rollout", "undo", "shop", *words.split(), code=1)), said
+        assert "older than 0.5.0 on 1 host (a0)" in run(shop.cluster, "rollout", "undo", "shop", "--to", "2", "--wait")
+        assert "level 5" in (said := run(shop.cluster, "rollout", "pause", "shop-3", code=1)), said
+        assert shop.starts() == [list("1232")]
 
 
 if __name__ == "__main__":

@@ -290,6 +290,10 @@ const char *hint_text(struct cli *cli, const char *code)
         at = WITHOUT_QUORUM;
     if (strcmp(code, "invalid_field") == 0 && cli->command && strcmp(cli->command->path, "release") == 0)
         return "see its options: autonomy release --help"; /* most of its refusals are about earlier plans */
+    if (strcmp(code, "plan_terminal") == 0 && cli->command &&
+        strcmp(cli->command->path, "rollout plan pause") == 0)
+        at = arena_printf(
+            &cli->arena, "%s\nA rollback can be paused only while it is under way, and only at level 5.", at);
     if (strcmp(code, "plan_terminal") == 0 && asks_for_rollback(cli))
         return CREATE;
     if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))

@@ -5,6 +5,7 @@ import re
 import shutil
 import signal
 
+from harness import Node
 from scenario import FLAG, Ledger, Nodes, Told, ask, items, run
 
 
@@ -159,17 +160,25 @@ class ForceQuorum(Nodes):
 
 
 class ActivateHere(Nodes):
+    """The other voter stays down, so that no record in the log stands in for the activation's file."""
     about = "a kill switch is activated at one node alone"
     switch = "/v1/kill-switches/DISABLE_NEW"
+    count = 2
 
     def prepare(self) -> None:
-        self.node.start()
-        assert self.serves(), self.node.log()
-        self.node.stop()
+        for node in self.cluster.nodes:
+            node.start()
+        self.cluster.wait_ready()
+        self.cluster.wait_equal()
+        for node in self.cluster.nodes:
+            node.stop()
         self.keep()
 
-    def active(self) -> bool:
-        return bool(ask(self.node, "GET", self.switch).body.get("active"))
+    def read(self) -> Told:
+        return ask(self.node, "GET", f"{self.switch}?consistency=stale")
+
+    def serves(self, node: Node | None = None, patience_s: float = 20) -> bool:
+        return bool(self.until(lambda: self.read().kind == "done", patience_s))
 
     def play(self) -> None:
         self.renew()
@@ -177,12 +186,13 @@ class ActivateHere(Nodes):
         assert self.serves(), self.node.log()
         with self.fault.armed():
             told = ask(self.node, "POST", f"{self.switch}/activate-here", {"reason": "a trial"})
-        holds = self.active()
+        holds = self.read().body.get("active")
         self.must(told.kind != "refused" or not holds, "HAPPENED at once")
+        self.must(told.body.get("code") != "not_stored" or holds, "LOST at once")
         self.look_at_end()
         self.node.kill(signal.SIGTERM)
         if self.comes_back():
-            held = self.until(self.active, 0.7)
+            held = self.read().body.get("active")
             self.outcome = f"{told}; active: {holds}, then {held}"
             self.must(told.kind != "refused" or not held, "HAPPENED at the next start")
             self.must(told.kind != "done" or held, "LOST")

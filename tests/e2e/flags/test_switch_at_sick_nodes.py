@@ -1,6 +1,7 @@
 """A kill switch gets through nodes that are frozen or full, or whose disk or log output hangs."""
 import contextlib
 import fcntl
+import functools
 import json
 import os
 import re
@@ -110,6 +111,35 @@ def test_hosts_leave_room_for_people():
             assert (refused.status, refused.will_close) == (503, True)
             cli(cli_env(cluster, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS=""), *ACTIVATE)
         wait_for("the warning to end", lambda: ("node/n1", "node_crowded") not in conditions(other))
+
+
+def hold_stream(stack, node, host):
+    """A second stream that waits for news; None if it was refused."""
+    connection = stack.enter_context(contextlib.closing(node.connect()))
+    path, headers, tags = f"/v1/hosts/{host}/stops", {**node.headers(), "Content-Type": "application/json"}, {}
+    for _ in range(2):  # the second answer has all tags
+        connection.request("POST", path, json.dumps(tags), headers)
+        answer = connection.getresponse()
+        if answer.status in (429, 503):
+            return None
+        assert answer.status == 200, answer.read()
+        tags = {name: value for name, value in json.load(answer).items() if name.endswith("_tag")}
+    connection.request("POST", f"{path}?wait=30s", json.dumps(tags), headers)
+    return connection
+
+
+def test_second_streams_yield_first():
+    for setting, room, refusal in (("connections: 16", 14, 503), ("connections_per_address: 8", 8, 429)):
+        with with_api(Cluster(1), setting) as cluster:
+            node = cluster.nodes[0]
+            with contextlib.ExitStack() as stack:
+                for i in range(room):
+                    wait_for("room for a stream", functools.partial(hold_stream, stack, node, f"h{i}"))
+                assert hold_stream(stack, node, "late") is None
+                assert all(connect_agent(stack, node).status == 200 for _ in range(room))
+                assert connect_agent(stack, node).status == refusal
+            wait_for("room again", lambda n=node: n.ask("GET", "/metrics").status == 200 and metric(n, "http_host_connections") == 0)
+            assert metric(node, "http_second_streams_closed_total") == room
 
 
 def test_blocked_log_stops_no_node():

@@ -35,7 +35,7 @@ def test_what_was_told_holds_when_a_call_fails() -> None:
 
 
 def test_names_that_a_refusal_leaves_behind_are_found() -> None:
-    run = play("--scenario", "activate-here", "--call", ":fsync:.", "--plays", "1", "--mode", "names-stay")
+    run = play("--scenario", "found", "--call", ":fsync:.", "--plays", "1", "--mode", "names-stay")
     assert run.returncode == 1 and "HAPPENED" in run.stdout, run
 
 

@@ -142,19 +142,29 @@ def test_second_streams_yield_first():
             assert metric(node, "http_second_streams_closed_total") == room
 
 
-def test_blocked_log_stops_no_node():
-    with Cluster(1, "log_level: debug\n") as cluster:
-        node = cluster.nodes[0]
-        node.stop()
-        file, node.log_path = node.log_path, node.folder / "pipe"
-        os.mkfifo(node.log_path)
-        with open(node.log_path, "r+b", buffering=0) as pipe:
-            pipe.write(bytes(fcntl.fcntl(pipe, fcntl.F_GETPIPE_SZ)))
-            node.start()
-            node.log_path = file
+@contextlib.contextmanager
+def blocked_log(daemon):
+    """Restarts a node or an agent with a full pipe as its output. It must also stop that way."""
+    daemon.stop()
+    file, daemon.log_path = daemon.log_path, daemon.log_path.with_name("pipe")
+    os.mkfifo(daemon.log_path)
+    with open(daemon.log_path, "r+b", buffering=0) as pipe:
+        pipe.write(bytes(fcntl.fcntl(pipe, fcntl.F_GETPIPE_SZ)))
+        try:
+            daemon.start()
+        finally:
+            daemon.log_path = file
+        yield
+        assert daemon.kill(signal.SIGTERM) == 0
+
+
+def test_blocked_log_stops_neither_node_nor_agent():
+    with SickCluster(extra="log_level: debug\n") as cluster, host_at(cluster, cluster.nodes[:1]) as programs:
+        with blocked_log(cluster.nodes[0]), blocked_log(programs.host):
             cluster.wait_ready()
             cli(cli_env(cluster), *ACTIVATE)
-            node.stop()
+            wait_for("the node to obey", lambda: cart_at(cluster.nodes[0]).get("value") is False)
+            wait_for("the host to obey", lambda: programs.value("cart", {}) is False)
 
 
 if __name__ == "__main__":

@@ -114,19 +114,30 @@ struct stall_search {
     struct finding *found;
 };
 
-static void explain_rollback(void *context, const struct plan *plan)
+static void explain_rollback(const struct stall_search *self, const struct plan *plan, enum stall stall)
 {
-    const struct stall_search *self = context;
     const struct reader reader = view_reader(self->view);
     struct finding *found = self->found;
-    if (found->stall != STALL_NONE || (found->stall = find_stall(plan, self->time)) == STALL_NONE)
+    if (found->stall != STALL_NONE || stall == STALL_NONE)
         return;
+    found->stall = stall;
     found->condition = RELEASE_STALLED;
     found->since_ms = plan->budget.changed_ms;
     found->names = budget_say_stall(reader, plan, found->stall, self->arena);
     found->why = quote_host(reader, plan, budget_find_wait(reader, plan, found->stall, self->arena).host_id,
                             self->arena);
     stall_add_remedies(self->view, plan, self->arena, found);
+}
+
+/* A plan whose only host has failed isn't stalled itself, but it holds the others of its undo. */
+static void explain_sibling(void *context, const struct plan *sibling)
+{
+    const struct stall_search *self = context;
+    const struct plan_budget *budget = &sibling->budget;
+    const bool holds =
+        budget->failed != NULL && budget_count_switching(sibling) == 0 &&
+        (budget->has_given_up || !time_is_before(self->time, budget->changed_ms + BUDGET_ANSWER_MS));
+    explain_rollback(self, sibling, holds ? STALL_FIRST_FAILED : find_stall(sibling, self->time));
 }
 
 bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct attention_time *time,
@@ -140,9 +151,9 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
         return true;
     }
     found->version = plan->artifact.version;
-    explain_rollback(&search, plan);
+    explain_rollback(&search, plan, find_stall(plan, time));
     if (plan->budget.others.goes_later && budget_has_waiting(plan) && budget_count_switching(plan) == 0)
-        budget_visit_siblings(view_reader(view), plan, explain_rollback, &search);
+        budget_visit_siblings(view_reader(view), plan, explain_sibling, &search);
     return found->stall != STALL_NONE;
 }
 

@@ -39,6 +39,27 @@ static void stalled_rollback_names_its_host_and_remedies(void **state)
     assert_string_equal(page_at(self, "actions"), "[\"rollback\",\"resume\",\"repeat\",\"give_up\"]");
 }
 
+static void failure_in_one_zone_stalls_the_other(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", "[{\"target\": {\"nodes\": [\"h0\"]}}]");
+    publish(self, "q", "2", "1", "[{\"target\": {\"nodes\": [\"h1\"]}}]");
+    fleet_prove(&fleet);
+    fleet.broken = "1";
+    act(self, "q", "rollout.recover", STAGED ", \"with_plans\": [\"p\"]");
+    fleet_settle(&fleet);
+    assert_non_null(strstr(plan_says(self, "p"), "1 no longer starts on h1"));
+    assert_string_equal(page_at(self, "outcome"), "failed");
+    assert_non_null(
+        strstr(page_at(self, "remedies.1"), "recover q rollback --with p --pace staged --despite down"));
+    fleet.broken = NULL;
+    act(self, "q", "rollout.recover", STAGED ", \"with_plans\": [\"p\"], \"despite_down\": true");
+    fleet_settle(&fleet);
+    assert_string_equal(page_at(self, "outcome"), "rolled_back");
+}
+
 static void unpaid_undrain_fails_a_rollback_and_has_a_row(void **state)
 {
     struct fixture *self = *state;
@@ -92,5 +113,6 @@ static void release_names_the_partner_that_it_waits_for(void **state)
 #define stall_test(name) cmocka_unit_test_setup_teardown(name, set_up_budget, fixture_tear_down)
 #define STALL_CASES                                                                                          \
     stall_test(stalled_rollback_names_its_host_and_remedies),                                                \
+        stall_test(failure_in_one_zone_stalls_the_other),                                                    \
         stall_test(unpaid_undrain_fails_a_rollback_and_has_a_row),                                           \
         stall_test(release_names_the_partner_that_it_waits_for)

@@ -55,13 +55,14 @@ void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_s
                            void *context)
 {
     struct arena arena;
-    if (plan->budget.undo == 0 || plan->revert.state != REVERT_RUNNING)
+    if (plan->budget.undo == 0 || !plan_is_withdrawn(plan))
         return;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     struct undo lineup = {.reader = reader, .arena = &arena, .artifact = plan->artifact.name};
     undo_read_plans(&lineup);
     for (const struct plan *other = lineup.plans; other < lineup.plans + lineup.count; other++)
-        if (other->budget.undo == plan->budget.undo && other->revert.state == REVERT_RUNNING &&
+        if (other->budget.undo == plan->budget.undo && plan_is_withdrawn(other) &&
+            (other->revert.state == REVERT_RUNNING || plan_sum(other, NODE_REVERT_FAILED) > 0) &&
             !version_same(other->plan_id, plan->plan_id))
             visit(context, other);
     arena_done(&arena);

@@ -12,6 +12,6 @@ const char *budget_say_stall(struct reader reader, const struct plan *plan, enum
 
 /** Gets another plan of the same undo, which is borrowed. */
 typedef void undo_sibling_fn(void *context, const struct plan *sibling);
-/** Visits those whose rollback is under way, the newest first. */
+/** Visits those whose rollback is under way or has failed, the newest first. */
 void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,
                            void *context);

@@ -11,6 +11,7 @@ from harness import ROOT, Cluster, Node, in_parallel, main, wait_for
 from live_files import text_of
 from hosts import Fleet, Host
 from rollout.test_monitor import Host as Counter
+from rollout.test_undo import open_shop
 
 MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 CANARY = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "manual"}]}, {"stage_id": "all"}]
@@ -280,6 +281,34 @@ def test_the_state_moves_and_the_leader_dies_under_the_finger() -> None:
         assert [record["fields"]["pace"] for record in records(cluster, "rollout.recovered")] == ["staged"]
         browser.tap("Close")
         rows_that_arrive_take_no_click(browser, cluster)
+        assert not (faults := browser.faults()), faults
+
+
+def test_a_stalled_undo_of_two_zones_is_paused_continued_and_given_up() -> None:
+    with open_shop("east", "east", "west") as shop, Browser() as browser:
+        for version in "12":
+            shop.ship(version, "west", "east")
+        (shop.cluster.folder / "broken-1").touch()
+        assert "recover east-2 rollback --with west-2 --policy keep" in (said := shop.undo("--pace", "staged", "--wait", "90s", code=9)), said
+        enter(browser, shop.cluster.nodes[0])
+        browser.go("release/east-2", "1 no longer starts on a0")
+        assert not browser.find("Resume")
+        for verb, state in ("Pause", "is paused in its rollback"), ("Resume", "could not be rolled back"):
+            browser.tap(f"{verb}…")
+            browser.sheet(f"{verb} the rollback of shop 2?")
+            browser.type("reason", "test\n")
+            browser.tap("Close")
+            browser.sees(state)
+        browser.tap("Continue anyway…")
+        browser.type("reason", "test")
+        browser.type("guard", "shop\n")
+        browser.tap("Close")
+        wait_for("the next failure", lambda: "no longer starts on a1" in shop.status())
+        browser.tap("Give up…")
+        browser.type("reason", "test\n")
+        browser.sheet("The remaining hosts keep 2")
+        wait_for("the other zone", lambda: get(shop.cluster, "/v1/rollouts/west-2")["outcome"] == "kept")
+        assert shop.starts()[2] == "12"
         assert not (faults := browser.faults()), faults
 
 

@@ -240,6 +240,9 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                      member_text(cli, restart, "artifact"), member_text(cli, restart, "phase"),
                      member_text(cli, restart, "restarted"), member_text(cli, restart, "failed"),
                      member_text(cli, restart, "skipped"));
+    if (json_array_size(json_object_get(restart, "failed_hosts")) == 0)
+        text = arena_printf(&cli->arena, "%s%s", text,
+                            voice_fill(cli, "[ The reason: {why_stopped}.]", restart));
     bool is_complete = member_is(cli, restart, "phase", "completed");
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         const json_t *host = json_array_get(json_object_get(restart, lists[i][0]), 0);

@@ -194,21 +194,44 @@ static const char *plan_beyond(const struct touch *self, const char *plan_id)
     return beyond;
 }
 
-static const char *one_plan(const struct touch *self)
+/** @param undo  only plans of this undo count; 0: all do */
+static const char *others_beyond(const struct touch *self, const char *const *plan_ids, size_t count,
+                                 uint64_t undo)
 {
-    const struct plan_recover *recover = self->type == &rollout_recover_command ? self->body : NULL;
-    const char *beyond = plan_beyond(self, text_of(self, "plan_id"));
-    for (size_t i = 0; recover != NULL && i < recover->with_plan_count && beyond == NULL; i++) {
+    const char *beyond = NULL;
+    for (size_t i = 0; i < count && beyond == NULL; i++) {
         struct arena one;
+        struct plan plan;
         struct touch other = *self;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        arena_init(&one, 2 * PLAN_ARENA_BYTES);
         other.arena = &one;
-        if (name_valid(recover->with_plans[i]) &&
-            (beyond = plan_beyond(&other, recover->with_plans[i])) != NULL)
-            beyond = arena_printf(self->arena, "%s (plan %s)", beyond, recover->with_plans[i]);
+        if (name_valid(plan_ids[i]) && plan_read_alone(self->reader, plan_ids[i], &one, &plan) &&
+            (undo == 0 || plan.budget.undo == undo))
+            beyond = plan_beyond(&other, plan_ids[i]);
+        if (beyond != NULL)
+            beyond = arena_printf(self->arena, "%s (plan %s)", beyond, plan_ids[i]);
         arena_done(&one);
     }
     return beyond;
+}
+
+/** The plans of one undo are rolled back, paused and resumed together. */
+static const char *one_plan(const struct touch *self)
+{
+    const char *beyond = plan_beyond(self, text_of(self, "plan_id")), *plan_ids[PLAN_STARTED_MAX];
+    struct plan plan;
+    if (beyond != NULL)
+        return beyond;
+    if (self->type == &rollout_recover_command) {
+        const struct plan_recover *body = self->body;
+        return others_beyond(self, body->with_plans, body->with_plan_count, 0);
+    }
+    if ((self->type != &rollout_pause_command && self->type != &rollout_resume_command) ||
+        !plan_read_alone(self->reader, text_of(self, "plan_id"), self->arena, &plan) || plan.budget.undo == 0)
+        return NULL;
+    const uint32_t count =
+        plan_started(self->reader, plan.artifact.name, self->arena, PLAN_STARTED_MAX, plan_ids);
+    return others_beyond(self, plan_ids, count, plan.budget.undo);
 }
 
 /** A monitor that rolls back activates a kill switch. The one that is named like the artifact is there for that. */

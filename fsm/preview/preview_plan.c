@@ -402,6 +402,23 @@ static void say_held_rollback(struct telling *self, const struct plan *after, en
                 after->artifact.version);
 }
 
+static void say_choices(struct telling *self, const struct plan *before, const char *release)
+{
+    const struct plan_recover *request = self->command->body;
+    struct preview *out = self->out;
+    if (request->policy == REVERT_KEEP && before->level >= LEVEL_5 && plan_is_withdrawn(before)) {
+        out->deed = "Give up the rollback";
+        out->title = arena_printf(self->arena, "%s of %s?", out->deed, release);
+    }
+    if (request->despite_down)
+        preview_say(self, "Hosts that have failed or are down no longer count, so further hosts will stop.");
+    if (request->despite_one_per)
+        preview_say(self, "A host will stop while another of its group is down, which can cost a quorum.");
+    if (request->with_plan_count > 0)
+        preview_say(self, "This also applies to plan %s%s, whose hosts aren't counted here.",
+                    request->with_plans[0], request->with_plan_count > 1 ? " and others" : "");
+}
+
 void preview_tell_plan(struct telling *self)
 {
     const struct verb verb = verb_of(self->command, self->arena);
@@ -428,6 +445,8 @@ void preview_tell_plan(struct telling *self)
     out->hosts.counted = true;
     out->way_back = verb.event == PLAN_EVENT_PAUSE ? WAY_BACK_OPEN : WAY_BACK_NONE;
     verbs[verb.event].say(self, &before, &after);
+    if (self->command->type == &rollout_recover_command)
+        say_choices(self, &before, release);
     if (plan_stages_flags(&after) && offers_version(verb.event))
         out->way_back = WAY_BACK_OPEN;
     else if (offers_version(verb.event))

@@ -38,14 +38,12 @@ function deeds(plan) {
   const offer = (label, deed) => button(label, () => sheet(deed), deed.exposes && "exposes");
   const isBack = plan.phase === "rolled_back", group = { with_plans: plan.with_plans }, what = isBack ? "The rollback" : subject;
   const again = more => isBack ? recover(id, "rollback", { pace: "staged", ...group, ...more }) : recover(id, "retry", more);
-  const despite = (more, text) => offer("Continue anyway…", { ...again(more), exposes: true, guard: plan.artifact.name, done: `${what} continues`,
-    words: { title: "Continue, although a host is down?", text, deed: "Continue" } });
+  const despite = more => offer("Continue anyway…", { ...again(more), exposes: true, guard: plan.artifact.name });
   const buttons = {
-    repeat: offer("Try the rollback again…", { ...again(), why, done: "The rollback is tried again" }),
-    despite_down: despite({ despite_down: true }, "The hosts that have failed or are down no longer count, so further hosts will stop."),
-    despite_one_per: despite({ despite_one_per: true }, `A host will stop while another with the same ${plan.one_per} is down. That can cost a quorum.`),
-    give_up: offer("Give up…", { ...again({ policy: "keep" }), exposes: true, done: `The remaining hosts keep ${plan.artifact.version}`,
-      words: { title: `Give up the rollback of ${subject}?`, deed: "Give up" } }),
+    repeat: offer("Try the rollback again…", { ...again(), why }),
+    despite_down: despite({ despite_down: true }),
+    despite_one_per: despite({ despite_one_per: true }),
+    give_up: offer("Give up…", { ...again({ policy: "keep" }), exposes: true }),
     rollback: plan.revert?.state === "running" ? offer("Roll back the rest at once…", rollback(id, why, "immediate", group)) : button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), "safer"),
     pause: offer("Pause…", { path: `${route}/pause`, why, done: `${what} is paused` }),
     halt: offer("Halt…", { path: `${route}/halt`, why, done: `${subject} is halted` }),

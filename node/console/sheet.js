@@ -1,21 +1,4 @@
-// One change: what it will do, why, and how far it has got.
-//
-// A deed is {path, body}, to be POSTed, and may have:
-//   fields     what is asked for, [{name, label, value, optional, long, list, choices}]; without them a reason, which begins as `why`
-//   told       {title, text, deed}: its own words, where the node isn't asked for a preview
-//   look       async () => the same, and perhaps more of the body, where another route has the preview
-//   words      replace the sentences of the node's preview, for a command that has none of its own
-//   next       values => the deed that follows: this one only asks questions. It throws for a value that it can't use
-//   method     in place of POST
-//   draft      the name under which typed text is kept, in place of the path
-//   alone      another deed, for when no leader answers
-//   repeats    for a route that ignores the key: what it means that each try counts
-//   instead    {code, label, deed}: what is offered when the node refuses with that code
-//   second     {label, deed}: a riskier way to do the same, offered beside it
-//   guard      the name that has to be typed, since the deed skips a guard
-//   exposes    it may expose users
-//   follow     async () => {title, value, max, by}: how far it has got, as the state says; null: it hasn't happened. It is over when value reaches max
-//   done       its heading afterwards; or answer => the place to go to
+// One change: what it will do, why, and how far it has got. README.md describes its `deed`.
 import { ask, optional, pause, pauseUntilSeen, status } from "./api.js";
 import { offerLogin, principal } from "./login.js";
 import { actions, button, soft } from "./parts.js";

@@ -332,6 +332,15 @@ static bool roll_back_others(struct apply *apply, const struct plan_recover *req
     return !apply_refused(apply);
 }
 
+static void append_other_answers(struct bytes *answer, const struct other_answers *others)
+{
+    struct bytes map;
+    bytes_init(&map, 0);
+    value_list(&map, "older_plans", others->count, bytes_span(&others->packed));
+    bytes_append(answer, map.data + 1, map.length - 1); /* its one member, without the map's head */
+    bytes_done(&map);
+}
+
 static void recover_plan(struct apply *apply, const void *body)
 {
     const struct plan_recover *request = body;
@@ -352,7 +361,7 @@ static void recover_plan(struct apply *apply, const void *body)
         offer_again(apply, &plan, &verdict);
     struct bytes *answer = answer_recovery(apply, &plan, request, &verdict, others.count > 0);
     if (others.count > 0)
-        value_list(answer, "older_plans", others.count, bytes_span(&others.packed));
+        append_other_answers(answer, &others);
     bytes_done(&others.packed);
 }
 

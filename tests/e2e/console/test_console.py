@@ -305,8 +305,8 @@ def test_a_stalled_undo_of_two_zones_is_paused_continued_and_given_up() -> None:
         browser.tap("Close")
         wait_for("the next failure", lambda: "no longer starts on a1" in shop.status())
         browser.tap("Give up…")
+        browser.sheet("Give up the rollback of shop 2?")
         browser.type("reason", "test\n")
-        browser.sheet("The remaining hosts keep 2")
         wait_for("the other zone", lambda: get(shop.cluster, "/v1/rollouts/west-2")["outcome"] == "kept")
         assert shop.starts()[2] == "12"
         assert not (faults := browser.faults()), faults

@@ -75,6 +75,8 @@ def test_several_releases_back_in_one_environment():
                    for _ in range(2)]
         assert [plan["plan_id"] for plan in answers[0]["older_plans"]] == ["test-2"], answers
         assert shop.starts() == ["123", "1231"]
+        run(shop.cluster, "rollout", "recover", "prod-3", "rollback", "--with", "test-3")
+        assert cli(team, "rollout", "pause", "test-3", check=False).returncode == 4, "a pause holds every plan of the undo"
 
 
 def test_stalled_rollback_and_its_remedies():

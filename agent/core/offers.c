@@ -55,6 +55,29 @@ void offer_overrule(struct unit_core *self, const struct unit_wishes *wishes, co
              version[0] ? "activated" : "removed");
 }
 
+/** The host has gone back by itself before the rollback came, and the destination hasn't come up. */
+static bool is_down_at_destination(const struct unit_core *self)
+{
+    const struct journal *journal = &self->journal;
+    const struct unit_report *report = &self->report;
+    return is_rollback(self) && self->offer.offer_id[0] && journal->now.version[0] && !report->well &&
+           !report->owes_undrain && !journal->goes_back &&
+           (journal->failed || journal->owes_apply || report->worker.exits > 0);
+}
+
+static enum unit_state stay_at_destination(struct unit_core *self)
+{
+    struct journal *journal = &self->journal;
+    char reason[ERROR_MESSAGE_BYTES];
+    SET_TEXT(reason, "version %.100s failed to start: %s", journal->now.version, self->report.why);
+    SET_TEXT(journal->next_offer, "%s", self->offer.offer_id);
+    report_failure(self, journal->next_offer, journal->owes_apply ? FAILURE_HOOK : FAILURE_START);
+    report_outcome(self, journal->next_offer, reason);
+    journal->is_rollback = true;
+    journal->on_trial = journal->by_hand = false;
+    return STATE_NOTING;
+}
+
 /** For a person on this host, that is a change if something else was offered, and waits or has failed. */
 static enum unit_state keep_version(struct unit_core *self, const struct unit_wishes *wishes)
 {
@@ -207,5 +230,7 @@ enum unit_state after_inspecting(struct unit_core *self, const struct unit_event
     if (self->offer.remove)
         self->journal.is_removed = is_update;
     self->is_offer_dealt = true;
-    return is_in_use(self) ? keep_version(self, event->wishes) : switch_begin(self, event);
+    if (!is_in_use(self))
+        return switch_begin(self, event);
+    return is_down_at_destination(self) ? stay_at_destination(self) : keep_version(self, event->wishes);
 }

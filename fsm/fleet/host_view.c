@@ -144,7 +144,7 @@ static bool add_abort(struct reader reader, const struct host *host, const struc
     struct plan_wish wish = {0};
     if (now == NULL || now->facts.activity != ACTIVITY_SWITCHING || now->facts.next == NULL ||
         host_text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3 ||
-        !plan_wanted_in_switch(reader, host->host_id, row->told.name, now->facts.next, arena, &wish) ||
+        !plan_wanted_by_facts(reader, host->host_id, row->told.name, &now->facts, arena, &wish) ||
         !wish.must_abort)
         return false;
     const struct host_artifact notice = {.told = row->told, .version = now->facts.next, .offer_id = "abort"};
@@ -173,8 +173,9 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
     if (now == NULL || reader_meta(reader)->level < LEVEL_3)
         return NULL;
     const char *id = now->facts.wants_retry ? "retry" : name_old_retry(reader, host, row, now, arena);
-    if (id == NULL || !plan_wanted(reader, host->host_id, row->told.name, arena, &wish) ||
-        wish.retry == NULL || host_text_same(wish.retry, now->facts.installed))
+    if (id == NULL ||
+        !plan_wanted_by_facts(reader, host->host_id, row->told.name, &now->facts, arena, &wish) ||
+        wish.retry == NULL)
         return NULL;
     struct host_artifact again = *row;
     again.version = wish.retry;

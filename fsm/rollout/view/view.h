@@ -117,9 +117,10 @@ struct plan_wish {
         *released_by; /* the newest completed plan for the host; NULL: there is none, or it is a removal */
 };
 
-/** As plan_wanted(). @param coming  the version that the host says it is switching to; NULL: none */
-bool plan_wanted_in_switch(struct reader reader, const char *host_id, const char *artifact,
-                           const char *coming, struct arena *arena, struct plan_wish *out);
+struct host_facts;
+/** As plan_wanted(), with `must_abort` and `retry`. @param facts  as the host reports them now, at any level */
+bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char *artifact,
+                          const struct host_facts *facts, struct arena *arena, struct plan_wish *out);
 /** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out);

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
@@ -69,25 +68,28 @@ static bool must_abort(const struct seats *seats, const char *coming)
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
 
-static void add_retry(const struct seats *seats, struct arena *arena, struct plan_wish *wish)
+static void add_retry(const struct seats *seats, const char *installed, struct arena *arena,
+                      struct plan_wish *wish)
 {
-    const struct wanted_plan *plan = wanted_find_retry(seats->plans, seats->count, &seats->is);
-    const char *installed = host_last_status(seats->row).version;
+    struct wanted_host is = seats->is;
+    is.on = installed;
+    is.has_nothing = installed == NULL;
+    const struct wanted_plan *plan = wanted_find_retry(seats->plans, seats->count, &is);
     if (plan == NULL || version_same(plan->version, HOST_NO_VERSION))
         return;
     wish->retry = arena_printf(arena, "%s", plan->version);
-    wish->retry_is_one_way = !seats->is.has_nothing && wanted_find_barrier(seats->plans, seats->count,
-                                                                           plan->version, installed) != NULL;
+    wish->retry_is_one_way =
+        !is.has_nothing && wanted_find_barrier(seats->plans, seats->count, plan->version, installed) != NULL;
 }
 
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out)
 {
-    return plan_wanted_in_switch(reader, host_id, artifact, NULL, arena, out);
+    return plan_wanted_by_facts(reader, host_id, artifact, NULL, arena, out);
 }
 
-bool plan_wanted_in_switch(struct reader reader, const char *host_id, const char *artifact,
-                           const char *coming, struct arena *arena, struct plan_wish *out)
+bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char *artifact,
+                          const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
     const char *plan_ids[PLAN_STARTED_MAX];
     struct seats seats;
@@ -109,7 +111,7 @@ bool plan_wanted_in_switch(struct reader reader, const char *host_id, const char
             .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
             .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
                             seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
-            .must_abort = must_abort(&seats, coming),
+            .must_abort = facts != NULL && must_abort(&seats, facts->next),
             .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
             .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
             .released_by = find_release(&seats, arena),
@@ -117,7 +119,8 @@ bool plan_wanted_in_switch(struct reader reader, const char *host_id, const char
             .no_rollback = seats.is.on != NULL &&
                            wanted_find_barrier(seats.plans, seats.count, version, seats.is.on) != NULL,
             .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
-        add_retry(&seats, arena, out);
+        if (facts != NULL)
+            add_retry(&seats, facts->installed, arena, out);
     }
     arena_done(&own);
     return there;

@@ -322,13 +322,15 @@ const struct wanted_plan *wanted_find_barrier(const struct wanted_plan *plans, s
     return NULL;
 }
 
-/* A host with nothing installed meets the data of the others, so it counts as coming from the newest version that has completed. */
+/* A host with nothing installed meets the data of the others, so it counts as coming from the newest version that has completed.
+ * One whose version is unknown may have any that it has tried. */
 static const char *find_origin(const struct wanted_plan *plans, size_t plan_count,
                                const struct wanted_host *host)
 {
     const bool has_nothing = host->on == NULL || version_same(host->on, "unknown");
+    const bool may_have_any = host->has_one_destination && !host->has_nothing;
     for (const struct wanted_plan *plan = plans; has_nothing && plan < plans + plan_count; plan++)
-        if (plan->may_have && has_completed(plan))
+        if ((plan->may_have && has_completed(plan)) || (may_have_any && (plan->ran || plan->failed_ms != 0)))
             return plan->version;
     return host->on;
 }
@@ -360,7 +362,8 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
 {
     if (host->is_pinned || host->by_hand_ms != 0)
         return NULL;
-    for (const struct wanted_plan *plan = plans; plan < plans + plan_count; plan++) {
+    const struct wanted_plan *installed = wanted_decider(plans, plan_count, host->on);
+    for (const struct wanted_plan *plan = plans; plan < plans + plan_count && plan != installed; plan++) {
         if (!concerns(plan) || wanted_taken_back(plan) ||
             wanted_decider(plans, plan_count, plan->version) != plan)
             continue;
@@ -371,7 +374,7 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
                                        plan->version) == NULL
                        ? plan
                        : NULL;
-        if (is_completed || version_same(plan->version, host->on))
+        if (is_completed)
             break;
     }
     return NULL;

@@ -43,7 +43,7 @@ static struct standing read_standing(uint32_t number)
                                          plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
                                      .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
                                      .is_open = !plan_phase_terminal(plan.phase),
-                                     .is_paused = plan.phase == PLAN_PAUSED,
+                                     .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
                                      .is_frozen = plan_is_frozen(&plan)};
         completed |= (uint64_t)(standing.is_completed || plan.guard.has_completed) << number;
     }

@@ -241,6 +241,12 @@ void logger_write(enum logger_level level, const char *module, const char *event
     (void)level, (void)module, (void)event, (void)format;
 }
 
+const char *logger_prefix(enum logger_level level)
+{
+    (void)level;
+    return "";
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_walks_keep_to_the_table),

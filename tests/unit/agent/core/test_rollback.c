@@ -196,6 +196,20 @@ static void dead_host_stays_and_arrives_later(void **state)
     assert_false(host.core.report.failed);
 }
 
+static void own_return_to_a_dead_version_is_no_arrival(void **state)
+{
+    (void)state;
+    host.broken = "start2 start3 ";
+    UPDATE('3');
+    EXPECT("stop2 start3 stop3 start2 ", false);
+    ROLL_BACK('2');
+    EXPECT("", false);
+    assert_true(host.core.report.rollback_has_failed);
+    host.broken = NULL;
+    EXPECT("", true);
+    assert_false(host.core.report.failed);
+}
+
 static void restored_data_bars_the_return(void **state)
 {
     (void)state;
@@ -359,6 +373,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(serving_host_returns_however_often_its_agent_is_killed, set_up),
         cmocka_unit_test_setup(dead_host_stays_and_arrives_later, set_up),
+        cmocka_unit_test_setup(own_return_to_a_dead_version_is_no_arrival, set_up),
         cmocka_unit_test_setup(restored_data_bars_the_return, set_up),
         cmocka_unit_test_setup(immediate_pace_ends_the_drain_and_bars_the_return, set_up),
         cmocka_unit_test_setup(only_a_first_version_is_uninstalled, set_up),

@@ -77,8 +77,14 @@ static void say(struct world *self, const char *installed, enum artifact_health 
                 enum artifact_activity activity)
 {
     self->told.version = health == ARTIFACT_HEALTHY ? installed : NULL;
-    self->told.facts = (struct host_facts){installed, host_activity_is_switch(activity) ? "2" : NULL, health,
-                                           activity, self->told.facts.failure};
+    self->told.facts = (struct host_facts){installed,
+                                           host_activity_is_switch(activity) ? "2" : NULL,
+                                           health,
+                                           activity,
+                                           self->told.facts.failure,
+                                           false,
+                                           false,
+                                           false};
     settle(self);
 }
 

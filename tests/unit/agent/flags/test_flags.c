@@ -176,6 +176,8 @@ static void full_disk_is_told(void **state)
     char path[128];
     snprintf(path, sizeof path, "%s/" EDGE_FLAGS_FILE, folder);
     assert_int_equal(unlink(path), 0);
+    snprintf(path, sizeof path, "%s/" EDGE_FLAGS_FILE ".reserve", folder);
+    assert_int_equal(unlink(path), 0);
     assert_int_equal(rmdir(folder), 0);
     take(flags, KILLED, false);
     assert_value(flags, "\"value\":false");

@@ -102,12 +102,13 @@ static void follow_sync(struct second_state *self, const struct sync_state *sync
     const bool has_new_list = self->list_version != sync->list_version;
     if (has_new_list || (self->was_lost && sync->lost_ms == 0))
         memset(self->addresses, 0, sizeof self->addresses);
-    if (self->home != sync->choice.home || self->home_route != sync->route)
-        self->leave_ms =
-            (self->is_asking || self->is_open) && shares_home(self, sync) ? now_ms + LEAVE_MS : 0;
+    const bool is_shared =
+        node_choice_is_visit(&sync->choice) ? self->place == sync->choice.next : shares_home(self, sync);
+    if (self->sync_place != sync->choice.next || self->home_route != sync->route)
+        self->leave_ms = (self->is_asking || self->is_open) && is_shared ? now_ms + LEAVE_MS : 0;
     if (has_new_list && self->place >= sync->nodes.listed_count)
         self->leave_ms = now_ms;
-    self->home = sync->choice.home;
+    self->sync_place = sync->choice.next;
     self->home_route = sync->route;
     self->list_version = sync->list_version;
     self->was_lost = sync->lost_ms != 0;
@@ -134,15 +135,24 @@ static bool begin_request(struct second_state *self, struct sync_state *sync, ui
 
 /* --- what the home node owes --- */
 
+static bool has_hash(const uint64_t *hashes, size_t count, const char *text)
+{
+    for (size_t i = 0; i < count; i++)
+        if (hashes[i] == span_hash(span_text(text)))
+            return true;
+    return false;
+}
+
 static bool lacks_rollback(const struct second_notice *notice, const struct second_host *host)
 {
     size_t known = 0;
-    for (size_t i = 0; i < notice->rollback_count; i++)
-        for (uint32_t j = 0; j < host->last->offer_count; j++)
-            if (notice->rollbacks[i] == span_hash(span_text(host->last->offers[j].offer_id))) {
-                known++;
-                break;
-            }
+    for (uint32_t i = 0; i < host->last->offer_count; i++) {
+        const struct offer *offer = &host->last->offers[i];
+        known += has_hash(notice->rollbacks, notice->rollback_count, offer->offer_id);
+        if (offer->direction != DIRECTION_ROLLBACK && !offer->is_retry &&
+            has_hash(notice->withdrawn, notice->withdrawn_count, offer->name))
+            return true;
+    }
     return known < notice->rollback_count || host->staged_count > notice->staged_count;
 }
 
@@ -230,6 +240,7 @@ enum second_action second_next(struct second_state *self, struct sync_state *syn
     self->was_unwritten = host->is_unwritten;
     if ((!wants_stream && (self->is_asking || self->is_open)) ||
         (self->leave_ms != 0 && is_due(self, self->leave_ms, now_ms))) {
+        self->addresses[self->place].failures++;
         close_stream(self);
         return SECOND_CLOSE;
     }
@@ -281,6 +292,9 @@ static bool keep_notice(struct second_notice *self, const struct sync_answer *an
     self->rollback_count = answer->rollback_count;
     for (size_t i = 0; i < answer->rollback_count; i++)
         self->rollbacks[i] = span_hash(span_text(answer->rollbacks[i]));
+    self->withdrawn_count = answer->withdrawn_count;
+    for (size_t i = 0; i < answer->withdrawn_count; i++)
+        self->withdrawn[i] = span_hash(span_text(answer->withdrawn[i]));
     return is_news;
 }
 

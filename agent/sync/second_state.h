@@ -13,7 +13,8 @@ struct second_notice {
     char switch_tag[SYNC_TAG_BYTES], notice_tag[SYNC_TAG_BYTES], file_tag[SYNC_TAG_BYTES];
     uint64_t generation, index, staged_count;
     uint64_t rollbacks[OFFERS_MAX]; /* hashes of their ids */
-    size_t rollback_count;
+    uint64_t withdrawn[OFFERS_MAX]; /* hashes of artifacts' names */
+    size_t rollback_count, withdrawn_count;
     bool is_stale;
 };
 
@@ -38,7 +39,7 @@ struct second_state {
     uint64_t report_ms, report_seq; /* when the sync with this number became outdated; 0: it isn't */
 
     /* Of the sync, at the last call. */
-    size_t home;
+    size_t sync_place;
     uint32_t home_route, list_version;
     bool was_lost, was_unwritten;
 };

@@ -50,8 +50,8 @@ struct answer_record {
     size_t canary_count;
     struct span order;
     const char *zone, *members_tag, *switch_tag, *notice_tag, *file_tag;
-    const char **members, **rollbacks;
-    size_t member_count, rollback_count;
+    const char **members, **rollbacks, **withdrawn;
+    size_t member_count, rollback_count, withdrawn_count;
     uint64_t staged_count;
 };
 
@@ -134,6 +134,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, file_tag, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
     ROW(answer_record, rollbacks, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, rollback_count),
         .max = 2 * OFFERS_MAX),
+    ROW(answer_record, withdrawn, FIELD_TEXTS,
+        .count_offset = offsetof(struct answer_record, withdrawn_count), .max = 2 * OFFERS_MAX),
     ROW(answer_record, staged_count, FIELD_U64),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
@@ -234,6 +236,8 @@ static void take_bearings(const struct answer_record *record, struct sync_answer
     out->members = record->members;
     out->member_count = record->member_count;
     out->staged_count = record->staged_count;
+    out->withdrawn = record->withdrawn;
+    out->withdrawn_count = record->withdrawn_count < OFFERS_MAX ? record->withdrawn_count : OFFERS_MAX;
     out->rollbacks = record->rollbacks;
     out->rollback_count = record->rollback_count < OFFERS_MAX ? record->rollback_count : OFFERS_MAX;
 }

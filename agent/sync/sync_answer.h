@@ -48,7 +48,8 @@ struct sync_answer {
     /* Only of the second stream: */
     const char *switch_tag, *notice_tag, *file_tag; /* "": none */
     const char **rollbacks;                         /* ids of offers */
-    size_t rollback_count;
+    const char **withdrawn;                         /* names of artifacts */
+    size_t rollback_count, withdrawn_count;
     uint64_t staged_count;
 };
 

@@ -53,9 +53,10 @@ static const struct field answer_fields[] = {
     SHAPE_YES_NO("stale", .help = "this node may lack changes"),
     SHAPE_TEXT("zone", .help = "of this node, if the cluster has several", OR_LEFT_OUT),
     SHAPE_TEXT("switch_tag", .help = "changes with the active kill switches"),
-    SHAPE_TEXT("notice_tag", .help = "changes with `stale`, `rollbacks` and `staged_count`"),
+    SHAPE_TEXT("notice_tag", .help = "changes with `stale`, `rollbacks`, `withdrawn` and `staged_count`"),
     SHAPE_TEXT("file_tag", .help = "SHA-256 of the current flag file; absent with `flags`", OR_LEFT_OUT),
     SHAPE_TEXTS("rollbacks", .help = "ids of the rollback offers that a sync would bring"),
+    SHAPE_TEXTS("withdrawn", .help = "artifacts whose last offer was withdrawn"),
     SHAPE_COUNT("staged_count", .help = "how many staged flag changes the host may have"),
     SHAPE_ANY("order", .help = "as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_TEXT("flags", .help = "the killed flags, if `switch_tag` has changed", OR_LEFT_OUT),
@@ -65,7 +66,7 @@ const struct schema host_stops_shape = SHAPE("host stops", answer_fields);
 /* What one look at the state has found. */
 struct stops_news {
     struct flag_text *killed, *file; /* `file` is NULL while the host lacks `killed` */
-    json_t *rollbacks;
+    json_t *rollbacks, *withdrawn;
     size_t staged_count;
     bool is_stale;
     uint64_t switches_version;
@@ -120,6 +121,21 @@ static bool may_get_offer(const struct host_artifact *row)
            (row->version != NULL && host_end_of(row, &row->told) != HOST_DONE);
 }
 
+/* The host may be in the middle of that switch, with its report stuck at its home node. */
+static bool has_lost_offer(const struct host_artifact *row)
+{
+    return row->offer_id != NULL && !is_same_tag(row->told.offer_id, row->offer_id) &&
+           (row->version == NULL || is_same_tag(row->on, row->version));
+}
+
+static uint64_t hash_texts(const json_t *texts)
+{
+    uint64_t hash = 0;
+    for (size_t i = 0; i < json_array_size(texts); i++)
+        hash += span_hash(span_text(json_string_value(json_array_get(texts, i))));
+    return hash;
+}
+
 static void read_notice(struct view *view, const char *host_id, struct stops_news *news)
 {
     const char *staged[STAGED_CHANGES_MAX];
@@ -131,6 +147,8 @@ static void read_notice(struct view *view, const char *host_id, struct stops_new
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
+        if (!host_name_is_staged(row->told.name) && has_lost_offer(row))
+            json_array_append_new(news->withdrawn, json_string(row->told.name));
         if (!host_name_is_staged(row->told.name))
             is_unsettled |= may_get_offer(row);
         else if (staged_rows < STAGED_CHANGES_MAX)
@@ -142,9 +160,8 @@ static void read_notice(struct view *view, const char *host_id, struct stops_new
     news->staged_count = json_array_size(changes);
     json_decref(changes);
     arena_done(&arena);
-    uint64_t hash = 2 * news->staged_count + news->is_stale;
-    for (size_t i = 0; i < json_array_size(news->rollbacks); i++)
-        hash += span_hash(span_text(json_string_value(json_array_get(news->rollbacks, i))));
+    const uint64_t hash =
+        hash_texts(news->rollbacks) + hash_texts(news->withdrawn) + 2 * news->staged_count + news->is_stale;
     (void)text_print(news->notice_tag, sizeof news->notice_tag, "%" PRIx64, hash);
 }
 
@@ -191,6 +208,7 @@ static void write_answer(const struct host_stops *self, struct view *view, const
                           bearings_zone(node), "switch_tag", news->switch_tag, "notice_tag", news->notice_tag,
                           "file_tag", news->file != NULL ? news->file->tag : NULL, "rollbacks",
                           news->rollbacks, "staged_count", (json_int_t)news->staged_count);
+    json_object_set(out->json, "withdrawn", news->withdrawn);
     if (news->file != NULL)
         return;
     json_object_set_new(out->json, "order",
@@ -211,7 +229,8 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
                         node.copy ? SERVICE_COPY : "the host follows another cluster");
         return HOST_SYNC_REFUSE;
     }
-    struct stops_news news = {.rollbacks = json_array(), .is_stale = node.freshness != NODE_CURRENT};
+    struct stops_news news = {
+        .rollbacks = json_array(), .withdrawn = json_array(), .is_stale = node.freshness != NODE_CURRENT};
     enum host_sync_step step = HOST_SYNC_REFUSE;
     out->index = view_index(view);
     if (read_news(self, view, &news, &out->error) == ERROR_OK) {
@@ -226,6 +245,7 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
     flag_text_release(news.killed);
     flag_text_release(news.file);
     json_decref(news.rollbacks);
+    json_decref(news.withdrawn);
     return step;
 }
 

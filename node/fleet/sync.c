@@ -42,6 +42,7 @@ struct host_sync {
     struct host_sync_desk desk;
     const struct service_status *node; /* only during a look: it is too large to keep for each waiting host */
     uint64_t began_ms, until_ms, pause_ends_ms;
+    uint64_t rollbacks_hash;  /* of those in the last look */
     bool is_adopted;          /* this cluster has taken over the hosts of the one that it has seen */
     enum host_sync_step step; /* whose outcome comes next */
     bool is_heard, is_asked;  /* the leader, since it last waited */
@@ -436,12 +437,16 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
 
 /* --- the answer --- */
 
+static bool is_revert(const json_t *offer)
+{
+    return strcmp(json_string_value(json_object_get(offer, "action")), host_action_names[HOST_REVERT]) == 0;
+}
+
 /* What brings a host back stays as long as anything does. */
 static void drop_new(json_t *offers, size_t count_max)
 {
     for (size_t i = json_array_size(offers); i-- > 0 && json_array_size(offers) > count_max;)
-        if (strcmp(json_string_value(json_object_get(json_array_get(offers, i), "action")),
-                   host_action_names[HOST_REVERT]) != 0)
+        if (!is_revert(json_array_get(offers, i)))
             json_array_remove(offers, i);
 }
 
@@ -547,6 +552,22 @@ static enum sync_flags judge_twin(const struct host_sync *self)
     return has_them && !self->report.flags_unwritten ? SYNC_FLAGS_HAD : SYNC_FLAGS_LACKING;
 }
 
+/* A monitor wants its samples, and a new rollback waits for no pause. */
+static void shorten_wait(struct host_sync *self, const struct host_orders *orders)
+{
+    uint64_t hash = 0;
+    if (orders->sample_ms != 0 && self->began_ms + orders->sample_ms < self->until_ms)
+        self->until_ms = self->began_ms + orders->sample_ms;
+    for (size_t i = 0; i < json_array_size(orders->offers); i++) {
+        const json_t *offer = json_array_get(orders->offers, i);
+        if (is_revert(offer))
+            hash += span_hash(span_text(json_string_value(json_object_get(offer, "offer_id"))));
+    }
+    if (self->is_heard && hash != 0 && hash != self->rollbacks_hash)
+        self->pause_ends_ms = 0;
+    self->rollbacks_hash = hash;
+}
+
 static enum host_sync_step look(struct host_sync *self, struct host_sync_result *out)
 {
     struct service *service = self->desk.service;
@@ -580,8 +601,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         release_flags(self);
         return HOST_SYNC_HEAR;
     }
-    if (orders.sample_ms != 0 && self->began_ms + orders.sample_ms < self->until_ms)
-        self->until_ms = self->began_ms + orders.sample_ms;
+    shorten_wait(self, &orders);
     struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
     weigh_staged(self, &facts);
     const struct sync_next next = sync_next(&facts);

@@ -6,7 +6,7 @@
  * node that was cut off would else bring back what was rolled back meanwhile.
  *
  * A host pauses after each answer, which bounds what a fleet costs. It spends that pause here, in its next request, so that a
- * kill switch reaches it meanwhile.
+ * kill switch or a rollback reaches it meanwhile.
  *
  * A stale node says so in its answers, and keeps no host waiting for long, so that the host can look for a current node.
  *

@@ -111,7 +111,8 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_DURATION,
      .max = TIMEOUT_MAX_MS,
      .otherwise = "0s",
-     .help = "what is left of sync_after_ms: for this long, only a kill switch is answered"},
+     .help =
+         "what is left of sync_after_ms: for this long, only a kill switch or a new rollback is answered"},
     {.name = "wait",
      .path = "/v1/hosts/{host_id}/sync",
      .type = ARGUMENT_DURATION,

@@ -8,7 +8,7 @@ WRAP(second_next, enum second_action, struct second_state *self, struct sync_sta
      const struct second_host *host, uint64_t now_ms)
 {
     if (mutant_is("notice-ignored"))
-        self->notice.rollback_count = 0;
+        self->notice.rollback_count = self->notice.withdrawn_count = 0;
     self->wake_ms = UINT64_MAX;
     return mutant_is("one-stream") ? SECOND_WAIT : REAL(second_next)(self, sync, host, now_ms);
 }

@@ -413,6 +413,15 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     assert_row("hosts/changed", "no row");
 }
 
+static void hosts_that_may_miss_a_switch_have_rows(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(self, "x", "\"has_one_node\": true, \"flags_unwritten\": true");
+    assert_non_null(strstr(row_says(self, "hosts/one_node"), "1 of 1 host reaches only one node: x"));
+    assert_non_null(strstr(row_says(self, "hosts/flags_unwritten"), "can't write its flag file: x"));
+}
+
 static void twins_pins_freezes_and_old_agents_have_rows(void **state)
 {
     struct fixture *self = *state;
@@ -768,6 +777,7 @@ int main(void)
         attention_test(monitor_that_cannot_decide_waits),
         attention_test(each_trouble_of_hosts_is_one_row),
         attention_test(host_without_a_released_artifact_is_a_problem),
+        attention_test(hosts_that_may_miss_a_switch_have_rows),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),

@@ -145,9 +145,9 @@ def test_changes_pull_parts_in():
         write("tools/package")
         commit()
         assert (pulled(), pulled("HEAD^"), pulled("HEAD")) == (core, {"packages"}, set())
-        assert pulled("0" * 40) == core | {"console", "interop", "packages", "containers"}
+        assert pulled("0" * 40) == core | {"console", "interop", "recipes", "packages", "containers"}
         (root / ".git").rename(root / "history")
-        assert pulled() == core | {"console", "interop"}
+        assert pulled() == core | {"console", "interop", "recipes"}
 
 
 def test_gate_passes_only_whole_and_on_one_commit():

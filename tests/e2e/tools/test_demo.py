@@ -32,6 +32,13 @@ def test_outages_stop_at_one_host():
     assert "last three releases" in demo("cloudflare")
 
 
+def test_fleet_serves_again_after_a_database_outage():
+    shown = demo("database-outage")
+    for words in "the database goes down", "exit code 9", "no host serves", "1.0 serves again on all 6 hosts":
+        assert words in shown, (words, shown)
+    assert "No problems" not in shown, shown
+
+
 def test_outages_by_flags():
     assert "exit code 9" in demo("crowdstrike", "--flag")
     assert "next: autonomy flags undo policy" in demo("google")

@@ -72,6 +72,9 @@ def dead_versions(run: Any) -> None:
     service = run.operator.service
     run.hold(0, 8)
     older = [f"dead-{version}" for version in range(1, service.newest)]
-    with run.operator.disturbance("dead-versions"), run.fault("dead-versions"), service.trouble(*older):
-        service.undo(str(service.newest), wait_s=1)
+    was_steady = run.operator.steady and not run.operator.is_disturbed
+    with service.watching() as most_down, run.operator.disturbance("dead-versions"), run.fault("dead-versions"), service.trouble(*older):
+        service.undo(str(service.newest), "--wave-timeout", "5s", wait_s=1)
         run.hold(1, 15)
+    if was_steady:
+        run.promises.judge("stays-up", "dead-versions", service.check_stays_up(most_down))

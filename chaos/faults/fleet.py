@@ -89,11 +89,11 @@ class Host:
             return None
         return flag["variants"][flag["defaultVariant"]]
 
-    def ask_home(self) -> str:
-        """The URL of the node that the agent asked last."""
+    def ask_node(self, field: str = "url") -> str:
+        """The URL of the node that the agent asked last, or with `second_url`, that of its second stream; "" if there is none."""
         status = subprocess.check_output([self.program.with_name("edgectl"), "--socket", f"{self.run_dir}/ctl.sock",
                                           "status", "--output", "json"])
-        return str(json.loads(status)["control_plane"]["url"]).rstrip("/")
+        return str(json.loads(status)["control_plane"].get(field) or "").rstrip("/")
 
     def start(self) -> None:
         with open(self.folder / "log", "ab") as log:

@@ -7,12 +7,8 @@ PROMISES = {"comes-back": "It comes back", "stays-up": "It stays up", "goes-wher
 
 # A trial provokes each of these. Remove its row together with the fix: a case that passes here fails the run.
 EXPECTED_FAILURES = {
-    ("comes-back", "new-host"): "a new host that meets an outage gives up, and stays empty",
-    ("stays-up", "dead-destination"): "after the wave timeout, a rollback to a version that doesn't start takes the next host down",
-    ("stop-arrives", "frozen-node"): "hosts of a frozen node get a kill switch only after their request has timed out",
     ("recovery-moves-nothing", "adoption"): "adoption after a restore takes hosts back to the state of the backup",
     ("recovery-moves-nothing", "reverted-disks"): "hosts follow reverted disks once the log has grown past the index that they saw",
-    ("green-is-true", "broken-apply"): "the wait exits with 8 while a broken apply hook keeps the canary down",
 }
 
 

@@ -125,28 +125,34 @@ class Service:
         """The host and version of each worker that has started since the operation began."""
         return [line.split() for line in (self.folder / "starts").read_text().splitlines()[self.earlier_starts:]]
 
-    def _watch_hosts(self, ended: threading.Event) -> None:
+    def _watch_hosts(self, ended: threading.Event, most_down: list[str]) -> None:
         """Hosts that are down in two rounds were down together between them."""
         while not ended.wait(0.1):
             down = self.hosts
             for _ in range(2):
                 down = [host for host in down if self.ask_version(host) == DOWN]
-            if len(down) > len(self.most_down):
-                self.most_down = [host.name for host in down]
+            if len(down) > len(most_down):
+                most_down[:] = [host.name for host in down]
+
+    @contextmanager
+    def watching(self) -> Iterator[list[str]]:
+        """The list holds the most hosts that have been down together."""
+        most_down: list[str] = []
+        ended = threading.Event()
+        client = threading.Thread(target=self._watch_hosts, args=(ended, most_down), daemon=True)
+        client.start()
+        try:
+            yield most_down
+        finally:
+            ended.set()
+            client.join()
 
     @contextmanager
     def operation(self) -> Iterator[None]:
         """The period that the checks below are about."""
         self.earlier_starts += len(self.read_starts())
-        self.most_down = []
-        ended = threading.Event()
-        client = threading.Thread(target=self._watch_hosts, args=(ended,), daemon=True)
-        client.start()
-        try:
+        with self.watching() as self.most_down:
             yield
-        finally:
-            ended.set()
-            client.join()
 
     # --- checks: each returns what is wrong ---
 
@@ -159,9 +165,10 @@ class Service:
         comes_true(have_all_served, PATIENCE_S)
         return [f"{host.name} doesn't serve, and has {len(host.service_workers())} workers" for host in missing]
 
-    def check_stays_up(self) -> list[str]:
+    def check_stays_up(self, most_down: list[str] | None = None) -> list[str]:
         """By default, a fleet of this size switches one host at a time."""
-        return [f"{' and '.join(self.most_down)} were down together"] if len(self.most_down) > 1 else []
+        down = self.most_down if most_down is None else most_down
+        return [f"{' and '.join(down)} were down together"] if len(down) > 1 else []
 
     def check_destination(self, left: str, destination: str) -> list[str]:
         return sorted({f"{host} started {version} on its way from {left} to {destination}"

@@ -7,10 +7,11 @@ from contextlib import contextmanager
 from typing import Any
 
 from common import Violation, comes_true
-from service import DONE, PATIENCE_S, REFUSED, ROLLED_BACK, Said, Service
+from service import DONE, FAILED, PATIENCE_S, REFUSED, ROLLED_BACK, Said, Service
 
 BROKEN = 0.2  # the share of versions that never start
 UNDONE = 0.5  # of the others
+REPEATED = 0.5  # of the undos that stall; the next release inherits the others
 WAIT_S = 60   # then the operator continues with the next version
 
 
@@ -54,12 +55,16 @@ class ServiceOperator:
         self.steady = version if is_green and version and self.service.all_serve(version) else None
         self.is_installed |= self.steady is not None
 
+    def _ship(self, version: str, wait_s: int) -> Said:
+        with self.service.operation():
+            said = self.service.release(version, wait_s=wait_s)
+            if said.code == REFUSED:
+                said = self.service.release(version, "--despite", "failures", wait_s=wait_s)
+        return said
+
     def _release(self) -> str:
         version = self.service.build(works=not self.steady or self.random.random() >= BROKEN)
-        with self.service.operation():
-            said = self.service.release(version, wait_s=WAIT_S)
-            if said.code == REFUSED:
-                said = self.service.release(version, "--despite", "failures", wait_s=WAIT_S)
+        said = self._ship(version, WAIT_S)
         self._judge("release", said, version if said.code == DONE else self.steady)
         return version
 
@@ -67,6 +72,8 @@ class ServiceOperator:
         destination = self.service.read_plan(version)["rollback_to"]
         with self.service.operation():
             said = self.service.undo(version, wait_s=WAIT_S)
+            if said.code == FAILED and self.random.random() < REPEATED and self._wait_for_turn():
+                said = self.service.undo(version, wait_s=WAIT_S)
         if self.service.read_starts():
             self.run.promises.judge("goes-where-said", "undo", self.service.check_destination(version, destination))
         self._judge("undo", said, destination)
@@ -88,5 +95,12 @@ class ServiceOperator:
         self.thread.join()
 
     def settle(self) -> None:
-        if self.is_installed:
-            self.run.promises.judge("comes-back", "last-fault", self.service.check_comes_back())
+        """A stalled rollback or a leaked slot that blocked all releases would pass every other check, so one more must reach all hosts."""
+        if not self.is_installed:
+            return
+        self.run.promises.judge("comes-back", "last-fault", self.service.check_comes_back())
+        self.service.over.clear()
+        said = self._ship(version := self.service.build(), 3 * PATIENCE_S)
+        self.run.promises.judge("green-is-true", "last-release", self.service.check_green(said, version))
+        if said.code != DONE or not comes_true(lambda: self.service.all_serve(version), PATIENCE_S):
+            self.run.violation(f"after the last fault, a release didn't reach all hosts; see {self.service.folder}/commands.log")

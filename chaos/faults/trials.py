@@ -46,7 +46,7 @@ def play_undo(trial: Trial) -> None:
 
 
 def play_outage(trial: Trial) -> None:
-    """the database is down from a release's last stage until its rollback has ended"""
+    """the database is down from a release's last stage until its rollback has stalled"""
     service = trial.service
     trial.start_hosts()
     trial.install()
@@ -64,6 +64,22 @@ def play_outage(trial: Trial) -> None:
             trial.judge("green-is-true", "status", [] if is_shown else ["status shows no problem while no host serves"])
         trial.judge("comes-back", "outage", service.check_comes_back())
     trial.judge("goes-where-said", "outage", service.check_destination(version, destination))
+
+
+def play_canary_outage(trial: Trial) -> None:
+    """the database goes down in a canary's first minute, so the agent and the cluster both take it back"""
+    service = trial.service
+    trial.start_hosts()
+    old = trial.install()
+    (service.folder / "plan.yaml").write_text("guard: {approve_after: [canary]}\n")
+    expect_exit(service.release(version := service.build(), "-f", str(service.folder / "plan.yaml"), wait_s=1), UNDER_WAY)
+    trial.wait_for("the canary", lambda: version in map(service.ask_version, trial.hosts))
+    with service.operation():
+        with service.trouble("outage"):
+            said = service.command("wait", "plan", f"{SERVICE}-{version}", "--timeout", f"{2 * PATIENCE_S}s", "--output", "json")
+            trial.judge("green-is-true", "canary-outage", service.check_green(expect_exit(said, ROLLED_BACK, FAILED), old))
+        trial.judge("comes-back", "canary-outage", service.check_comes_back())
+    trial.judge("goes-where-said", "canary-outage", service.check_destination(version, old))
 
 
 def play_new_host(trial: Trial) -> None:
@@ -85,17 +101,25 @@ def play_new_host(trial: Trial) -> None:
 
 
 def play_dead_destination(trial: Trial) -> None:
-    """an undo to a version that no longer starts"""
+    """an undo to a version that no longer starts, and its repetition once that version starts again"""
     service = trial.service
     trial.start_hosts()
     old, new = trial.install(), trial.install()
     with service.operation(), service.trouble(f"dead-{old}"):
         said = expect_exit(service.undo(new, "--wave-timeout", "5s"), DONE, FAILED)
         trial.judge("green-is-true", "dead-destination", service.check_green(said, old))
-        comes_true(service.check_stays_up, PATIENCE_S)
+        comes_true(lambda: service.check_stays_up() or service.all_serve(new), PATIENCE_S)
+        comes_true(service.check_stays_up, 2 * LINGER_S)  # past another wave timeout
+        tried = sorted({host for host, _ in service.read_starts()})
+        trial.judge("stays-up", "stalled", [f"{' and '.join(tried)} tried a version that started nowhere"] if len(tried) > 1 else [])
+        trial.judge("comes-back", "stalled", service.check_comes_back())
     trial.judge("stays-up", "dead-destination", service.check_stays_up())
-    trial.judge("comes-back", "dead-destination", service.check_comes_back())
     trial.judge("goes-where-said", "dead-destination", service.check_destination(new, old))
+    with service.operation():
+        said = expect_exit(service.undo(new), DONE)
+    trial.judge("green-is-true", "repeated-undo", service.check_green(said, old))
+    trial.judge("stays-up", "repeated-undo", service.check_stays_up())
+    trial.wait_for("all hosts to serve the destination", lambda: service.all_serve(old))
 
 
 def play_broken_apply(trial: Trial) -> None:
@@ -106,6 +130,8 @@ def play_broken_apply(trial: Trial) -> None:
     with service.operation():
         said = expect_exit(service.release(service.build(apply=["/bin/false"])), ROLLED_BACK, FAILED)
     trial.judge("green-is-true", "broken-apply", service.check_green(said, old))
+    trial.judge("comes-back", "broken-apply", service.check_comes_back())
+    trial.judge("goes-where-said", "broken-apply", service.check_destination(old, old))
 
 # --- kill switches ---
 
@@ -117,11 +143,14 @@ def define_switch(trial: Trial, name: str) -> None:
     trial.wait_for(f"the flag {name}", lambda: all(host.read_flag(name) for host in trial.hosts))
 
 
-def activate_switch(trial: Trial, name: str) -> list[str]:
+def activate_switch(trial: Trial, name: str, first: int = 0) -> None:
+    trial.cluster.change("POST", f"/v1/kill-switches/{name}/activate", {"reason": "chaos"}, PATIENCE_S, first)
+
+
+def check_obeyed(trial: Trial, name: str) -> list[str]:
     """Waits for the hosts, and returns which of them don't obey."""
     def find_faults() -> list[str]:
         return [f"{host.name} doesn't obey the kill switch" for host in trial.hosts if host.read_flag(name) is not False]
-    trial.cluster.change("POST", f"/v1/kill-switches/{name}/activate", {"reason": "chaos"})
     began = time.monotonic()
     comes_true(lambda: not find_faults(), PATIENCE_S)
     trial.run.say(f"trial {trial.name}: waited {time.monotonic() - began:.1f} s for the kill switch {name}")
@@ -137,21 +166,20 @@ def play_lost_node(trial: Trial) -> None:
     host, nodes = trial.hosts[0], {node.url: node for node in trial.cluster.nodes}
     trial.start_hosts()
     define_switch(trial, "killed")
-    home = nodes[host.ask_home()]
+    home = nodes[host.ask_node()]
     home.end()
-    trial.judge("stop-arrives", "killed-node", activate_switch(trial, "killed"))
+    activate_switch(trial, "killed")
+    trial.judge("stop-arrives", "killed-node", check_obeyed(trial, "killed"))
     home.start()
     trial.cluster.wait_well("the restart")
     define_switch(trial, "frozen")
-    home, failed = nodes[host.ask_home()], count_failed_requests(host)
+    trial.wait_for("the second stream", lambda: host.ask_node("second_url") not in ("", host.ask_node()))
+    home = nodes[host.ask_node()]
     home.send(signal.SIGSTOP)
-    # A host that was just leaving this node gets an answer from its new one, and so shows that it isn't affected.
-    trial.cluster.change("POST", "/v1/flag-definitions", {"flags": {"news": {"variants": {"a": 1}, "defaultVariant": "a"}}, "reason": "chaos"})
-    has_left = comes_true(lambda: host.ask_home() != home.url, LINGER_S)
-    trial.judge("stop-arrives", "frozen-node-eventually", activate_switch(trial, "frozen"))
-    if not has_left:
-        is_late = count_failed_requests(host) > failed
-        trial.judge("stop-arrives", "frozen-node", [f"{host.name} obeyed only after a timeout"] if is_late else [])
+    activate_switch(trial, "frozen", first=trial.cluster.nodes.index(home) + 1)
+    failed = count_failed_requests(host)
+    trial.judge("stop-arrives", "frozen-node", check_obeyed(trial, "frozen") or (
+        [f"{host.name} obeyed only after a timeout"] if count_failed_requests(host) > failed else []))
 
 # --- recovery ---
 
@@ -159,7 +187,8 @@ def play_lost_node(trial: Trial) -> None:
 def get_ahead(trial: Trial) -> Callable[[], list[str]]:
     """Gives the host a version and a kill switch that the saved state lacks. Returns a check that it still has both."""
     host, version = trial.hosts[0], trial.install(no_rollback=True)
-    trial.judge("stop-arrives", "calm", activate_switch(trial, "cart"))
+    activate_switch(trial, "cart")
+    trial.judge("stop-arrives", "calm", check_obeyed(trial, "cart"))
     workers = host.service_workers()
 
     def check_unmoved() -> list[str]:
@@ -217,6 +246,7 @@ TRIALS = {
     "undo": Script(play_undo, hosts=3),
     # Its hosts are past a new version's first minute, as they are for most of a real stage.
     "outage": Script(play_outage, hosts=2, limits={"crash_seconds": 1}),
+    "canary-outage": Script(play_canary_outage, hosts=2),
     "new-host": Script(play_new_host, hosts=2),
     "dead-destination": Script(play_dead_destination, hosts=2),
     "broken-apply": Script(play_broken_apply, hosts=1),

@@ -19,8 +19,8 @@ def test_every_promise_is_exercised_and_only_the_listed_cases_fail():
     assert run.returncode == 0, (run.returncode, run.stdout[-1500:], run.stderr[-1000:])
     assert all(f"{title}: held in" in run.stdout for title in promises.PROMISES.values())
     assert run.stdout.count("expected failure") == len(promises.EXPECTED_FAILURES)
-    # A host may leave a node just before that is frozen.
-    assert all("frozen-node" in line for line in run.stdout.splitlines() if "not exercised" in line)
+    assert "not exercised" not in run.stdout
+    assert all(case in run.stdout for case in ("new-host", "dead-destination", "repeated-undo", "broken-apply", "frozen-node", "last-release"))
 
 
 def test_expected_failure_excuses_only_its_own_case_and_must_fail():

@@ -2,7 +2,6 @@
  * docs/watching.md lists the same; a test compares the two. */
 #include "fsm/attention/conditions.h"
 
-#include <jansson.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -207,14 +206,6 @@ static const char *fill_sentence(const struct finding *self, const char *pattern
     utf8_mend(sentence);
     bytes_done(&text);
     return sentence;
-}
-
-void finding_put_remedies(const struct finding *finding, json_t *object)
-{
-    if (finding->remedy_count > 0)
-        json_object_set_new(object, "remedies", json_array());
-    for (uint32_t i = 0; i < finding->remedy_count; i++)
-        json_array_append_new(json_object_get(object, "remedies"), json_string(finding->remedies[i]));
 }
 
 struct attention_row finding_row(const struct finding *finding, struct arena *arena)

@@ -87,6 +87,14 @@ static json_t *failures_json(struct view *view, const struct plan *plan, struct 
     return failures;
 }
 
+void finding_put_remedies(const struct finding *finding, json_t *object)
+{
+    if (finding->remedy_count > 0)
+        json_object_set_new(object, "remedies", json_array());
+    for (uint32_t i = 0; i < finding->remedy_count; i++)
+        json_array_append_new(json_object_get(object, "remedies"), json_string(finding->remedies[i]));
+}
+
 json_t *release_verdict_json(struct view *view, const struct plan *plan, const struct finding *finding,
                              struct arena *arena)
 {

@@ -17,7 +17,6 @@ const MARKED = "rollout.stage.opened,rollout.stage.halted,rollout.plan.paused,ro
 const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
 const recover = (id, strategy, more) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy, ...more } });
 
-/** @return null: no rollback at this pace has begun */
 async function wayBack(id, pace) {
   const plan = await readPlan(id), { nodes = 0, reverted = 0, version, state } = plan.revert ?? {};
   if (plan.phase !== "rolled_back" || state === "kept" || (pace === "immediate" && plan.actions.includes("rollback"))) return null;
@@ -38,11 +37,9 @@ function deeds(plan) {
   const offer = (label, deed) => button(label, () => sheet(deed), deed.exposes && "exposes");
   const isBack = plan.phase === "rolled_back", group = { with_plans: plan.with_plans }, what = isBack ? "The rollback" : subject;
   const again = more => isBack ? recover(id, "rollback", { pace: "staged", ...group, ...more }) : recover(id, "retry", more);
-  const despite = more => offer("Continue anyway…", { ...again(more), exposes: true, guard: plan.artifact.name });
+  const despite = name => offer("Continue anyway…", { ...again({ [name]: true }), exposes: true, guard: plan.artifact.name });
   const buttons = {
     repeat: offer("Try the rollback again…", { ...again(), why }),
-    despite_down: despite({ despite_down: true }),
-    despite_one_per: despite({ despite_one_per: true }),
     give_up: offer("Give up…", { ...again({ policy: "keep" }), exposes: true }),
     rollback: plan.revert?.state === "running" ? offer("Roll back the rest at once…", rollback(id, why, "immediate", group)) : button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), "safer"),
     pause: offer("Pause…", { path: `${route}/pause`, why, done: `${what} is paused` }),
@@ -55,7 +52,7 @@ function deeds(plan) {
     retry: offer("Try again…", { ...recover(id, "retry"), exposes: true, done: `${subject} is tried again` }),
     skip_failed: offer("Skip…", { ...recover(id, "skip_failed"), exposes: true, guard: plan.flags?.[0] ?? plan.artifact.name, done: "The stage is skipped" }),
   };
-  return [plan.actions.map(action => buttons[action]),
+  return [plan.actions.map(action => action.startsWith("despite_") ? despite(action) : buttons[action]),
     isBack && button("Open an incident…", () => openIncident({ title: `${subject} was rolled back`, planId: id, at: plan.ended_at }))];
 }
 

@@ -26,13 +26,23 @@ ROWS = [("", "calm")] + [(role, fault) for fault in list(FAULTS)[1:] for role in
 ETCD_ROWS = ROWS[:7]
 
 
+def run_until_acknowledged(command, env):
+    """When the command began to print its success, which is earlier than its exit. A command that fails is repeated."""
+    deadline = time.monotonic() + 60
+    while True:
+        with subprocess.Popen(["stdbuf", "-o0", *command], env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+            process.stdout.read(1)
+            printed_at, errors = time.monotonic(), process.communicate()[1]
+        if process.returncode == 0:
+            return printed_at
+        assert time.monotonic() < deadline, errors
+
+
 def time_command(command, env, wait_for_hosts):
-    """Milliseconds to the last host: from the command's start, and from its successful exit. A command that fails is repeated."""
+    """Milliseconds to the last host: from the command's start, and from its acknowledgement."""
     with ThreadPoolExecutor() as pool:
         began, arrival = time.monotonic(), pool.submit(wait_for_hosts)
-        while (ended := subprocess.run(command, env=env, capture_output=True, check=False)).returncode != 0:
-            assert time.monotonic() < began + 60, ended
-        acknowledged, arrived = time.monotonic(), arrival.result() or math.inf
+        acknowledged, arrived = run_until_acknowledged(command, env), arrival.result() or math.inf
     return (arrived - began) * 1000, max(arrived - acknowledged, 0) * 1000
 
 

@@ -28,8 +28,14 @@ def test_host_that_misses_the_switch_fails_drills_and_probes():
             assert "reached 1 host within" in drill(env, *PATIENT, "--reason", "test")
             wait_for("the failure to stay", lambda: ("cluster/drill", "drill_failed") in conditions(home))
 
+            cli(env, "kill-switch", "define", "STOP", "--flags", "cart")
+            begin_long_fault(env, home, "unplug")
+            cli(env, "kill-switch", "activate", "STOP", "--reason", "test")
+            wait_for("a real switch to end the fault, and arrive", lambda: '"killSwitch":"STOP"' in file.read_text())
+            cluster.wait_equal()
+
             home.kill(signal.SIGSTOP)
-            cluster.client().change("PUT", "/v1/flags/cart", {"value": True, "reason": "test"})
+            cluster.client().change("PUT", "/v1/flags/SANDBOX_MODE", {"value": "none", "reason": "waits for a leader"})
             ended = cli(env, "ha", "probe", "--for", "1s", *PATIENT[:2], "--max-switch", "2s", check=False)
             assert ended.returncode == FAILED and "the test switch didn't reach" in ended.stdout, ended
             home.kill(signal.SIGCONT)
@@ -65,6 +71,8 @@ def test_absent_host_is_left_out_and_releases_come_first():
             change(cluster, "/v1/rollouts", {"plan_id": name, "artifact": {"name": name, "version": "2"}, "publish": True, **more})
             assert "rollout timed is watching" in drill(env, "--show", "2", code=STOPPED)
             assert f"rollout {name} is watching" in drill(env, "--fault", "freeze", "--dry-run", code=1)
+            change(cluster, f"/v1/rollouts/{name}/pause", {"reason": "test"})
+        wait_for("paused rollouts to allow it", lambda: cli(env, "ha", "drill", "--fault", "freeze", "--dry-run", check=False).returncode == 0)
 
 
 main(globals())

@@ -31,6 +31,10 @@ static void stalled_rollback_names_its_host_and_remedies(void **state)
     assert_string_equal(
         answer_at(self, "items.0.remedies.3"),
         "give up, and keep this version: autonomy rollout recover p rollback --policy keep --reason REASON");
+    assert_done(run(self, "rollback.execute",
+                    "{\"target\": \"rollout_plan\", \"resource\": \"p\", \"reason\": \"r\"}"));
+    fleet_settle(&fleet);
+    assert_string_equal(page_at(self, "revert.pace"), "staged");
     assert_done(verb(self, "pause"));
     fleet_settle(&fleet);
     assert_plan(

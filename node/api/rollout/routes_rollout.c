@@ -7,6 +7,7 @@
 #include "fsm/answers.h"
 #include "fsm/attention/attention.h"
 #include "fsm/result.h"
+#include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/undo_view.h"
@@ -78,7 +79,7 @@ static enum error_code rollout_trial(struct request *request, struct view *view,
     return answer_refused_trial(request, view, code, &refusal);
 }
 
-/* The released default, immediate, would stop a whole quorum. The log can't tell it from a pace that was asked for. */
+/* The node fills the default in, because the log can't tell an absent pace from immediate. */
 static enum error_code choose_pace(struct request *request, struct error *error)
 {
     const char *plan_id = request_parameter(request, "plan_id");
@@ -92,7 +93,7 @@ static enum error_code choose_pace(struct request *request, struct error *error)
         return ERROR_OK;
     arena_init(&arena, PLAN_ARENA_BYTES);
     if (name_valid(plan_id) && plan_read_alone(view_reader(view), plan_id, &arena, &plan) &&
-        plan.one_per != NULL)
+        rollback_default_pace(&plan) == REVERT_STAGED)
         json_object_set_new(request->json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
     arena_done(&arena);
     service_view_close(request->service, view);

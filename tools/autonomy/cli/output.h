@@ -42,6 +42,7 @@ void warning_print(struct cli *cli, struct json_t *answer);
 void pending_print(struct cli *cli);
 /** --wave-timeout, when it was given, as the member of a rollback's body. */
 void put_wave_seconds(struct cli *cli, struct json_t *body);
+void put_despite(struct cli *cli, struct json_t *body);
 /** "1 of 3 voters is in contact, 2 are needed: bring back n1 or n3"; NULL while there is a majority.
  * @param role  the member of each that says "voter" */
 const char *quorum_advice(struct cli *cli, const struct json_t *members, const char *role);

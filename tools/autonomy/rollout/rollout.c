@@ -492,6 +492,22 @@ void put_wave_seconds(struct cli *cli, json_t *body)
                             json_integer((json_int_t)((cli_duration_ms(cli, "wave-timeout") + 999) / 1000)));
 }
 
+static bool is_budget_override(const char *despite)
+{
+    return despite != NULL && (strcmp(despite, "down") == 0 || strcmp(despite, "one_per") == 0);
+}
+
+/* An override of the budget keeps a rollback's pace. The immediate pace lifts the whole budget, and so needs none. */
+void put_despite(struct cli *cli, json_t *body)
+{
+    const char *despite = cli_value(cli, "despite"), *pace = cli_value(cli, "pace");
+    if (despite == NULL || (is_budget_override(despite) && pace != NULL && strcmp(pace, "immediate") == 0))
+        return;
+    json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", despite), json_true());
+    if (is_budget_override(despite))
+        json_object_set_new(body, "pace", json_string("staged"));
+}
+
 /* skip_failed acts on the stage that is current now. */
 static enum cli_exit preview_skip(struct cli *cli, const char *plan_id)
 {
@@ -511,10 +527,8 @@ static enum cli_exit run_recover(struct cli *cli)
     const char *plan_id = cli_value(cli, "plan-id"), *strategy = cli_value(cli, "strategy");
     bool rollback = strcmp(strategy, "rollback") == 0, skip = strcmp(strategy, "skip_failed") == 0;
     const char *despite = cli_value(cli, "despite");
-    const bool continues =
-        despite != NULL && (strcmp(despite, "down") == 0 || strcmp(despite, "one_per") == 0);
     if (!rollback && (cli_value(cli, "pace") || cli_value(cli, "policy") || cli_value(cli, "wave-timeout") ||
-                      cli_value(cli, "with") || (despite != NULL && (skip || !continues))))
+                      cli_value(cli, "with") || (despite != NULL && (skip || !is_budget_override(despite)))))
         return cli_fail(
             cli, CLI_USAGE,
             "--despite, --with, --pace, --policy and --wave-timeout belong to --strategy rollback");
@@ -532,11 +546,7 @@ static enum cli_exit run_recover(struct cli *cli)
     }
     json_t *body = body_of(cli, flags);
     put_wave_seconds(cli, body);
-    if (cli_value(cli, "despite"))
-        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", cli_value(cli, "despite")),
-                            json_true());
-    if (rollback && continues && !cli_value(cli, "pace")) /* the default would lift every limit */
-        json_object_set_new(body, "pace", json_string("staged"));
+    put_despite(cli, body);
     if (cli_value(cli, "with"))
         json_object_set_new(body, "with_plans", cli_split(cli_value(cli, "with")));
     for (size_t i = 0; i < json_array_size(json_object_get(body, "with_plans")); i++)

@@ -56,9 +56,8 @@ static enum cli_exit roll_back(struct cli *cli, const json_t *plans, size_t firs
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
                              "pace", cli_typed(cli, "pace") ? cli_value(cli, "pace") : pace);
     put_wave_seconds(cli, body);
-    if (cli_typed(cli, "despite") && !undo_overrides(cli, "archive"))
-        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", cli_value(cli, "despite")),
-                            json_true());
+    if (!undo_overrides(cli, "archive"))
+        put_despite(cli, body);
     if (end > first + 1)
         json_object_set_new(body, "with_plans", json_array());
     for (size_t i = first + 1; i < end; i++)

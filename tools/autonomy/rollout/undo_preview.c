@@ -27,7 +27,10 @@ bool undo_overrides(const struct cli *cli, const char *check)
 void undo_print_outlook(struct cli *cli, const json_t *undo, FILE *out)
 {
     const json_t *scopes = json_object_get(undo, "scopes");
-    const char *pace = cli_typed(cli, "pace") ? cli_value(cli, "pace") : member_text(cli, undo, "pace");
+    const char *pace = cli_typed(cli, "pace") ? cli_value(cli, "pace")
+                       : undo_overrides(cli, "down") || undo_overrides(cli, "one_per")
+                           ? "staged"
+                           : member_text(cli, undo, "pace");
     const char *says = member_text(cli, undo, strcmp(pace, "staged") == 0 ? "if_staged" : "if_immediate"),
                *old_agents = member_text(cli, undo, "old_agents");
     for (size_t i = 0; i < json_array_size(scopes); i++)

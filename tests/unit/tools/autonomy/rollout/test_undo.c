@@ -287,12 +287,13 @@ static void running_rollback_is_hurried(void **state)
     assert_non_null(strstr(ran.err, "the service will be down"));
     ran_done(&ran);
     struct fake_server *server = fake_start(replies, 3);
-    ran = run("rollout", "undo", "web", "--reason=bad", "--yes", "--pace=immediate", "--orchestrator-url",
-              server->url, NULL);
+    ran = run("rollout", "undo", "web", "--reason=bad", "--yes", "--pace=immediate", "--despite=down",
+              "--orchestrator-url", server->url, NULL);
     fake_stop(server);
     assert_int_equal(server->request_count, 3);
     assert_non_null(strstr(server->requests[2], "POST /v1/rollouts/o2/recover"));
     assert_non_null(strstr(server->requests[2], "\"pace\":\"immediate\""));
+    assert_null(strstr(server->requests[2], "despite"));
     fake_free(server);
     ran_done(&ran);
 }

@@ -91,6 +91,9 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     struct journal *journal = &self->journal;
     const char *version = journal->next.version;
     report_outcome(self, journal->next_offer, NULL);
+    /* Plans of level 4 drop their offer of an older version only at a second report, which the trial's end then causes. */
+    if (self->offer.is_retry)
+        SET_TEXT(journal->detail, "it came up on a later try");
     journal->by_hand = false;
     if (!journal->next_offer[0])
         offer_overrule(self, event->wishes, version);

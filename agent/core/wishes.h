@@ -22,15 +22,14 @@ struct offer {
     char url[OFFER_URL_BYTES];     /* "": likewise */
     char archive[PATH_TEXT_BYTES]; /* on this host already, and taken over; "": it comes from `url` */
     enum offer_direction direction;
-    bool no_rollback; /* this version, or one that the host skips, can't be undone */
-    char from[ARTIFACT_VERSION_BYTES_MAX +
-              1];      /* the host's version on the node's record; "": it doesn't say */
-    bool is_immediate; /* a rollback that neither drains nor returns */
-    bool has_run;      /* the destination of a rollback has been healthy on this host */
-    bool is_retry;     /* the answer to the report's `wants_retry` */
-    bool aborts;       /* only the news that `release`, which the host is switching to, was rolled back */
-    bool remove;       /* no version at all */
-    bool restart;      /* the worker of the version in use, and nothing else is wanted; only from this host */
+    bool no_rollback;                          /* this version, or one that the host skips, can't be undone */
+    char from[ARTIFACT_VERSION_BYTES_MAX + 1]; /* the host's version on record; "": not given */
+    bool is_immediate;                         /* a rollback that neither drains nor returns */
+    bool has_run;  /* the destination of a rollback has been healthy on this host */
+    bool is_retry; /* the answer to the report's `wants_retry` */
+    bool aborts;   /* only the news that `release`, which the host is switching to, was rolled back */
+    bool remove;   /* no version at all */
+    bool restart;  /* the worker of the version in use, and nothing else is wanted; only from this host */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
     char reason[201];
 };

@@ -20,9 +20,8 @@ struct host_status {
     enum artifact_activity activity;
     enum artifact_failure failure; /* of the last offer that the agent has finished */
     enum artifact_origin origin;   /* of `version` */
-    bool
-        borrowed_hook_failed; /* the `apply` of the version that it went back from; it may serve all the same */
-    bool owes_undrain;        /* its worker is up, but it counts as unhealthy until `undrain` succeeds */
+    bool borrowed_hook_failed;     /* an `apply` on its way back; it may serve all the same */
+    bool owes_undrain;             /* its worker is up, but it counts as unhealthy until `undrain` succeeds */
 };
 
 /** How far a host has come with its newest offer, if that is a rollback. */

@@ -147,7 +147,9 @@ static bool add_abort(struct reader reader, const struct host *host, const struc
         !plan_wanted_by_facts(reader, host->host_id, row->told.name, &now->facts, arena, &wish) ||
         !wish.must_abort)
         return false;
-    const struct host_artifact notice = {.told = row->told, .version = now->facts.next, .offer_id = "abort"};
+    const struct host_artifact notice = {.told = row->told,
+                                         .version = now->facts.next,
+                                         .offer_id = arena_printf(arena, "abort.%" PRIu64, row->offered_ms)};
     json_t *offer = offer_json(reader, host, &notice, HOST_REVERT, arena);
     json_object_set_new(offer, "abort", json_true());
     json_array_append_new(out->offers, offer);

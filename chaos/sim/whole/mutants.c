@@ -120,7 +120,7 @@ const struct mutant sim_mutants[] = {
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "flag-needs", .nodes = 1),
     HOOK("rollback-cascades", "a rollback moves on when its destination fails, and uninstalls in the end",
          .caught_by = "destination/cascade|comes-back/uninstalled", .seeds = 400, .scenario = "bad-day", .nodes = 1),
-    HOOK("rollback-on-trial", "a rollback is sent as an update, and its agent puts the destination on trial",
+    HOOK("rollback-on-trial", "an agent puts the destination of a rollback on trial",
          .caught_by = "destination/left-again", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("dead-host-returns", "a host that wasn't serving returns from a failed destination",
          .caught_by = "destination/dead-host", .seeds = 400, .scenario = "bad-day", .nodes = 1),

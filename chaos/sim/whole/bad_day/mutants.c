@@ -14,9 +14,8 @@ WRAP(wanted_is_rollback, bool, const struct wanted_plan *plans, size_t plan_coun
 {
     if (mutant_is("return-offered-as-new"))
         return false;
-    return mutant_is("rollback-on-trial") || mutant_is("rollback-cascades")
-               ? wanted->why == WANTED_TAKEN_BACK
-               : REAL(wanted_is_rollback)(plans, plan_count, host, wanted);
+    return mutant_is("rollback-cascades") ? wanted->why == WANTED_TAKEN_BACK
+                                          : REAL(wanted_is_rollback)(plans, plan_count, host, wanted);
 }
 
 WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_event *event)
@@ -24,7 +23,9 @@ WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_ev
     const bool was_starting = self->state == STATE_STARTING;
     const struct unit_action action = REAL(unit_step)(self, event);
     if (was_starting && self->state == STATE_RECORDING && mutant_is("rollback-on-trial"))
-        self->journal.on_trial = !self->journal.next_is_back;
+        self->journal.on_trial |= !self->journal.failed;
+    self->journal.is_rollback |=
+        self->state == STATE_BEGINNING && self->journal.goes_back && mutant_is("rollback-cascades");
     self->journal.is_one_way &= !mutant_is("agent-crosses-back");
     self->journal.was_serving |= mutant_is("dead-host-returns");
     self->journal.was_serving &= !mutant_is("serving-host-stays");

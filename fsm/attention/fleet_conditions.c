@@ -11,6 +11,8 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/view.h"
 
+#define LONG_SWITCH_MS   60000u
+#define SERVICES_MAX     512u /* that are told apart by a hash of their name */
 #define SAMPLE_HOSTS     1000u
 #define HOST_ARENA_BYTES (16u * 1024u * 1024u)
 /* The agent puts changed files back, and nobody acknowledges that: the row stays until the next morning. */
@@ -74,6 +76,11 @@ struct fleet_survey {
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
     struct trouble one_node, flags_unwritten;
+    struct service {
+        bool is_served;
+        const char *host_id, *why; /* the first host that is down in a long switch */
+        uint64_t since_ms;
+    } services[SERVICES_MAX];
     uint64_t total;
     uint32_t vain_lookups; /* in plans, for hosts that rightly have no version */
 };
@@ -140,6 +147,39 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
             quote_row(self, host, changed, changed->told.failed ? NULL : changed->told.detail);
 }
 
+/* A switch excuses a worker that is down, but not for long if no other host serves the artifact. */
+static void survey_service(struct fleet_survey *self, const struct host *host,
+                           const struct host_artifact *row)
+{
+    struct service *service = &self->services[span_hash(span_text(row->told.name)) % SERVICES_MAX];
+    service->is_served |= text_given(row->told.version);
+    if (service->is_served || service->host_id != NULL || row->evidence.ran_count == 0 ||
+        host_name_is_staged(row->told.name) || host_last_status(row).version == NULL ||
+        host_row_is_unhealthy(row))
+        return;
+    const uint64_t since_ms = store_wall_ms(reader_meta(self->reader), row->since_ms);
+    bool was_failing = false;
+    for (size_t i = 0; i < row->evidence.excused_count; i++)
+        was_failing |= strcmp(row->evidence.excused[i], row->told.name) == 0;
+    const uint64_t offered_ms = store_wall_ms(reader_meta(self->reader), row->offered_ms);
+    const bool has_failed_since = row->told.failed && host_text_same(row->told.offer_id, row->offer_id);
+    if (!(was_failing && row->restart_id == NULL) &&
+        time_is_before(self->time, (has_failed_since ? offered_ms : since_ms) + LONG_SWITCH_MS))
+        return;
+    service->host_id = arena_printf(&self->arena, "%s", host->host_id);
+    service->why = quote_row(self, host, row, "it hasn't come up yet, and no other host serves it");
+    service->since_ms = since_ms;
+}
+
+static void count_unserved(struct fleet_survey *self)
+{
+    for (const struct service *service = self->services;
+         service < self->services + SERVICES_MAX && self->unwell.finding.count == 0; service++)
+        if (!service->is_served && service->host_id != NULL &&
+            count_host(self, &self->unwell, &(struct host){.host_id = service->host_id}, service->since_ms))
+            self->unwell.finding.why = service->why;
+}
+
 /* Nothing is known to be installed or on its way, and no person has chosen that. */
 static bool has_no_version(const struct host_artifact *row)
 {
@@ -195,6 +235,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         return;
     }
     survey_workers(self, host, arena);
+    for (size_t i = 0; i < host->artifact_count; i++)
+        survey_service(self, host, &host->artifacts[i]);
     if (reader_meta(self->reader)->level >= LEVEL_3)
         survey_installed(self, host, arena);
     survey_relay(self, host);
@@ -263,6 +305,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
 {
     struct fleet_survey self = {.reader = view_reader(view), .time = time};
     survey_fleet(&self, view, UINT64_MAX);
+    count_unserved(&self);
     if (self.too_old.finding.count > 0)
         flag_each_with_needs(self.reader, name_needy_flag, &self);
     if (self.too_old.finding.by != NULL)

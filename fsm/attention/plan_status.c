@@ -3,7 +3,7 @@
 #include <inttypes.h>
 
 #include "fsm/attention/search.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
@@ -185,6 +185,30 @@ static enum release_outcome judge_rollout(struct search *self)
     return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
 }
 
+static bool find_down_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
+    const bool is_down =
+        row != NULL && !text_given(row->told.version) && host_last_status(row).version != NULL;
+    arena_done(&one);
+    return note_match(self, is_down ? arena_printf(self->arena, "%s (not serving)", node->node_id) : NULL);
+}
+
+/* The plan has no slot for these hosts: another plan has taken them over, or they moved below level 5. */
+static void name_other_down_hosts(struct search *self, enum release_outcome outcome)
+{
+    static const enum node_state states[] = {NODE_FAILED, NODE_REVERTED, NODE_SUPERSEDED};
+    const bool has_named_them = outcome == RELEASE_OUTCOME_COMPLETED && plan_is_guarded(self->plan);
+    if (outcome > RELEASE_OUTCOME_ROLLED_BACK || has_named_them || plan_stages_flags(self->plan))
+        return;
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
+        release_hosts(self->view, self->plan, states[i], find_down_host, self);
+}
+
 static void find_outcome(struct search *search, struct plan_status *status)
 {
     const struct plan *plan = search->plan;
@@ -199,6 +223,7 @@ static void find_outcome(struct search *search, struct plan_status *status)
     status->outcome = is_taken_back           ? judge_rollback(search, &status->finding)
                       : plan_is_guarded(plan) ? judge_release(search)
                                               : judge_rollout(search);
+    name_other_down_hosts(search, status->outcome);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
     if (status->awaited == NULL && search->count > 0)
         status->awaited = words_names(search->names, search->count, search->arena);

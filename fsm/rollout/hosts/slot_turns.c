@@ -64,8 +64,9 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
             return refuse_host(self, seat, claim, 0);
         const uint64_t group =
             budget_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
-        if (group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
-                            self->apply->arena) != NULL)
+        const bool owes_answer = group != 0 && host->answers && self->seats->row->evidence.asked != 0;
+        if (owes_answer || group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
+                                           self->apply->arena) != NULL)
             return refuse_host(self, seat, CLAIM_PARTNER, group);
     }
     self->admitted = seat;

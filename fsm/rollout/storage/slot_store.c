@@ -78,12 +78,13 @@ static void count_slot(struct apply *apply, struct plan *plan, const struct plan
 
 void slot_set(struct apply *apply, struct plan *plan, struct plan_node *node, enum slot slot)
 {
+    if (slot != SLOT_AWAY || node->budget.slot != SLOT_NONE)
+        plan->budget.changed_ms = apply->time_ms;
     count_slot(apply, plan, node, false);
     node->budget.slot = slot;
     node->budget.was_down &= slot != SLOT_NONE;
     node->budget.since_ms = slot > SLOT_SWITCHING ? host_moment(apply) : 0;
     count_slot(apply, plan, node, true);
-    plan->budget.changed_ms = apply->time_ms;
 }
 
 struct slot_hosts slot_find_hosts(struct reader reader, const struct plan *plan, enum slot slot,

@@ -132,7 +132,8 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
                             member_text(cli, guard, "requests"),
                             *hosts ? arena_printf(&cli->arena, " Left out so far: %s.", hosts) : "");
     if (exit == CLI_ROLLED_BACK)
-        return arena_printf(&cli->arena, "%s.%s%s", member_text(cli, plan, "text"),
+        return arena_printf(&cli->arena, "%s.%s%s%s", member_text(cli, plan, "text"),
+                            *hosts ? arena_printf(&cli->arena, " Check %s.", hosts) : "",
                             *why ? " The reason: " : "", why);
     if (*hosts && !member_is(cli, plan, "condition", "rollback_stalled") &&
         !member_is(cli, plan, "condition", "not_serving"))

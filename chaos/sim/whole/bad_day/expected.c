@@ -6,11 +6,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"stays-up/level-4", 200, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
     {"stays-up/cut-off", 20000, "a host that loses contact for over a minute in its switch stops counting, so that it locks out no fix"},
     {"recovery/caught-up", 200, "hosts follow reverted disks once the log is as long as before"},
-    {"green/status-in-switch", 10000, "`status` sees no problem while all hosts are down in a long switch"},
-    {"green/status-at-level-4", 10000, "without stored facts, `status` misses a worker that is down after a failed offer"},
-    {"green/overtaken", 2000, "a completed plan doesn't name a host that it took down, and that a newer plan has"},
-    {"green/own-return", 200, "a plan counts as rolled back while a host that went back by itself is down"},
-    {"green/rollback", 400, "a plan counts as rolled back before a host that it sent back serves"},
 };
 /* clang-format on */
 

@@ -129,8 +129,8 @@ static bool check_wait(uint32_t number)
     const char *outcome = member_text(plan, "outcome");
     EACH_HOST (host) {
         const struct history *history = history_of(host);
-        if (!history->owes_service || history->moved_ms >= asked_ms ||
-            is_named(member_text(plan, "awaited"), host))
+        if (!history->owes_service || host->programs[PROGRAM_WEB].link.version[0] == '\0' ||
+            history->moved_ms >= asked_ms || is_named(member_text(plan, "awaited"), host))
             continue;
         const bool went_forward = history->move == MOVE_RELEASE && history->to == number;
         PROMISE(strcmp(outcome, "completed") != 0 || !went_forward,

@@ -1,0 +1,442 @@
+/* Goal: releases, rollbacks and restarts never have more hosts out than their limit, and a stall always has a way out.
+ * Method: six hosts in three pairs report as agents do, one step at a time; the tests look at which hosts would get an order. */
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/storage/storage.h"
+#include "support/fleet_fixture.h"
+
+#define HOSTS     6u
+#define STAGED    ROLLBACK ", \"pace\": \"staged\""
+#define PAIRS     ", \"one_per\": \"pair\""
+#define TEXT(...) arena_printf(&fixture->arena, __VA_ARGS__)
+
+static struct fixture *fixture;
+static struct agent {
+    char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
+    bool is_down, has_failed, is_offline, is_crashing;
+    char next[8], order_id[HOST_OFFER_BYTES + 1]; /* from its last answer */
+} agents[HOSTS];
+
+static const char *describe_host(uint32_t i)
+{
+    const struct agent *self = &agents[i];
+    return TEXT(
+        "{\"host_id\": \"h%u\", \"agent_version\": \"0.5.0\", \"seen\": 1000000, \"labels\": {\"pair\": "
+        "\"%u\"}, "
+        "\"artifacts\": [{\"name\": \"web\", \"%s\": \"%s\", \"offer_id\": \"%s\", \"failed\": %s, "
+        "\"restarts\": %u, "
+        "\"worker\": {\"runs\": true}%s}]}",
+        i, i / 2, self->is_down ? "on" : "version", self->version, self->offer_id,
+        self->has_failed ? "true" : "false", self->is_crashing ? 3u : 0u,
+        self->waiting_id[0] ? TEXT(", \"waiting_id\": \"%s\", \"waits\": \"window\"", self->waiting_id) : "");
+}
+
+static const char *member_of(const json_t *list, const char *name)
+{
+    const char *text = json_string_value(json_object_get(json_array_get(list, 0), name));
+    return text == NULL ? "" : text;
+}
+
+/* @return whether it had news */
+static bool poll_host(uint32_t i)
+{
+    const char *text = describe_host(i);
+    struct agent *self = &agents[i];
+    struct error error = {0};
+    struct host_report report;
+    struct host_orders orders;
+    json_t *json = json_loads(text, 0, NULL);
+    if (schema_from_json(&host_report_schema, json, &fixture->arena, &report, &error) != ERROR_OK)
+        fail_msg("%s", error.message);
+    json_decref(json);
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_host_orders(view, &report, &orders, &error), ERROR_OK);
+    view_close(view);
+    text_print(self->next, sizeof self->next, "%s", member_of(orders.offers, "version"));
+    text_print(self->order_id, sizeof self->order_id, "%s%s", member_of(orders.offers, "offer_id"),
+               member_of(orders.restarts, "restart_id"));
+    host_orders_done(&orders);
+    if (orders.differs)
+        assert_result(run(fixture, "host.report", "{\"hosts\": [%s]}", text), RESULT_OK);
+    return orders.differs;
+}
+
+/* Lets reports and ticks come to rest. @return the numbers of the hosts that have an order and don't wait with it */
+static const char *find_turns(void)
+{
+    const char *turns = "";
+    bool has_changed = true;
+    for (uint32_t round = 0; has_changed; round++) {
+        assert_true(round < 50);
+        pass_time(fixture, 10);
+        has_changed = next_deadline(fixture) == FSM_DEADLINE_SWEEP;
+        tick(fixture);
+        for (uint32_t i = 0; i < HOSTS; i++)
+            has_changed |= !agents[i].is_offline && poll_host(i);
+        has_changed |= next_deadline(fixture) == FSM_DEADLINE_SWEEP;
+    }
+    for (uint32_t i = 0; i < HOSTS; i++)
+        if (agents[i].order_id[0] && !agents[i].waiting_id[0] && !agents[i].is_offline)
+            turns = TEXT("%s%u", turns, i);
+    return turns;
+}
+#define assert_turns(turns) assert_string_equal(find_turns(), turns)
+
+static void wait_seconds(uint64_t seconds)
+{
+    (void)find_turns();
+    pass_time(fixture, seconds * 1000);
+    (void)find_turns();
+}
+
+enum end { ARRIVES, RETURNS, STAYS_DOWN };
+
+static void finish(uint32_t i, enum end end)
+{
+    struct agent *self = &agents[i];
+    assert_true(self->next[0] != '\0');
+    memcpy(self->offer_id, self->order_id, sizeof self->offer_id);
+    if (end != RETURNS)
+        memcpy(self->version, self->next, sizeof self->version);
+    self->has_failed = end != ARRIVES;
+    self->is_down = end == STAYS_DOWN;
+}
+
+/* @return the version of each host */
+static const char *finish_all(size_t at_most)
+{
+    const char *versions = "";
+    for (const char *turns; *(turns = find_turns()) != '\0'; wait_seconds(16)) {
+        assert_in_range(strlen(turns), 1, at_most);
+        for (; *turns != '\0'; turns++)
+            finish((uint32_t)(*turns - '0'), ARRIVES);
+    }
+    for (uint32_t i = 0; i < HOSTS; i++)
+        versions = TEXT("%s%s", versions, agents[i].version);
+    return versions;
+}
+
+static void create(const char *plan_id, uint32_t version, const char *stage, const char *more)
+{
+    assert_result(run(fixture, "rollout.create",
+                      "{\"plan_id\": \"%s\", \"artifact\": {\"name\": \"web\", \"version\": \"%u\"}, "
+                      "\"publish\": true, \"stages\": [{%s}]%s}",
+                      plan_id, version, stage, more),
+                  RESULT_CREATED);
+}
+
+static void release(uint32_t version, uint32_t limit, const char *more)
+{
+    create(TEXT("p%u", version), version, TEXT("\"max_parallel\": %u", limit), more);
+}
+
+static void ship(uint32_t limit, const char *more)
+{
+    release(2, limit, more);
+    assert_string_equal(finish_all(limit), "222222");
+}
+
+static void steer(const char *how)
+{
+    act(fixture, "p2", "rollout.recover", how);
+}
+
+static void assert_stall(enum stall stall, const char *host_id)
+{
+    struct plan plan;
+    wait_seconds(200);
+    assert_turns("");
+    struct view *view = view_open(fixture->fsm);
+    assert_true(plan_read(view_reader(view), "p2", &fixture->arena, &plan));
+    const enum stall found = budget_find_stall(&plan, view_wall_ms(view));
+    const struct budget_wait wait = budget_find_wait(view_reader(view), &plan, found, &fixture->arena);
+    view_close(view);
+    assert_int_equal(found, stall);
+    assert_string_equal(wait.host_id, host_id);
+}
+
+static void fall_silent(uint32_t i)
+{
+    agents[i].is_offline = true;
+    assert_result(run(fixture, "host.silent", "{\"hosts\": [\"h%u\"]}", i), RESULT_OK);
+}
+
+static void restart(void)
+{
+    assert_result(run(fixture, "fleet.restart", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+}
+
+/* --- releases --- */
+
+static void lose_second_host(void)
+{
+    release(2, 1, "");
+    assert_turns("0");
+    finish(0, ARRIVES);
+    assert_turns("1");
+    finish(1, STAYS_DOWN);
+    assert_stall(STALL_HOSTS_DOWN, "h1");
+}
+
+static void fix_takes_the_host_that_is_down_first(void **state)
+{
+    (void)state;
+    lose_second_host();
+    release(3, 1, "");
+    assert_turns("1");
+    assert_string_equal(finish_all(1), "333333");
+}
+
+static void removing_a_host_frees_its_slot(void **state)
+{
+    (void)state;
+    lose_second_host();
+    agents[1].is_offline = true;
+    assert_result(run(fixture, "host.remove", "{\"host_id\": \"h1\", \"reason\": \"r\"}"), RESULT_OK);
+    assert_turns("2");
+}
+
+static void silent_host_holds_its_release_but_no_rollback(void **state)
+{
+    (void)state;
+    lose_second_host();
+    fall_silent(1);
+    assert_stall(STALL_HOSTS_DOWN, "h1");
+    steer(STAGED);
+    assert_turns("0");
+}
+
+static void window_that_opens_keeps_the_pace(void **state)
+{
+    (void)state;
+    release(2, 1, "");
+    for (uint32_t i = 0; i < 3; i++) {
+        assert_turns(TEXT("%u", i));
+        memcpy(agents[i].waiting_id, agents[i].order_id, sizeof agents[i].waiting_id);
+    }
+    assert_string_equal(finish_all(1), "111222");
+    for (uint32_t i = 0; i < 3; i++)
+        agents[i].waiting_id[0] = '\0';
+    assert_string_equal(finish_all(1), "222222");
+}
+
+static void late_hosts_keep_the_pace_in_both_directions(void **state)
+{
+    (void)state;
+    for (uint32_t back = 0; back < 2; back++) {
+        for (uint32_t i = 0; i < 3; i++)
+            fall_silent(i);
+        if (back)
+            steer(STAGED);
+        else
+            release(2, 1, "");
+        assert_string_equal(finish_all(1), back ? "222111" : "111222");
+        if (!back)
+            steer(", \"strategy\": \"skip_failed\"");
+        for (uint32_t i = 0; i < 3; i++)
+            agents[i].is_offline = false;
+        assert_string_equal(finish_all(1), back ? "111111" : "222222");
+    }
+}
+
+static void partner_that_has_just_died_holds_its_pair(void **state)
+{
+    (void)state;
+    agents[1].is_offline = true;
+    release(2, 6, PAIRS);
+    assert_string_equal(finish_all(2), "112222");
+    assert_stall(STALL_PARTNER, "h1");
+    steer(RETRY ", \"despite_one_per\": true");
+    assert_turns("0");
+}
+
+/* --- rollbacks --- */
+
+static void fail_canary(enum end end)
+{
+    ship(2, "");
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, end);
+    assert_stall(STALL_FIRST_FAILED, "h0");
+}
+
+static void stall_ends_when_the_canary_stays_up(void **state)
+{
+    (void)state;
+    fail_canary(STAYS_DOWN);
+    agents[0].is_down = false;
+    agents[0].is_crashing = true;
+    assert_turns("");
+    wait_seconds(16);
+    wait_seconds(16);
+    assert_turns("12");
+}
+
+static void operator_continues_past_the_canary(void **state)
+{
+    (void)state;
+    fail_canary(RETURNS);
+    steer(ROLLBACK ", \"despite_down\": true");
+    assert_turns("1");
+    assert_string_equal(finish_all(2), "211111");
+}
+
+static void immediate_pace_lifts_a_stall(void **state)
+{
+    (void)state;
+    fail_canary(RETURNS);
+    steer(ROLLBACK);
+    assert_turns("012345");
+}
+
+static void giving_up_leaves_room_for_a_fix(void **state)
+{
+    (void)state;
+    fail_canary(STAYS_DOWN);
+    steer(ROLLBACK ", \"policy\": \"keep\"");
+    assert_turns("");
+    release(3, 1, "");
+    assert_string_equal(finish_all(1), "333333");
+}
+
+static void destination_that_dies_at_once_takes_one_host(void **state)
+{
+    (void)state;
+    ship(2, "");
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, ARRIVES);
+    assert_turns("");
+    agents[0].is_down = true;
+    assert_stall(STALL_FIRST_FAILED, "h0");
+}
+
+static void half_of_a_dead_fleet_tries_first(void **state)
+{
+    (void)state;
+    ship(1, "");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_down = true;
+    assert_turns("");
+    steer(STAGED);
+    assert_turns("012");
+    finish(0, RETURNS);
+    assert_turns("12");
+    finish(1, ARRIVES);
+    assert_turns("2345");
+    assert_string_equal(finish_all(4), "111111");
+}
+
+static void timeout_frees_only_a_host_that_does_not_answer(void **state)
+{
+    (void)state;
+    ship(1, "");
+    steer(STAGED ", \"wave_seconds\": 20");
+    for (uint32_t i = 0; i < 8; i++) {
+        agents[0].is_offline = i >= 4;
+        wait_seconds(11);
+        assert_true(i >= 4 || strcmp(find_turns(), "0") == 0);
+    }
+    agents[0].is_offline = false;
+    assert_turns("1");
+    assert_string_equal(finish_all(1), "111111");
+}
+
+static void plans_of_one_undo_share_pace_and_pause(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 3; i++)
+        create(TEXT("p%u", i), 2,
+               TEXT("\"max_parallel\": %u, \"target\": {\"labels\": {\"pair\": \"%u\"}}", i + 1, i), "");
+    assert_turns("02345");
+    assert_string_equal(finish_all(5), "222222");
+    assert_result(run(fixture, "rollout.recover",
+                      "{\"plan_id\": \"p2\", \"reason\": \"r\", \"with_plans\": [\"p1\", \"typo\"]" STAGED
+                      "}"),
+                  RESULT_PLAN_NOT_FOUND);
+    assert_turns("");
+    steer(STAGED ", \"with_plans\": [\"p1\", \"p0\"]");
+    act(fixture, "p0", "rollout.pause", "");
+    assert_string_equal(finish_all(1), "222212");
+    act(fixture, "p2", "rollout.resume", "");
+    assert_string_equal(finish_all(1), "111111");
+}
+
+/* --- restarts --- */
+
+static void restart_and_release_wait_for_each_other(void **state)
+{
+    (void)state;
+    restart();
+    assert_turns("0");
+    release(2, 1, "");
+    assert_turns("0");
+    assert_string_equal(agents[0].next, "");
+    assert_result(run(fixture, "fleet.restart.stop", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_OK);
+    assert_turns("0");
+    finish(0, ARRIVES);
+    assert_turns("1");
+    restart();
+    assert_turns("1");
+}
+
+static void restart_takes_the_host_that_is_down_first(void **state)
+{
+    (void)state;
+    lose_second_host();
+    restart();
+    assert_turns("1");
+}
+
+static void restart_spares_the_partner_of_a_dead_machine(void **state)
+{
+    (void)state;
+    ship(3, PAIRS);
+    agents[1].is_offline = true;
+    restart();
+    wait_seconds(16);
+    assert_turns("");
+    assert_result(run(fixture, "fleet.restart",
+                      "{\"artifact\": \"web\", \"reason\": \"r\", \"despite_one_per\": true}"),
+                  RESULT_CREATED);
+    assert_turns("0");
+}
+
+static int set_up(void **state)
+{
+    fixture_set_up(state);
+    fixture = *state;
+    fixture_found(fixture, FSM_LEVEL);
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i] = (struct agent){.version = "1"};
+    assert_turns("");
+    return 0;
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, plan_tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(fix_takes_the_host_that_is_down_first),
+        TEST(removing_a_host_frees_its_slot),
+        TEST(silent_host_holds_its_release_but_no_rollback),
+        TEST(window_that_opens_keeps_the_pace),
+        TEST(late_hosts_keep_the_pace_in_both_directions),
+        TEST(partner_that_has_just_died_holds_its_pair),
+        TEST(stall_ends_when_the_canary_stays_up),
+        TEST(operator_continues_past_the_canary),
+        TEST(immediate_pace_lifts_a_stall),
+        TEST(giving_up_leaves_room_for_a_fix),
+        TEST(destination_that_dies_at_once_takes_one_host),
+        TEST(half_of_a_dead_fleet_tries_first),
+        TEST(timeout_frees_only_a_host_that_does_not_answer),
+        TEST(plans_of_one_undo_share_pace_and_pause),
+        TEST(restart_and_release_wait_for_each_other),
+        TEST(restart_takes_the_host_that_is_down_first),
+        TEST(restart_spares_the_partner_of_a_dead_machine),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

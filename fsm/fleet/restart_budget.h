@@ -14,8 +14,8 @@ struct restart_budget {
 
 struct restart_verdict {
     bool may_go;
-    const char
-        *culprit; /* a host that is down, so that waiting won't help; NULL: none. In the budget's arena */
+    /* a host that is down, so that waiting won't help; NULL: none. In the budget's arena */
+    const char *culprit;
     const char *label; /* of one_per, if that is the reason */
 };
 

@@ -338,7 +338,7 @@ static void take_overrides(struct apply *apply, struct plan *plan, const struct 
     budget->changed_ms = apply->time_ms;
     if (request->with_plan_count > 0)
         budget->undo = apply->index;
-    if (!request->despite_down && request->strategy != RECOVER_SKIP_FAILED)
+    if (!request->despite_down)
         return;
     budget->excused_ms = plan_moment(apply);
     budget->failed = NULL;

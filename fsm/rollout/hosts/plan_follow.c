@@ -331,7 +331,8 @@ static void offer_within_budget(struct party *self)
         send_offer(self);
         return;
     }
-    seat_stage(self, seat);
+    if (home == NULL && self->slots.admitted != seat)
+        seat_stage(self, seat);
     if (is_admitted(self, seat, home != NULL && is_new)) {
         if (is_new)
             send_offer(self);

@@ -62,7 +62,11 @@ static bool is_excused(const struct slots *self)
     const struct seats *seats = self->seats;
     const struct seat *holder = self->holder;
     const struct node_budget *own = &holder->node.budget;
-    const uint64_t since_ms = own->since_ms != 0 ? own->since_ms : seats->row->offered_ms;
+    const struct evidence *evidence = &seats->row->evidence;
+    const uint64_t since_ms = own->since_ms != 0       ? own->since_ms
+                              : own->slot != SLOT_NONE ? seats->row->offered_ms
+                              : evidence->asked != 0   ? evidence->asked_ms
+                                                       : UINT64_MAX;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
             return true;

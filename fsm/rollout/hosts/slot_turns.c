@@ -91,7 +91,11 @@ void slots_place(const struct slots *self, struct seat *seat)
     const bool is_refused = refusal.seat == seat,
                is_queued = plan_is_withdrawn(plan) ? node->exposed : node->queued;
     const bool parked = node->state == NODE_OFFERED && (is_refused || node->budget.slot == SLOT_PARKED);
-    if (!is_refused || (refusal.list == CLAIM_SERVING && is_queued))
+    /* Hosts that are broken for reasons of their own must not fill a release's early stages. */
+    const bool keeps_order =
+        refusal.list == CLAIM_SERVING ||
+        (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restart.down == 0);
+    if (!is_refused || (keeps_order && is_queued))
         refusal = (struct refusal){.list = CLAIM_NONE};
     else if (refusal.list == CLAIM_PARTNER && !is_queued)
         refusal.list = CLAIM_PARTNER_LATE;

@@ -61,6 +61,7 @@ void plan_queue_run(struct apply *apply, struct plan *plan, uint32_t *budget)
 static void settle_listed(struct apply *apply, struct plan *plan, const char *host_id, uint32_t *budget)
 {
     struct plan_node node;
+    plan->budget.served = arena_printf(plan->arena, "%s", host_id);
     if (plan->pool != NULL) {
         plan_lineup_settle_for(apply, apply->lineup, host_id, budget);
     } else if (plan_node_read(apply_reader(apply), plan, host_id, apply->arena,

@@ -48,5 +48,6 @@ static const struct field plan_fields[] = {
     FIELD(plan_budget, canary_ms, FIELD_U64),
     FIELD(plan_budget, failed, FIELD_NAME),
     FIELD(plan_budget, has_given_up, FIELD_BOOL),
+    FIELD(plan_budget, served, FIELD_NAME),
 };
 const struct schema plan_budget_schema = SCHEMA("plan budget", struct plan_budget, plan_fields);

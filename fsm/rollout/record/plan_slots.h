@@ -60,6 +60,7 @@ struct plan_budget {
     uint64_t surveyed_ms;        /* one_per trusts only answers to questions from then on */
     bool is_surveying;           /* not all hosts have been asked yet */
     bool despite_one_per;
+    const char *served; /* the last host taken from a list; searching behind it skips deleted keys */
     /* Of its rollback: */
     bool is_paused;
     uint64_t undo;       /* the entry that rolled it back together with other plans; 0: none did */

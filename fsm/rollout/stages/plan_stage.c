@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -193,6 +194,8 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan)
 
 void plan_skip(struct apply *apply, struct plan *plan)
 {
+    if (budget_applies(plan))
+        plan->budget.excused_ms = plan_moment(apply);
     plan->halted = false;
     if (plan->phase == PLAN_COMPLETED)
         return; /* there is no stage to skip: late nodes are offered the artifact again */

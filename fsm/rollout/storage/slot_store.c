@@ -133,7 +133,15 @@ struct slot_hosts slot_find_waiting(struct reader reader, const struct plan *pla
 {
     if (list >= CLAIM_PARTNER && number == 0)
         return gather_hosts(reader, list_prefix(plan, list), sizeof number, arena);
-    return gather_hosts(reader, add_number(list_prefix(plan, list), number), 0, arena);
+    const struct store_key prefix = add_number(list_prefix(plan, list), number),
+                           limit = store_key_after(&prefix);
+    struct gathering next = {.arena = arena, .head = prefix.length};
+    if (list < CLAIM_PARTNER && plan->budget.served != NULL) {
+        struct store_key first = prefix;
+        store_key_append(&first, span_text(plan->budget.served));
+        reader_scan_range(reader, &first, &limit, gather_host, &next);
+    }
+    return next.hosts.count > 0 ? next.hosts : gather_hosts(reader, prefix, 0, arena);
 }
 
 /* --- groups --- */

@@ -24,7 +24,7 @@ struct slot_hosts {
 /** The first hosts with SLOT_DOWN, SLOT_LOST or SLOT_EXCUSED. */
 struct slot_hosts slot_find_hosts(struct reader reader, const struct plan *plan, enum slot slot,
                                   struct arena *arena);
-/** The first hosts of a list. @param number  their stage, or their group; 0: any group */
+/** The next hosts of a list. @param number  their stage, or their group; 0: any group */
 struct slot_hosts slot_find_waiting(struct reader reader, const struct plan *plan, enum claim list,
                                     uint64_t number, struct arena *arena);
 

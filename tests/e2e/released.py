@@ -188,7 +188,7 @@ def differences(was: Any, now: Any, where: str = "") -> Iterator[str]:
                 yield from differences(value, now[key], f"{where}/{key}")
             else:
                 yield f"{where}/{key} is gone"
-    elif isinstance(was, list) and isinstance(now, list) and (named(was) or not was):
+    elif isinstance(was, list) and isinstance(now, list) and (named(was) or not was) and all(isinstance(item, dict) for item in now):
         name = named(was)
         there = {item[name]: item for item in now if name in item}
         for item in was:

@@ -88,6 +88,9 @@ LET_GO = re.compile(r"/rollout(s|_rows)/([^/]+)/(updated_at|revert/(converged|en
 
 # Earlier releases named a withdrawn version as the destination of this rollback.
 CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
+# Level 5 can do more with a rollback.
+ADDED = ["/rollouts/back-failed/actions was [], and is ['repeat', 'give_up']",
+         "/rollouts/back-waits/actions was ['rollback'], and is ['rollback', 'pause']"]
 
 
 def let_go(node: Node, difference: str) -> bool:
@@ -100,7 +103,7 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
     was = content(release)
     now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
-    found = [one for one in found if not (migrated and let_go(node, one)) and one not in CORRECTED]
+    found = [one for one in found if not (migrated and (one in ADDED or let_go(node, one))) and one not in CORRECTED]
     assert not found, "\n".join(found)
     was, now = was["audit"], ask(node, "/v1/audit/verify")
     assert now["valid"] and now["anchor"] == was["anchor"] and now["first_seq"] == was["first_seq"], now

@@ -101,13 +101,12 @@ struct artifact {
     size_t reader_count;
     const char **before, **apply; /* hooks around a switch; see agent/core/switch.c */
     size_t before_count, apply_count;
-    const char **drain,
-        **undrain; /* hooks before a planned stop, and after the next worker's probe has passed */
+    /* Hooks before a planned stop, and after the next worker's probe has passed. */
+    const char **drain, **undrain;
     size_t drain_count, undrain_count;
     const char *hooks_within;
-    uint64_t
-        hooks_within_ms; /* for each of these four hooks, in whole seconds; 0: the host's limits.check_seconds */
-    bool no_rollback;    /* it changes data so that earlier versions can't run any more */
+    uint64_t hooks_within_ms; /* for each hook, in whole seconds; 0: limits.check_seconds */
+    bool no_rollback;         /* it changes data so that earlier versions can't run any more */
     /* A service under the host's own manager has these two instead of a worker. Parsing moves them to a stand-in worker that only
  * sleeps, so that they work as for any other. */
     struct artifact_probe probe;

@@ -136,7 +136,8 @@ def test_import_of_the_old_definition_ends_a_staged_one():
 def test_reader_that_stays_unhealthy_is_restarted_after_the_rollback():
     """Both workers hang for good on the bad value, but only one is named as a reader."""
     script = f'touch $EDGED_DATA/up; until [ "$({READ})" = bad ]; do sleep 0.5; done; rm $EDGED_DATA/up; exec sleep 600'
-    worker = {"command": ["sh", "-c", script], "probe": {"command": ["sh", "-c", "test -e $EDGED_DATA/up"], "every": "500ms"}, "start_within": "8s"}
+    worker = {"command": ["sh", "-c", script], "probe": {"command": ["sh", "-c", "test -e $EDGED_DATA/up"], "every": "500ms"},
+              "start_within": "8s"}
     with fleet(1, nodes=1) as (cluster, (host,)):
         define(cluster)
         for name in "shop", "mail":

@@ -108,6 +108,10 @@ static void follow_sync(struct second_state *self, const struct sync_state *sync
         self->leave_ms = (self->is_asking || self->is_open) && is_shared ? now_ms + LEAVE_MS : 0;
     if (has_new_list && self->place >= sync->nodes.listed_count)
         self->leave_ms = now_ms;
+    if (self->is_open && sync->unoffered.name[0] &&
+        memcmp(&self->unoffered, &sync->unoffered, sizeof self->unoffered) != 0)
+        self->is_asking = false; /* the request must name it */
+    self->unoffered = sync->unoffered;
     self->sync_place = sync->choice.next;
     self->home_route = sync->route;
     self->list_version = sync->list_version;
@@ -215,12 +219,12 @@ static bool should_report(struct second_state *self, struct sync_state *sync, bo
 {
     const bool lacks_stream = wants_stream && !self->is_open;
     track_since(&self->closed_ms, lacks_stream && sync->in_touch && sync->lost_ms == 0, now_ms);
-    const bool has_one_node =
+    const bool lacks_second =
         lacks_stream &&
-        (sync->has_one_node || (self->closed_ms != 0 && is_due(self, self->closed_ms + ONE_NODE_MS, now_ms)));
-    if (has_one_node != sync->has_one_node)
+        (sync->lacks_second || (self->closed_ms != 0 && is_due(self, self->closed_ms + ONE_NODE_MS, now_ms)));
+    if (lacks_second != sync->lacks_second)
         outdate_report(self, sync, now_ms);
-    sync->has_one_node = has_one_node;
+    sync->lacks_second = lacks_second;
     if (self->report_ms == 0 || self->report_seq != sync->seq ||
         !is_due(self, self->report_ms + (sync_is_refused(sync) ? 0 : REPORT_MS), now_ms))
         return false;
@@ -257,10 +261,14 @@ json_t *second_request(const struct second_state *self, const struct sync_state 
                        const char *incarnation, bool is_written)
 {
     const struct second_notice *notice = &self->notice;
-    return json_pack("{s:s, s:I, s:s*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
-                     (json_int_t)sync->seq, "cluster_id", sync->seen.cluster_id, "switch_tag",
-                     notice->switch_tag, "notice_tag", notice->notice_tag, "file_tag", notice->file_tag,
-                     "flags_unwritten", is_written ? NULL : json_true());
+    json_t *request = json_pack("{s:s, s:I, s:s*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
+                                (json_int_t)sync->seq, "cluster_id", sync->seen.cluster_id, "switch_tag",
+                                notice->switch_tag, "notice_tag", notice->notice_tag, "file_tag",
+                                notice->file_tag, "flags_unwritten", is_written ? NULL : json_true());
+    if (sync->unoffered.name[0])
+        json_object_update_new(request, json_pack("{s:s, s:s}", "switching", sync->unoffered.name,
+                                                  "switching_to", sync->unoffered.version));
+    return request;
 }
 
 struct sync_timing second_timing(const struct second_state *self, const struct sync_state *sync)

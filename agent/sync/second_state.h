@@ -40,6 +40,7 @@ struct second_state {
 
     /* Of the sync, at the last call. */
     size_t sync_place;
+    struct sync_switch unoffered;
     uint32_t home_route, list_version;
     bool was_lost, was_unwritten;
 };

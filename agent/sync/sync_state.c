@@ -78,7 +78,7 @@ void sync_add_bearings(const struct sync_state *self, const struct sync_answer *
 {
     if (last->node_level >= LEVEL_5)
         json_object_update_new(request, json_pack("{s:s, s:o*, s:O*}", "members_tag", self->members_tag,
-                                                  "has_one_node", self->has_one_node ? json_true() : NULL,
+                                                  "lacks_second", self->lacks_second ? json_true() : NULL,
                                                   "local", local));
     json_decref(local);
 }
@@ -96,6 +96,19 @@ uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_re
         count += strcmp(last->restarts[i].name, report->name) == 0 &&
                  strcmp(last->restarts[i].order.id, report->hold.id) == 0;
     return count;
+}
+
+void sync_find_unoffered(const struct sync_answer *last, const struct unit_report *report,
+                         struct sync_switch *out)
+{
+    if (!report->is_switching || report->doing == UNIT_RETURNING)
+        return;
+    for (uint32_t i = 0; i < last->offer_count; i++)
+        if (strcmp(last->offers[i].name, report->name) == 0 &&
+            strcmp(last->offers[i].release.version, report->next_version) == 0)
+            return;
+    (void)text_print(out->name, sizeof out->name, "%s", report->name);
+    (void)text_print(out->version, sizeof out->version, "%s", report->next_version);
 }
 
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */

@@ -16,6 +16,12 @@
 
 #define SYNC_ANSWER_MS 40000u /* a node that answers nothing for so long is gone */
 
+/** A switch that continues without an offer. A rollback must still reach it, and the host's record may not show it. */
+struct sync_switch {
+    char name[NAME_BYTES_MAX + 1]; /* "": there is none */
+    char version[ARTIFACT_VERSION_BYTES_MAX + 1];
+};
+
 /** Not to be copied: `seen` points into it. */
 struct sync_state {
     struct node_list nodes;
@@ -42,7 +48,8 @@ struct sync_state {
     uint64_t quiet_until_ms; /* the end of the pause that it carries */
     uint64_t answered_ms, failed_ms, moved_ms;
     uint32_t moves; /* since the last answer */
-    bool has_one_node;
+    bool lacks_second;
+    struct sync_switch unoffered; /* the driver sets it before each request */
 };
 
 /** Of a request, which goes to `choice.next`. */
@@ -77,6 +84,9 @@ void sync_add_bearings(const struct sync_state *self, const struct sync_answer *
 
 /** How many offers and restarts of the last answer wait at this artifact. What waits is no work. */
 uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report);
+/** Fills `out` if this artifact has such a switch. */
+void sync_find_unoffered(const struct sync_answer *last, const struct unit_report *report,
+                         struct sync_switch *out);
 /** @param waiting  the sum of sync_count_waiting() over all artifacts */
 struct sync_timing sync_begin_request(struct sync_state *self, const struct sync_answer *last,
                                       uint32_t waiting, uint64_t now_ms);

@@ -242,7 +242,7 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     survey_relay(self, host);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);
-    if (host->has_one_node)
+    if (host->lacks_second)
         (void)count_host(self, &self->one_node, host, 0);
     if (host->flags_unwritten)
         (void)count_host(self, &self->flags_unwritten, host, 0);

@@ -109,7 +109,7 @@ static const struct field report_fields[] = {
     ROW(host_report, followed, FIELD_NAME, .max = CLUSTER_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_3),
     ROW(host_report, seen, FIELD_U64, .omit_empty = true, .level = LEVEL_4),
     ROW(host_report, is_twin, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4),
-    ROW(host_report, has_one_node, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
+    ROW(host_report, lacks_second, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
     ROW(host_report, flags_unwritten, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
@@ -159,7 +159,7 @@ static const struct field host_fields[] = {
     ROW(host, restarted_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(host, twin_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(host, machine_ms, FIELD_TIME, .level = LEVEL_4),
-    ROW(host, has_one_node, FIELD_BOOL, .level = LEVEL_5),
+    ROW(host, lacks_second, FIELD_BOOL, .level = LEVEL_5),
     ROW(host, flags_unwritten, FIELD_BOOL, .level = LEVEL_5),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);

@@ -139,7 +139,7 @@ struct host_report {
     const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
     uint64_t seen;        /* index of the newest answer that it has from this generation. Since level 4 */
     bool is_twin;         /* set by the node: a replaced incarnation has asked again. Since level 4 */
-    bool has_one_node;    /* its agent finds no second node. Since level 5 */
+    bool lacks_second;    /* its agent finds no second node. Since level 5 */
     bool flags_unwritten; /* it can't write flags.json. Since level 5 */
 };
 struct host_silent { /* host.silent */
@@ -228,7 +228,7 @@ struct host {
     uint64_t restarted_ms;              /* when it did that last */
     uint64_t twin_ms;                   /* when one of those was last seen polling; 0: not lately */
     uint64_t machine_ms;                /* the moment since which this machine has the name */
-    bool has_one_node, flags_unwritten; /* as in its report. Since level 5 */
+    bool lacks_second, flags_unwritten; /* as in its report. Since level 5 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;

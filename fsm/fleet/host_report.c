@@ -290,7 +290,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     host.silent_ms = 0;
     host.agent_version = report->agent_version;
     host.followed = report->followed;
-    host.has_one_node = report->has_one_node;
+    host.lacks_second = report->lacks_second;
     host.flags_unwritten = report->flags_unwritten;
     host.labels = report->labels;
     host.label_count = report->label_count;

@@ -42,7 +42,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay) ||
         (level >= LEVEL_5 &&
-         (host->has_one_node != report->has_one_node || host->flags_unwritten != report->flags_unwritten)) ||
+         (host->lacks_second != report->lacks_second || host->flags_unwritten != report->flags_unwritten)) ||
         (level >= LEVEL_3 && !host_text_same(host->followed, report->followed)))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {

@@ -7,6 +7,8 @@
 #include "node/requests/service.h"
 
 #define BEARINGS_TAG_BYTES 17u
+/** Between two looks for a host that switches without an offer. No entry touches its record when that version is rolled back. */
+#define UNOFFERED_LOOK_MS  400u
 
 /** A `--local` activation that a host obeys. */
 struct held_act {

@@ -356,7 +356,7 @@ static void keep_lasting(struct host_report *report, uint32_t level)
             report->artifact_count < HOST_ARTIFACTS_MAX ? report->artifact_count : HOST_ARTIFACTS_MAX;
     }
     if (level < LEVEL_5)
-        report->has_one_node = report->flags_unwritten = false;
+        report->lacks_second = report->flags_unwritten = false;
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);

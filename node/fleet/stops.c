@@ -27,6 +27,7 @@ struct host_stops {
     uint64_t number;
     const char *switch_tag, *notice_tag, *file_tag;
     bool flags_unwritten;
+    const char *switching, *switching_to;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
     uint64_t began_ms, until_ms;
@@ -43,6 +44,8 @@ static const struct field request_fields[] = {
     ROW(host_stops, notice_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
     ROW(host_stops, file_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
     ROW(host_stops, flags_unwritten, FIELD_BOOL, .help = "the host can't write its flag file"),
+    ROW(host_stops, switching, FIELD_NAME, .help = "an artifact whose switch continues without an offer"),
+    ROW(host_stops, switching_to, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "the version of that switch"),
 };
 const struct schema host_stops_schema = SCHEMA("host stops request", struct host_stops, request_fields);
 
@@ -136,8 +139,9 @@ static uint64_t hash_texts(const json_t *texts)
     return hash;
 }
 
-static void read_notice(struct view *view, const char *host_id, struct stops_news *news)
+static void read_notice(const struct host_stops *self, struct view *view, struct stops_news *news)
 {
+    const char *host_id = self->host_id;
     const char *staged[STAGED_CHANGES_MAX];
     size_t staged_rows = 0;
     bool is_unsettled = false;
@@ -146,7 +150,11 @@ static void read_notice(struct view *view, const char *host_id, struct stops_new
     arena_init(&arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
-        const struct host_artifact *row = &host.artifacts[i];
+        struct host_artifact *row = &host.artifacts[i];
+        if (is_same_tag(self->switching, row->told.name)) {
+            row->told.facts.activity = ACTIVITY_SWITCHING;
+            row->told.facts.next = self->switching_to;
+        }
         if (!host_name_is_staged(row->told.name) && has_lost_offer(row))
             json_array_append_new(news->withdrawn, json_string(row->told.name));
         if (!host_name_is_staged(row->told.name))
@@ -177,7 +185,7 @@ static enum error_code read_news(const struct host_stops *self, struct view *vie
     if (is_same_tag(self->switch_tag, news->switch_tag) &&
         evaluator_file(self->desk.evaluator, view, &news->file, error) != ERROR_OK)
         return error->code;
-    read_notice(view, self->host_id, news);
+    read_notice(self, view, news);
     return ERROR_OK;
 }
 
@@ -196,6 +204,9 @@ static struct service_call plan_wait(const struct host_stops *self, const struct
     call.test_switch = self->flags_unwritten ? 0 : news->killed->test_switch;
     call.is_paused = !is_same_tag(self->file_tag, news->file->tag);
     call.deadline_ms = call.is_paused && file_ms < self->until_ms ? file_ms : self->until_ms;
+    const uint64_t look_ms = service_now_ms(self->desk.service) + UNOFFERED_LOOK_MS;
+    if (self->switching != NULL && look_ms < call.deadline_ms)
+        call.deadline_ms = look_ms;
     return call;
 }
 

@@ -7,7 +7,7 @@
 #include "base/crypto/signature.h"
 #include "base/hash.h"
 #include "base/semver.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/flags/evaluator.h"
@@ -90,7 +90,7 @@ static const struct field sync_fields[] = {
     ROW(host_sync, takes_staged, FIELD_BOOL,
         .help = "the agent wants the list of its staged flag changes; it reports those that it has among its "
                 "artifacts"),
-    ROW_AS(host_sync, report.has_one_node, "has_one_node", FIELD_BOOL,
+    ROW_AS(host_sync, report.lacks_second, "lacks_second", FIELD_BOOL,
            .help = "the agent finds no node for its second stream"),
     ROW(host_sync, members_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the members that it knows"),
     ROW_AS(host_sync, acts, "local", FIELD_LIST, .count_offset = offsetof(struct host_sync, act_count),
@@ -568,6 +568,16 @@ static void shorten_wait(struct host_sync *self, const struct host_orders *order
     self->rollbacks_hash = hash;
 }
 
+static uint64_t find_next_look_ms(const struct host_sync *self, const struct sync_next *next)
+{
+    const uint64_t end_ms = next->pauses ? self->pause_ends_ms : next->waits ? wait_ends_ms(self) : 0;
+    const uint64_t soon_ms = service_now_ms(self->desk.service) + UNOFFERED_LOOK_MS;
+    for (size_t i = 0; i < self->report.artifact_count && !next->pauses && soon_ms < end_ms; i++)
+        if (self->report.artifacts[i].facts.activity == ACTIVITY_SWITCHING)
+            return soon_ms;
+    return end_ms;
+}
+
 static enum host_sync_step look(struct host_sync *self, struct host_sync_result *out)
 {
     struct service *service = self->desk.service;
@@ -621,9 +631,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .switches = self->switches,
             .test_switch = find_confirmed_test(self),
             .is_paused = next.pauses,
-            .deadline_ms = next.pauses  ? self->pause_ends_ms
-                           : next.waits ? wait_ends_ms(self)
-                                        : 0};
+            .deadline_ms = find_next_look_ms(self, &next)};
     if (next.step == HOST_SYNC_ANSWER)
         answer(self, &next, hold, &orders, out);
     else

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
 #define LOOK_MS     500u
@@ -24,7 +25,8 @@ static void check_delay(const struct sim_host *host, const char *what, uint64_t 
     const bool is_past_patience = world.now_ms > since_ms + FAILOVER_MS &&
                                   world.now_ms > back_ms + PATIENCE_MS &&
                                   world.now_ms > day.sick_ms + PATIENCE_MS;
-    if (agent_is_older(host) && !is_past_patience) /* it has no second stream */
+    if ((agent_is_older(host) || mutant_is("patience-renewed")) &&
+        !is_past_patience) /* it has no second stream */
         return;
     promise_break(
         is_past_patience

@@ -145,6 +145,7 @@ static void ask_node(void *context)
     struct sim_host *host = context;
     char path[96];
     uint32_t waiting = 0;
+    host->sync.unoffered = (struct sync_switch){0};
     host->is_offline = false;
     if (host->is_down)
         return;
@@ -155,6 +156,7 @@ static void ask_node(void *context)
             alarm_set(&host->pause, UNIT_POLL_MS, ask_node, host);
             return;
         }
+        sync_find_unoffered(&host->answer, &program->core.report, &host->sync.unoffered);
         waiting += sync_count_waiting(&host->answer, &program->core.report);
     }
     const struct sync_timing timing = sync_begin_request(&host->sync, &host->answer, waiting, world.now_ms);

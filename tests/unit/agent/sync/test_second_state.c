@@ -104,7 +104,7 @@ static void single_node_gets_no_stream_and_no_warning(void **state)
     (void)state;
     start_host(1, 0, 0);
     run_for(60000);
-    assert_false(host.sync.has_one_node);
+    assert_false(host.sync.lacks_second);
     assert_int_equal(host.asked[0], 0);
     assert_true(host.second.wake_ms == UINT64_MAX);
 }
@@ -114,13 +114,13 @@ static void lone_host_warns_late_and_finds_a_returned_node_soon(void **state)
     (void)state;
     start_host(3, 0, 404);
     run_for(10000);
-    assert_false(host.sync.has_one_node);
+    assert_false(host.sync.lacks_second);
     run_for(590000);
-    assert_true(host.sync.has_one_node);
+    assert_true(host.sync.lacks_second);
     assert_in_range(host.asked[2], 1, 10);
     host.status[1] = 200;
     run_for(10000);
-    assert_false(host.sync.has_one_node);
+    assert_false(host.sync.lacks_second);
 }
 
 static void stream_prefers_another_zone_but_takes_any(void **state)

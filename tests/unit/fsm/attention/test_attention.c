@@ -417,7 +417,7 @@ static void hosts_that_may_miss_a_switch_have_rows(void **state)
 {
     struct fixture *self = *state;
     fixture_raise(self, FSM_LEVEL);
-    host_says(self, "x", "\"has_one_node\": true, \"flags_unwritten\": true");
+    host_says(self, "x", "\"lacks_second\": true, \"flags_unwritten\": true");
     assert_non_null(strstr(row_says(self, "hosts/one_node"), "1 of 1 host reaches only one node: x"));
     assert_non_null(strstr(row_says(self, "hosts/flags_unwritten"), "can't write its flag file: x"));
 }

@@ -63,6 +63,9 @@ def play(plane: ControlPlane, host: Host, chance: random.Random) -> None:
         # once, and goes when it has ended three times.
         if wanted not in ("1", "2"):
             said = wait_for(f"{wanted} to fail", lambda: (said := plane.artifact("checkout"))["failed"] and said)
+        if action == "revert" and said.get("on") == wanted:  # a kill came first, so the host wasn't serving, and stays on the destination
+            plane.want(rescue := versions[runs].offer(f"{number}-again", action="revert"))
+            plane.wait_dealt(rescue)
         runs = runs if said["failed"] else wanted
         plane.wait_runs("checkout", runs)
         check_host(host, port, versions, offer)

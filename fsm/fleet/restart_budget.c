@@ -2,7 +2,9 @@
 
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -56,7 +58,21 @@ static bool stays_busy(struct restart_budget *self, const char *artifact, const 
         return true;
     if (row->evidence.asked != 0)
         return self->apply->time_ms >= row->evidence.asked_ms + BUDGET_ANSWER_MS;
-    return budget_host_is_down(&host, row) && !host_row_is_changing(row) && row->restart_id == NULL;
+    return !budget_host_is_up(&host, row) && !host_row_is_changing(row) && row->restart_id == NULL;
+}
+
+/* The plan's timer wakes the restart if one of them doesn't answer. */
+static bool ask_partners(struct restart_budget *self, const struct host *host, const char *label)
+{
+    struct plan *plan = self->plans;
+    while (!version_same(plan->one_per, label))
+        plan++;
+    if (!slots_ask_partners(self->apply, plan, host))
+        return false;
+    plan->budget.look_ms = self->apply->time_ms + BUDGET_ANSWER_MS;
+    plan->due_ms = plan_earlier(plan->due_ms, plan->budget.look_ms);
+    plan_write(self->apply, plan);
+    return true;
 }
 
 struct restart_verdict restart_budget_judge(struct restart_budget *self, const struct restart *restart,
@@ -82,6 +98,8 @@ struct restart_verdict restart_budget_judge(struct restart_budget *self, const s
             return (struct restart_verdict){.may_go = false};
     const char *partner =
         group_find_busy(reader, artifact, group_of(host, label), host->host_id, &self->arena);
+    if (partner == NULL && label != NULL && ask_partners(self, host, label))
+        return (struct restart_verdict){.may_go = false};
     return (struct restart_verdict){
         partner == NULL, partner != NULL && stays_busy(self, artifact, partner) ? partner : NULL, label};
 }

@@ -1,4 +1,5 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
@@ -65,8 +66,10 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
         const uint64_t group =
             budget_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
         const bool owes_answer = group != 0 && host->answers && self->seats->row->evidence.asked != 0;
-        if (owes_answer || group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
-                                           self->apply->arena) != NULL)
+        if (owes_answer ||
+            group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
+                            self->apply->arena) != NULL ||
+            (group != 0 && slots_ask_partners(self->apply, seat->plan, host)))
             return refuse_host(self, seat, CLAIM_PARTNER, group);
     }
     self->admitted = seat;
@@ -109,12 +112,62 @@ void slots_place(const struct slots *self, struct seat *seat)
 
 /* --- partners --- */
 
+static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group)
+{
+    const char *artifact = plan->artifact.name;
+    struct apply_part part;
+    struct host host;
+    apply_part_begin(apply, &part);
+    const struct host_artifact *row =
+        host_read(apply_reader(apply), host_id, apply->arena, &host) ? host_artifact(&host, artifact) : NULL;
+    const bool is_stale = row != NULL && group_of(&host, plan->one_per) == group &&
+                          apply->time_ms > row->evidence.asked_ms + BUDGET_ANSWER_MS;
+    if (is_stale) {
+        evidence_ask(apply, host_id, artifact);
+        (void)group_set_busy(apply, artifact, plan->one_per, host_id, group);
+    }
+    apply_part_end(apply, &part);
+    return is_stale;
+}
+
+bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host)
+{
+    const uint64_t group = group_of(host, plan->one_per);
+    const struct slot_hosts members =
+        group_find_members(apply_reader(apply), plan->artifact.name, group, apply->arena);
+    bool has_asked = false;
+    for (uint32_t i = 0; i < members.count; i++)
+        has_asked |=
+            !version_same(members.ids[i], host->host_id) && ask_partner(apply, plan, members.ids[i], group);
+    if (has_asked)
+        plan->budget.changed_ms = apply->time_ms;
+    return has_asked;
+}
+
+/* Such as a replaced machine on which the version doesn't start. */
+static bool lacks_its_version(const struct seats *seats)
+{
+    for (size_t i = 0; i < seats->count && seats->is.by_hand_ms == 0 && !seats->is.is_pinned; i++) {
+        const struct seat *seat = &seats->all[i];
+        if (seat->there && seats->plans[i].has && !wanted_taken_back(&seats->plans[i]) &&
+            seat->node.state != NODE_PENDING)
+            return !version_same(seat->plan->artifact.version, HOST_NO_VERSION) &&
+                   (seat->node.state == NODE_OFFERED || seat->node.state == NODE_FAILED);
+    }
+    return false;
+}
+
+static bool has_version(const struct seats *seats)
+{
+    return seats->is.on != NULL && !version_same(seats->is.on, HOST_NO_VERSION);
+}
+
 static bool is_busy(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     const struct budget_restart *restart = &seats->all->plan->pool->restart;
-    if (seats->is.on == NULL || version_same(seats->is.on, HOST_NO_VERSION))
-        return false;
+    if (!has_version(seats))
+        return lacks_its_version(seats);
     for (uint64_t i = 0; seats->row->restart_id != NULL && i < restart->switching; i++)
         if (version_same(restart->hosts[i], seats->host.host_id))
             return true;
@@ -148,6 +201,9 @@ static void tell_partners(struct apply *apply, const struct budget_pool *pool, c
         label = plan->one_per;
         const uint64_t group = slots != NULL && is_busy(slots) ? group_of(&slots->seats->host, label) : 0;
         wake_group(apply, pool, group_set_busy(apply, plan->artifact.name, label, host_id, group));
+        const bool is_member = slots != NULL && slots->seats->host.answers && has_version(slots->seats);
+        group_set_member(apply, plan->artifact.name, label, host_id,
+                         is_member ? group_of(&slots->seats->host, label) : 0);
     }
 }
 

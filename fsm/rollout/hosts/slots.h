@@ -40,6 +40,9 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat);
 /** May the seat's plan switch the host now? If not, the host will wait in one of its lists.
  * @param has_place  by the stage's own rules */
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place);
+/** Asks the host's partners whose last answer is too old to trust; they are busy until they answer.
+ * @return whether there were any. Then the plan has changed */
+bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host);
 /** Files the seat as waiting or not, once its state is final. */
 void slots_place(const struct slots *self, struct seat *seat);
 /** Holds back an offer that has no slot, and tells the host's partners. */

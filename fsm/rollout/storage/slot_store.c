@@ -155,15 +155,11 @@ uint64_t group_of(const struct host *host, const char *label)
     return 0;
 }
 
-static struct store_key busy_prefix(const char *artifact, uint64_t group)
+/* @return the group that it has left; 0: none */
+static uint64_t regroup_host(struct apply *apply, struct store_key by_group, struct store_key by_label,
+                             const char *label, const char *host_id, uint64_t group)
 {
-    return add_number(begin_key("busy/", artifact), group);
-}
-
-uint64_t group_set_busy(struct apply *apply, const char *artifact, const char *label, const char *host_id,
-                        uint64_t group)
-{
-    struct store_key key = add_number(begin_key("group/", artifact), span_hash(span_text(label)));
+    struct store_key key = add_number(by_label, span_hash(span_text(label)));
     uint8_t packed[sizeof group];
     struct span value;
     store_key_append(&key, span_text(host_id));
@@ -172,15 +168,35 @@ uint64_t group_set_busy(struct apply *apply, const char *artifact, const char *l
     if (before == group)
         return 0;
     if (before != 0)
-        file_host(apply, busy_prefix(artifact, before), host_id, false);
+        file_host(apply, add_number(by_group, before), host_id, false);
     if (group == 0) {
         store_delete(apply->store, &key);
         return before;
     }
     put_u64(packed, group);
     store_put(apply->store, &key, span_of(packed, sizeof packed));
-    file_host(apply, busy_prefix(artifact, group), host_id, true);
+    file_host(apply, add_number(by_group, group), host_id, true);
     return before;
+}
+
+uint64_t group_set_busy(struct apply *apply, const char *artifact, const char *label, const char *host_id,
+                        uint64_t group)
+{
+    return regroup_host(apply, begin_key("busy/", artifact), begin_key("group/", artifact), label, host_id,
+                        group);
+}
+
+void group_set_member(struct apply *apply, const char *artifact, const char *label, const char *host_id,
+                      uint64_t group)
+{
+    (void)regroup_host(apply, begin_key("member/", artifact), begin_key("joined/", artifact), label, host_id,
+                       group);
+}
+
+struct slot_hosts group_find_members(struct reader reader, const char *artifact, uint64_t group,
+                                     struct arena *arena)
+{
+    return gather_hosts(reader, add_number(begin_key("member/", artifact), group), 0, arena);
 }
 
 /* A host may have been removed while no plan had this label. */
@@ -189,7 +205,8 @@ const char *group_find_busy(struct reader reader, const char *artifact, uint64_t
 {
     if (group == 0)
         return NULL;
-    const struct slot_hosts busy = gather_hosts(reader, busy_prefix(artifact, group), 0, arena);
+    const struct slot_hosts busy =
+        gather_hosts(reader, add_number(begin_key("busy/", artifact), group), 0, arena);
     for (uint32_t i = 0; i < busy.count; i++) {
         const struct store_key key = host_key(busy.ids[i]);
         if (strcmp(busy.ids[i], host_id) != 0 && reader_has(reader, &key))

@@ -4,6 +4,7 @@
  *   'm' "list/" plan \0 list(1) number(8) host     hosts that wait, by stage or by group
  *   'm' "busy/" artifact \0 group(8) host          hosts that keep their partners from switching
  *   'm' "group/" artifact \0 label(8) host         the group under which a host is busy
+ *   'm' "member/" and "joined/"                    like these two, for all hosts of a group that answer questions
  *
  * A group is a hash of a label and its value. Two groups with one hash only wait for each other needlessly. */
 #pragma once
@@ -36,3 +37,9 @@ uint64_t group_set_busy(struct apply *apply, const char *artifact, const char *l
 /** A busy host of the group other than this one; NULL: none. */
 const char *group_find_busy(struct reader reader, const char *artifact, uint64_t group, const char *host_id,
                             struct arena *arena);
+/** @param group  0: the host is in none */
+void group_set_member(struct apply *apply, const char *artifact, const char *label, const char *host_id,
+                      uint64_t group);
+/** Its first hosts. */
+struct slot_hosts group_find_members(struct reader reader, const char *artifact, uint64_t group,
+                                     struct arena *arena);

@@ -105,6 +105,8 @@ static void note_refusal(struct party *self)
         (self->seats.is.by_hand_ms != 0 && row->offered_ms <= self->seats.is.by_hand_ms))
         return;
     const struct wanted_plan *plan = decider(self, row->version);
+    if (self->slots.applies && plan != NULL && plan->started_ms > row->offered_ms)
+        plan = NULL; /* a later release of that version gets a try of its own */
     for (size_t i = 0; plan == NULL && i < self->seats.count; i++)
         if (version_same(self->seats.plans[i].plan_id, row->plan_id))
             plan = &self->seats.plans[i];
@@ -343,6 +345,23 @@ static void offer_within_budget(struct party *self)
     }
 }
 
+/* A release of the version that the host runs already isn't judged by trouble from before it. The offer stops no worker. */
+static void renew_trial(struct party *self)
+{
+    struct host_artifact *row = self->seats.row;
+    const struct wanted_plan *by = self->wanted.by;
+    if (!self->slots.applies || self->wanted.why != WANTED_RUNS_IT || !by->is_on_trial ||
+        by->phase != PLAN_ACTIVE || version_same(row->plan_id, by->plan_id) ||
+        row->offered_ms > by->started_ms || row->told.by_hand || host_row_is_changing(row) ||
+        !(gave_up(row) || row->evidence.crashes > 0))
+        return;
+    send_offer(self);
+    const struct host_artifact *renewed = host_read_artifact(
+        apply_reader(self->apply), self->seats.host.host_id, self->artifact, self->apply->arena);
+    if (renewed != NULL)
+        *row = *renewed;
+}
+
 static void offer(struct party *self)
 {
     const struct wanted *wanted = &self->wanted;
@@ -350,6 +369,8 @@ static void offer(struct party *self)
     if (wanted->version == NULL || version_same(wanted->version, self->seats.is.on)) {
         if (row != NULL && row->version != NULL && !version_same(row->version, self->seats.is.on))
             renew_offer(self);
+        else if (row != NULL && row->version != NULL)
+            renew_trial(self);
         return;
     }
     if (waits_for_wave(self) || (self->seats.is.on == NULL && !is_on_record(self, wanted->version)))

@@ -1,9 +1,38 @@
 /* The state of a plan's rollback: how it starts, and when it is done. plan_wave.c makes its offers. */
 #include "base/check.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/offers.h"
+
+/* It keeps starting the destination. Each repeat that sent another host there could strand one more. */
+static bool is_first_host_stranded(struct apply *apply, const struct plan *plan)
+{
+    struct host host;
+    if (plan->budget.failed == NULL ||
+        !host_read(apply_reader(apply), plan->budget.failed, apply->arena, &host))
+        return false;
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+    return host.silent_ms == 0 && host_arrival(row) == ARRIVAL_NOT_STARTING && row->action == HOST_REVERT;
+}
+
+/* Then the destination may be another one. */
+static bool withdraws_more(struct apply *apply, const struct plan_recover *request)
+{
+    bool does = false;
+    for (size_t i = 0; i < request->with_plan_count && !does; i++) {
+        struct arena one;
+        struct plan other;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        does = name_valid(request->with_plans[i]) &&
+               plan_read_alone(apply_reader(apply), request->with_plans[i], &one, &other) &&
+               (!plan_is_withdrawn(&other) || other.ended_ms >= apply->time_ms);
+        arena_done(&one);
+    }
+    return does;
+}
 
 void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
@@ -13,7 +42,9 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
     if (plan_stages_flags(plan)) /* nothing has to be offered */
         return;
     plan->budget.is_paused = false;
-    plan->budget.failed = NULL;
+    if (policy == REVERT_KEEP || request->pace != REVERT_STAGED || !is_first_host_stranded(apply, plan) ||
+        withdraws_more(apply, request))
+        plan->budget.failed = NULL;
     plan->budget.arrived_ms = 0; /* the destination may be another one now */
     if (policy != REVERT_KEEP && request->pace == REVERT_STAGED)
         plan_begin_survey(apply, plan);

@@ -5,6 +5,7 @@
  * until UNDO_LOOKS_MAX: the answer says when that was only a part of them. */
 #include "fsm/rollout/wanted/undo.h"
 
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -191,6 +192,13 @@ uint64_t undo_hosts_on(const struct undo *self, const char *version)
     return hosts;
 }
 
+/* Whoever undoes a release that waits for a host may mean that release, although no host has its offer. */
+static bool is_held_up(const struct undo_plan *plan)
+{
+    return !plan->is_outside && plan->plan->phase == PLAN_ACTIVE &&
+           budget_find_stall(plan->plan, UINT64_MAX) != STALL_NONE;
+}
+
 /* Where hosts have two versions, the newest one is as suspicious as the one that most have. But what was taken back, and
  * somebody has put back by hand, is meant without a question. */
 static void choose(struct undo *self)
@@ -202,7 +210,7 @@ static void choose(struct undo *self)
             return;
         if (begun == NULL && !plan->ended && !plan->is_outside)
             begun = plan;
-        if (plan->hosts + plan->offered == 0)
+        if (plan->hosts + plan->offered == 0 && !is_held_up(plan))
             continue;
         newest = newest == NULL ? plan : newest;
         if (most == NULL || (plan->hosts > 0 && !version_same(plan->version, most->version) &&

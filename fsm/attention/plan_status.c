@@ -115,7 +115,7 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
         return RELEASE_OUTCOME_NONE;
     if (is_unfinished || condition == RELEASE_NO_WAY_BACK)
         return RELEASE_OUTCOME_FAILED;
-    if (condition == RELEASE_KEPT) {
+    if (condition == RELEASE_KEPT || (plan->revert.state == REVERT_KEPT && budget_count_unserved(plan) > 0)) {
         name_unserved(self);
         return RELEASE_OUTCOME_KEPT;
     }
@@ -203,6 +203,8 @@ static void name_other_down_hosts(struct search *self, enum release_outcome outc
 {
     static const enum node_state states[] = {NODE_FAILED, NODE_REVERTED, NODE_SUPERSEDED};
     const bool has_named_them = outcome == RELEASE_OUTCOME_COMPLETED && plan_is_guarded(self->plan);
+    if (outcome == RELEASE_OUTCOME_KEPT && self->count == 0) /* or they had begun to go back */
+        release_hosts(self->view, self->plan, NODE_ACTIVATED, find_down_host, self);
     if (outcome > RELEASE_OUTCOME_ROLLED_BACK || has_named_them || plan_stages_flags(self->plan))
         return;
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)

@@ -16,6 +16,10 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     const enum host_arrival arrival = host_arrival(row);
     if (host.silent_ms != 0)
         return arena_printf(arena, "%s is silent", host_id);
+    if (arrival == ARRIVAL_RETURNED && status.version != NULL && host_version_is_known(status.version) &&
+        !status.owes_undrain && !status.borrowed_hook_failed && budget_host_is_down(&host, row))
+        return arena_printf(arena, "%s is down on %s, after %s failed there", host_id, status.version,
+                            row->version);
     if (arrival == ARRIVAL_REFUSED)
         return arena_printf(arena, "%s can't install %s", host_id, row->version);
     if (arrival == ARRIVAL_RETURNED || arrival == ARRIVAL_NOT_STARTING)

@@ -298,6 +298,20 @@ static enum plan_phase first_phase(const struct plan *plan, bool publish)
     return plan->start_ms > plan->created_ms ? PLAN_PUBLISHED : PLAN_ACTIVE;
 }
 
+static bool follows_no_rollback(const struct trial *trial)
+{
+    struct arena arena;
+    bool found = false;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    struct undo lineup = {
+        .reader = view_reader(trial->view), .arena = &arena, .artifact = trial->plan->artifact.name};
+    undo_read_plans(&lineup);
+    for (uint32_t i = 0; i < lineup.count; i++)
+        found |= lineup.plans[i].artifact.no_rollback;
+    arena_done(&arena);
+    return found;
+}
+
 static void warn_about_rollback(struct trial *trial)
 {
     const char *named = trial->plan->artifact.previous_version;
@@ -305,12 +319,17 @@ static void warn_about_rollback(struct trial *trial)
         destinations_find(view_reader(trial->view), trial->plan, DESTINATIONS_IF_LATER,
                           DESTINATIONS_UNITS_PREVIEW, trial->arena);
     const char *versions = destinations_versions(&where, trial->arena);
-    if (trial->plan->artifact.no_rollback || (plan_is_guarded(trial->plan) && where.staying > 0)) {
+    const bool some_stay = plan_is_guarded(trial->plan) && where.staying > 0;
+    if (trial->plan->artifact.no_rollback || (some_stay && follows_no_rollback(trial))) {
         add_warning(trial, "because this version or an earlier one has no_rollback, a rollback would only "
                            "stop the offers, and hosts would "
                            "keep this version");
         return;
     }
+    if (some_stay)
+        add_warning(
+            trial,
+            "some hosts have no earlier version that works, so a rollback would leave them on this one");
     for (const struct undo_move *move = where.moves; move != NULL; move = move->next)
         if (version_same(move->to, HOST_NO_VERSION))
             add_warning(trial, "some hosts have no earlier version, so a rollback would uninstall it there");

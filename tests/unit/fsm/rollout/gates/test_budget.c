@@ -1,7 +1,11 @@
 /* Goal: releases, rollbacks and restarts never have more hosts out than their limit, and a stall always has a way out.
  * Method: six hosts in three pairs report as agents do, one step at a time; the tests look at which hosts would get an order. */
+#include "fsm/attention/plan_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
+#include "fsm/rollout/view/undo_view.h"
+#include "fsm/rollout/view/view.h"
 #include "support/fleet_fixture.h"
 
 #define HOSTS     6u
@@ -13,20 +17,25 @@ static struct fixture *fixture;
 static struct agent {
     char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
     bool is_down, has_failed, is_offline, is_crashing;
+    uint32_t exits;
     char next[8], order_id[HOST_OFFER_BYTES + 1]; /* from its last answer */
 } agents[HOSTS];
 
 static const char *describe_host(uint32_t i)
 {
     const struct agent *self = &agents[i];
+    if (!self->version[0])
+        return TEXT("{\"host_id\": \"h%u\", \"agent_version\": \"0.5.0\", \"seen\": 1000000, \"labels\": "
+                    "{\"pair\": \"%u\"}}",
+                    i, i / 2);
     return TEXT(
         "{\"host_id\": \"h%u\", \"agent_version\": \"0.5.0\", \"seen\": 1000000, \"labels\": {\"pair\": "
         "\"%u\"}, "
         "\"artifacts\": [{\"name\": \"web\", \"%s\": \"%s\", \"offer_id\": \"%s\", \"failed\": %s, "
         "\"restarts\": %u, "
-        "\"worker\": {\"runs\": true}%s}]}",
+        "\"worker\": {\"runs\": true, \"exits\": %u}%s}]}",
         i, i / 2, self->is_down ? "on" : "version", self->version, self->offer_id,
-        self->has_failed ? "true" : "false", self->is_crashing ? 3u : 0u,
+        self->has_failed ? "true" : "false", self->is_crashing ? 3u : 0u, self->exits,
         self->waiting_id[0] ? TEXT(", \"waiting_id\": \"%s\", \"waits\": \"window\"", self->waiting_id) : "");
 }
 
@@ -250,7 +259,101 @@ static void partner_that_has_just_died_holds_its_pair(void **state)
     assert_turns("0");
 }
 
+static void partner_that_dies_during_the_release_holds_its_pair(void **state)
+{
+    (void)state;
+    release(2, 1, PAIRS);
+    assert_turns("1");
+    agents[5].is_offline = true;
+    assert_string_equal(finish_all(1), "222211");
+    assert_stall(STALL_PARTNER, "h5");
+    agents[5].is_offline = false;
+    assert_string_equal(finish_all(1), "222222");
+}
+
+static void partner_with_nothing_installed_holds_its_pair(void **state)
+{
+    (void)state;
+    assert_result(run(fixture, "host.remove", "{\"host_id\": \"h1\", \"reason\": \"r\"}"), RESULT_OK);
+    agents[1].is_offline = true;
+    release(2, 6, PAIRS);
+    assert_string_equal(finish_all(3), "212222");
+    agents[1] = (struct agent){.version = ""};
+    assert_turns("1");
+    restart();
+    assert_turns("1");
+    finish(1, ARRIVES);
+    assert_turns("0");
+}
+
+static void version_that_failed_in_an_outage_can_be_released_again(void **state)
+{
+    (void)state;
+    struct plan plan;
+    create("p1", 1, "", "");
+    assert_turns("");
+    release(2, 1, "");
+    assert_turns("0");
+    finish(0, RETURNS);
+    agents[0].is_down = true;
+    assert_turns("");
+    steer(STAGED);
+    assert_turns("");
+    struct view *view = view_open(fixture->fsm);
+    assert_true(plan_read(view_reader(view), "p2", &fixture->arena, &plan));
+    const char *text = budget_say_host(view_reader(view), &plan, "h0", &fixture->arena);
+    view_close(view);
+    assert_string_equal(text, "h0 is down on 1, after 2 failed there");
+    create("again", 2, "\"max_parallel\": 1", "");
+    assert_string_equal(finish_all(1), "222222");
+}
+
+static void dry_run_says_why_a_host_has_no_way_back(void **state)
+{
+    (void)state;
+    struct error error = {0};
+    struct plan_refusal refusal = {0};
+    struct plan_create request;
+    json_t *answer,
+        *body = json_loads("{\"plan_id\": \"p3\", \"artifact\": {\"name\": \"web\", \"version\": \"3\"}, "
+                           "\"guard\": {\"prove_seconds\": 10}, \"stages\": [{}]}",
+                           0, NULL);
+    assert_int_equal(schema_from_json(&plan_create_schema, body, &fixture->arena, &request, &error),
+                     ERROR_OK);
+    json_decref(body);
+    create("p1", 1, "", "");
+    assert_turns("");
+    act(fixture, "p1", "rollout.recover", ROLLBACK);
+    assert_turns("");
+    bytes_init(&refusal.body, 0);
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_plan_trial(view, &request, "ann", "", 0, &refusal, &answer, &error), ERROR_OK);
+    view_close(view);
+    bytes_done(&refusal.body);
+    assert_int_equal(refusal.code, RESULT_OK);
+    assert_string_equal(
+        json_string_value(json_array_get(json_object_get(answer, "warnings"), 0)),
+        "some hosts have no earlier version that works, so a rollback would leave them on this one");
+    json_decref(answer);
+}
+
 /* --- rollbacks --- */
+
+static void undo_asks_about_a_release_that_is_held_up(void **state)
+{
+    (void)state;
+    struct error error = {0};
+    json_t *answer;
+    ship(6, "");
+    agents[1].is_offline = true;
+    create("p3", 3, "\"target\": {\"nodes\": [\"h0\"]}", PAIRS);
+    assert_turns("");
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_undo_with(view, "web", &(struct undo_request){0}, &answer, &error), ERROR_OK);
+    view_close(view);
+    assert_int_equal(json_array_size(json_object_get(answer, "choices")), 2);
+    json_decref(answer);
+}
 
 static void fail_canary(enum end end)
 {
@@ -298,6 +401,58 @@ static void giving_up_leaves_room_for_a_fix(void **state)
     assert_turns("");
     release(3, 1, "");
     assert_string_equal(finish_all(1), "333333");
+}
+
+static void repeat_strands_no_further_host(void **state)
+{
+    (void)state;
+    create("p0", 0, "", "");
+    assert_string_equal(finish_all(6), "000000");
+    create("p1", 1, "", "");
+    assert_string_equal(finish_all(6), "111111");
+    fail_canary(STAYS_DOWN);
+    agents[1].is_down = true;
+    steer(STAGED);
+    assert_stall(STALL_FIRST_FAILED, "h0");
+    steer(STAGED ", \"with_plans\": [\"p1\"]");
+    assert_string_equal(finish_all(2), "000000");
+}
+
+static void giving_up_names_the_hosts_that_are_down(void **state)
+{
+    (void)state;
+    struct plan plan;
+    create("p2", 2, "\"target\": {\"nodes\": [\"h0\"]}", "");
+    assert_string_equal(finish_all(1), "211111");
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, STAYS_DOWN);
+    assert_turns("");
+    steer(ROLLBACK ", \"policy\": \"keep\"");
+    assert_turns("");
+    struct view *view = view_open(fixture->fsm);
+    assert_true(plan_read(view_reader(view), "p2", &fixture->arena, &plan));
+    const struct plan_status status =
+        plan_status(view, &plan, (struct wall_time){view_wall_ms(view)}, &fixture->arena);
+    view_close(view);
+    assert_int_equal(status.outcome, RELEASE_OUTCOME_KEPT);
+    assert_non_null(status.awaited);
+}
+
+static void earlier_exits_do_not_fail_a_release_of_the_same_version(void **state)
+{
+    (void)state;
+    struct plan plan;
+    ship(6, "");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].exits = 5;
+    assert_turns("");
+    create("again", 2, "", ", \"guard\": {\"prove_seconds\": 10}");
+    wait_seconds(11);
+    struct view *view = view_open(fixture->fsm);
+    assert_true(plan_read(view_reader(view), "again", &fixture->arena, &plan));
+    view_close(view);
+    assert_false(plan_is_withdrawn(&plan));
 }
 
 static void destination_that_dies_at_once_takes_one_host(void **state)
@@ -404,6 +559,25 @@ static void restart_spares_the_partner_of_a_dead_machine(void **state)
     assert_turns("0");
 }
 
+static void restart_asks_the_partner_again_after_a_window(void **state)
+{
+    (void)state;
+    ship(3, PAIRS);
+    restart();
+    assert_turns("0");
+    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    wait_seconds(60);
+    agents[1].is_offline = true;
+    agents[0].waiting_id[0] = '\0';
+    assert_turns("");
+    wait_seconds(16);
+    agents[1].is_offline = false;
+    assert_turns("");
+    assert_result(run(fixture, "fleet.restart.resume", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_OK);
+    assert_turns("0");
+}
+
 static int set_up(void **state)
 {
     fixture_set_up(state);
@@ -426,10 +600,19 @@ int main(void)
         TEST(window_that_opens_keeps_the_pace),
         TEST(late_hosts_keep_the_pace_in_both_directions),
         TEST(partner_that_has_just_died_holds_its_pair),
+        TEST(partner_that_dies_during_the_release_holds_its_pair),
+        TEST(partner_with_nothing_installed_holds_its_pair),
+        TEST(version_that_failed_in_an_outage_can_be_released_again),
+        TEST(dry_run_says_why_a_host_has_no_way_back),
+        TEST(undo_asks_about_a_release_that_is_held_up),
+        TEST(restart_asks_the_partner_again_after_a_window),
         TEST(stall_ends_when_the_canary_stays_up),
         TEST(operator_continues_past_the_canary),
         TEST(immediate_pace_lifts_a_stall),
         TEST(giving_up_leaves_room_for_a_fix),
+        TEST(repeat_strands_no_further_host),
+        TEST(giving_up_names_the_hosts_that_are_down),
+        TEST(earlier_exits_do_not_fail_a_release_of_the_same_version),
         TEST(destination_that_dies_at_once_takes_one_host),
         TEST(half_of_a_dead_fleet_tries_first),
         TEST(timeout_frees_only_a_host_that_does_not_answer),

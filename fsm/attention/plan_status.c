@@ -185,6 +185,15 @@ static enum release_outcome judge_rollout(struct search *self)
     return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
 }
 
+/* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
+static bool may_be_installing(const struct search *self, const struct plan_node *node,
+                              const struct host_artifact *row)
+{
+    return !node->ran && node->failed_ms == 0 && row->offer_id != NULL &&
+           !version_same(row->offer_id, row->told.offer_id) &&
+           self->now.wall_ms < self->plan->ended_ms + plan_wave_ms(self->plan);
+}
+
 static bool find_down_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
@@ -192,8 +201,8 @@ static bool find_down_host(void *context, const struct plan_node *node)
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
-    const bool is_down =
-        row != NULL && !text_given(row->told.version) && host_last_status(row).version != NULL;
+    const bool is_down = row != NULL && !text_given(row->told.version) &&
+                         (host_last_status(row).version != NULL || may_be_installing(self, node, row));
     arena_done(&one);
     return note_match(self, is_down ? arena_printf(self->arena, "%s (not serving)", node->node_id) : NULL);
 }

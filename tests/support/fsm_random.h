@@ -48,6 +48,14 @@ FIXTURE_FN struct draws random_draws(struct fsm_random *self)
     return draws;
 }
 
+/* Appends members of level 5 to an object. It draws nothing, so the logs of lower levels stay as they are. */
+FIXTURE_FN void add_level_5(const struct fsm_random *r, const char *members, char *json, size_t bytes)
+{
+    const size_t end = strlen(json) - 1;
+    if (r->level >= 5 && members[0] != '\0')
+        snprintf(json + end, bytes - end, ", %s}", members);
+}
+
 FIXTURE_FN void random_plan(struct fsm_random *r, char *json, size_t bytes)
 {
     const struct draws a = random_draws(r);
@@ -67,6 +75,7 @@ FIXTURE_FN void random_plan(struct fsm_random *r, char *json, size_t bytes)
         (a.d[6] % 4) ? "true" : "false", (a.d[7] % 100),
         (a.d[8] % 5) ? "" : ", \"start_at\": \"2026-01-01T12:00:00Z\"",
         r->level >= 2 && a.d[9] % 3 == 0 ? ", \"monitor\": {\"preset\": \"staging\"}" : "");
+    add_level_5(r, PICK(a.d[7], "", "", "\"one_per\": \"site\""), json, bytes);
 }
 
 FIXTURE_FN const char *random_rollout(struct fsm_random *r, char *json, size_t bytes)
@@ -87,6 +96,10 @@ FIXTURE_FN const char *random_rollout(struct fsm_random *r, char *json, size_t b
                  "{\"plan_id\": \"p%u\", \"strategy\": \"%s\", \"reason\": \"bad\", \"pace\": \"%s\"}", plan,
                  PICK(a.d[0], "retry", "retry", "rollback", "skip_failed"),
                  PICK(a.d[1], "immediate", "staged"));
+        add_level_5(r,
+                    PICK(a.d[2], "", "", "\"despite_down\": true", "\"despite_one_per\": true",
+                         "\"with_plans\": [\"p1\", \"p2\"]"),
+                    json, bytes);
         return "rollout.recover";
     case 3:
         snprintf(json, bytes, "{\"plan_id\": \"p%u\", \"stage_id\": \"s%u\"}", plan, stage);
@@ -255,11 +268,14 @@ FIXTURE_FN const char *random_account(const struct draws *a, const struct fixtur
 }
 
 /* Restarts, and hosts whose agents can do them. */
-FIXTURE_FN const char *random_restart(const struct draws *a, char *json, size_t bytes)
+FIXTURE_FN const char *random_restart(const struct fsm_random *r, const struct draws *a, char *json,
+                                      size_t bytes)
 {
     if (a->d[1] % 3 != 0) {
         snprintf(json, bytes, "{\"artifact\": \"%s\", \"reason\": \"r\"}",
                  PICK(a->d[2], "app", "app", "own"));
+        if (a->d[3] % 3 == 0)
+            add_level_5(r, PICK(a->d[4], "", "\"despite_one_per\": true"), json, bytes);
         return PICK(a->d[3], "fleet.restart", "fleet.restart.stop", "fleet.restart.resume");
     }
     snprintf(json, bytes,
@@ -268,6 +284,20 @@ FIXTURE_FN const char *random_restart(const struct draws *a, char *json, size_t 
              "\"version\": \"2.1\", \"waiting_id\": \"1.1\", \"waits\": \"busy\", "
              "\"restart\": {\"restart_id\": \"1.1\", \"outcome\": \"failed\"}}]}]}",
              a->d[2] % 12);
+    return "host.report";
+}
+
+/* A host in trouble, as agents describe it since level 5. */
+FIXTURE_FN const char *random_facts(const struct draws *a, char *json, size_t bytes)
+{
+    snprintf(
+        json, bytes,
+        "{\"hosts\": [{\"host_id\": \"e%u\", \"agent_version\": \"0.5.0\", \"labels\": {\"site\": \"lab\"}, "
+        "\"%s\": true, \"artifacts\": [{\"name\": \"app\", \"facts\": {\"installed\": \"2.%u\", "
+        "\"health\": \"%s\", \"activity\": \"%s\", \"%s\": true}}]}]}",
+        a->d[1] % 12, PICK(a->d[2], "lacks_second", "flags_unwritten"), a->d[3] % 9,
+        PICK(a->d[4], "unhealthy", "crashing"), PICK(a->d[5], "idle", "switching", "returning"),
+        PICK(a->d[6], "borrowed_hook_failed", "owes_undrain", "wants_retry"));
     return "host.report";
 }
 
@@ -305,7 +335,9 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
     if (r->level >= 3 && a.d[9] % 5 == 0)
         return random_identity(&(struct draws){{a.d[6], a.d[1], a.d[2]}}, log, json, bytes);
     if (r->level >= 3 && a.d[0] % 16 >= 12)
-        return random_restart(&a, json, bytes);
+        return random_restart(r, &a, json, bytes);
+    if (r->level >= 5 && a.d[0] % 16 == 5)
+        return random_facts(&a, json, bytes);
     if (a.d[0] % 16 == 4) {
         snprintf(json, bytes,
                  "{\"hosts\": [{\"host_id\": \"e%u\", \"relay\": {\"deadletters\": 1, \"letters\": "
@@ -622,12 +654,14 @@ FIXTURE_FN const char *random_drill(struct fsm_random *r, const struct fixture_l
                                         "probe.count",  "probe.switch", "probe.end"};
     const uint32_t turn = r->drill_turn++ % 9;
     if (turn == 0)
-        snprintf(json, bytes, "{\"rounds\": [{\"fault\": \"freeze\"}, {\"fault\": \"crash\"}]}");
+        snprintf(json, bytes, "{\"rounds\": [{\"fault\": \"%s\"}, {\"fault\": \"crash\"}]}",
+                 r->level >= 5 && log->count % 2 ? "unplug" : "freeze");
     else if (turn <= 3)
         snprintf(json, bytes,
                  "{\"step\": %u, \"leader\": \"n1\", \"node\": {\"name\": \"n1\", \"process\": \"p\"}, "
-                 "\"measurement\": {\"changes\": %u, \"reads\": 1, \"nodes\": [{\"name\": \"n1\"}]}}",
-                 r->drill_step, log->count % 3);
+                 "\"measurement\": {\"changes\": %u, \"reads\": 1, \"nodes\": [{\"name\": \"n1\"}]%s}}",
+                 r->drill_step, log->count % 3,
+                 r->level >= 5 && log->count % 2 ? ", \"switch_began_ms\": 1, \"absent_hosts\": 1" : "");
     else if (turn <= 5)
         snprintf(json, bytes, "{\"reason\": \"r\"}");
     else

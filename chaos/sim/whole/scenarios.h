@@ -41,4 +41,5 @@ void play_second_failure(void);
 
 /* bad_day/scenario.c */
 void play_bad_day(void);
+void play_tight_spot(void);
 void play_switch_race(void);

@@ -18,6 +18,11 @@ struct bad_day {
 };
 extern struct bad_day day;
 
+/* scenario.c */
+/** With the flag and the kill switches, and without hosts. */
+void day_form_cluster(uint32_t nodes);
+void day_pass_second(void);
+
 /* trouble.c */
 void trouble_begin(void);
 /** Heals what passes by itself. Outdated versions and lost archives stay so. */

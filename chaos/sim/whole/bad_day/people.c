@@ -1,4 +1,5 @@
 /* A random operator, and people who log in to hosts. The cluster may refuse whatever they ask. */
+#include <stdio.h>
 #include <string.h>
 
 #include "chaos/sim/whole/bad_day/bad_day.h"
@@ -26,6 +27,8 @@ static bool repeat_command(void)
     note_overrides();
     const struct reply reply =
         world_insist((struct question){.method = last.method, .path = last.path, .json = last.json});
+    if (world.options.trace)
+        fprintf(stderr, "operator: %s %s %s: %u\n", last.method, last.path, last.json, reply.status);
     note_overrides();
     if (reply.status / 100 == 2 &&
         strstr(last.path, "/restarts/") != NULL) { /* it replaces one that has stopped */

@@ -12,6 +12,7 @@ static struct journey {
     uint32_t from, to;            /* of its newest switch */
     bool is_ordered, is_rollback; /* by the cluster */
     bool was_serving, was_steady; /* when that began; and it had never exited, and wasn't drained */
+    bool was_well;                /* in its report before this action */
     bool has_applied, has_arrived;
     bool was_disturbed; /* by read errors, or by another order */
     bool has_restored;  /* in a return */
@@ -96,7 +97,7 @@ static void check_switch(const struct sim_program *program)
                                 .is_rollback = is_rollback,
                                 .was_serving = worker_serves(program) || program->core.report.unreadable,
                                 .was_steady = is_serving(program) && program->keeper.status.exits == 0 &&
-                                              program->core.report.well,
+                                              journey->was_well,
                                 .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
                                 .served_ms = journey->served_ms,
                                 .served = journey->served,
@@ -151,6 +152,7 @@ void back_watch_action(const struct sim_program *program)
     note_service(program);
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         check_switch(program);
+    journey->was_well = core->report.well;
     journey->was_disturbed |=
         program->host->has_read_errors ||
         (wish != NULL && (wish->is_immediate || fleet_number(wish->release.version) != journey->to));

@@ -4,6 +4,7 @@
 
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define LOOK_MS     500u
 #define PROMISED_MS 2000u
@@ -36,6 +37,16 @@ static void check_delay(const struct sim_host *host, const char *what, uint64_t 
                 world.now_ms - since_ms));
 }
 
+/* At level 4, an older offer of its destination may be on record before the rollback has reached it. */
+static bool awaits_turn(const struct sim_host *host, const struct host_artifact *row, struct arena *arena)
+{
+    struct plan plan;
+    struct plan_node node;
+    return row->on != NULL && fleet_plan(reference_view(), fleet_number(row->on), arena, &plan) &&
+           plan.revert.state == REVERT_RUNNING && row->offered_ms < plan.ended_ms &&
+           plan_node_read(view_reader(reference_view()), &plan, host->name, arena, &node) && node.exposed;
+}
+
 static bool misses_rollback(const struct sim_host *host, struct arena *arena)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
@@ -49,7 +60,7 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
     fleet_read_orders(host, arena, &orders);
     const bool is_rollback = strcmp(member_text(json_array_get(orders.offers, 0), "action"), "revert") == 0;
     host_orders_done(&orders);
-    return is_rollback;
+    return is_rollback && !awaits_turn(host, row, arena);
 }
 
 static void look_at_hosts(void *context)

@@ -34,9 +34,10 @@ void up_note_service(void)
     EACH_HOST (host) {
         struct outage *outage = outage_of(host);
         if (!serves(host) || !host->programs[PROGRAM_WEB].core.report.well)
-            outage->unserved_ms = program_is_switching(&host->programs[PROGRAM_WEB]) && serves(host)
-                                      ? outage->unserved_ms
-                                      : world.now_ms;
+            outage->unserved_ms =
+                host->programs[PROGRAM_WEB].core.report.doing >= UNIT_SWITCHING && serves(host)
+                    ? outage->unserved_ms
+                    : world.now_ms;
         if (serves(host) && outage->out_ms < world.now_ms)
             outage->out_for = MOVE_NONE;
     }

@@ -87,6 +87,8 @@ void promises_watch_action(const struct sim_program *program)
     const struct unit_core *core = &program->core;
     struct history *history = history_of(program->host);
     note_service();
+    if (core->state == STATE_FETCHING || core->state == STATE_INSPECTING)
+        up_note_offers(); /* before the host reports that it switches */
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         note_switch(program);
     if (core->state == STATE_DRAINING)

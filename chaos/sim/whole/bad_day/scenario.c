@@ -8,17 +8,15 @@
 
 struct bad_day day;
 
-static void pass_second(void)
+void day_pass_second(void)
 {
     world_run(SECOND_MS);
     promises_check_views();
 }
 
-static void open_day(void)
+void day_form_cluster(uint32_t nodes)
 {
-    world.report.checks_promises = true;
-    world.first_level = world_chance(35) ? LEVEL_4 : 0;
-    world_form(world.options.nodes != 0 ? world.options.nodes : world_chance(25) ? 3 : 1);
+    world_form(nodes);
     (void)world_do("PUT", "/v1/flags/" FLEET_FLAG "/definition",
                    "{'type': 'bool', 'default': true, 'safe': false}");
     (void)world_do("PUT", "/v1/kill-switches/stop", "{'flags': ['" FLEET_FLAG "']}");
@@ -26,6 +24,13 @@ static void open_day(void)
     fleet.versions = day.versions;
     fleet.watch_action = promises_watch_action;
     fleet.resets_switches = true;
+}
+
+static void open_day(void)
+{
+    world.report.checks_promises = true;
+    world.first_level = world_chance(35) ? LEVEL_4 : 0;
+    day_form_cluster(world.options.nodes != 0 ? world.options.nodes : world_chance(25) ? 3 : 1);
     fleet.starts_empty = world_chance(50);
     fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
@@ -41,7 +46,7 @@ static void await_comeback(void)
 {
     const uint64_t end_ms = world.now_ms + COMEBACK_MS;
     for (uint64_t down_ms = world.now_ms; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms;
-         pass_second())
+         day_pass_second())
         down_ms = promises_are_all_served() ? down_ms : world.now_ms;
     promises_check_comeback();
 }
@@ -57,7 +62,7 @@ void play_bad_day(void)
          world.now_ms < end_ms;) {
         people_act();
         for (uint32_t seconds = world_draw(0, STEP_MAX_S); seconds > 0; seconds--)
-            pass_second();
+            day_pass_second();
     }
     trouble_end();
     await_comeback();

@@ -69,7 +69,11 @@ static void take_step(struct sim_program *self, struct unit_event *event)
     event->lost_ms = host->sync.lost_ms;
     event->has_staged_flags = host->flags.staged_ms > self->core.up_ms;
     event->is_window_closed = host->is_outside_window;
+    const enum unit_state before = self->core.state;
     self->action = unit_step(&self->core, event);
+    if (self->core.state != before && self->action.kind != ACTION_REST && self->action.kind != ACTION_LOOK)
+        world_note(unit_states[self->core.state].name, WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts),
+                   worker_serves(self));
     note_for_checks(self);
     publish_report(self);
     if (self->action.kind == ACTION_EXIT)

@@ -1,0 +1,91 @@
+/* The scenario `tight-spot`: each seed goes straight to one situation that a bad day seldom meets, under the same checks. */
+#include "chaos/sim/whole/bad_day/bad_day.h"
+#include "chaos/sim/whole/releases.h"
+#include "chaos/sim/whole/scenarios.h"
+
+static void pass_seconds(uint32_t seconds)
+{
+    while (seconds-- > 0)
+        day_pass_second();
+}
+
+static void open_fleet(uint32_t nodes, uint32_t max_parallel)
+{
+    day_form_cluster(nodes);
+    fleet_open(3);
+    day.max_parallel = max_parallel;
+    EACH_HOST (host) {
+        host->site = "lab";
+        agent_report(host);
+    }
+    pass_seconds(20);
+}
+
+static void complete_release(struct sim_version version)
+{
+    people_release(version, false);
+    pass_seconds(60);
+    expect_outcome(fleet.shipped, "completed");
+}
+
+static void release_to_partners(void)
+{
+    open_fleet(1, 2);
+    day.has_one_per = true;
+    complete_release((struct sim_version){.start_ms = 3000});
+}
+
+static void release_during_restart(void)
+{
+    day.versions[0].start_ms = 10000;
+    open_fleet(1, 1);
+    (void)world_do("POST", "/v1/restarts/web", "{'reason': 'r', 'max_parallel': 1, 'healthy_seconds': 5}");
+    AWAIT(!worker_serves(&fleet.hosts[2].programs[PROGRAM_WEB]), MINUTE_MS, "restart",
+          "the last host isn't restarted");
+    complete_release((struct sim_version){0});
+}
+
+/* After an `apply`, the first host can't return. */
+static void roll_back_to_dead_version(bool has_apply)
+{
+    open_fleet(1, 1);
+    complete_release((struct sim_version){.has_apply = has_apply});
+    day.versions[0].is_outdated = true;
+    (void)world_do("POST", "/v1/rollouts/h1/recover",
+                   "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    pass_seconds(60);
+    expect_outcome(1, "failed");
+}
+
+/* The host has news so often that none of its requests gets old. */
+static void stop_flapping_host(void)
+{
+    open_fleet(3, 1);
+    struct process *home = agent_home(fleet.hosts);
+    home->is_frozen = true;
+    world_isolate(home->number, true);
+    day.sick_ms = world.now_ms;
+    day.sick_until_ms = world.now_ms + FOR_LONG_MS;
+    stop_watch_begin();
+    for (uint32_t turn = 0; turn < 16; turn++) {
+        program_set_unhealthy(&fleet.hosts->programs[PROGRAM_WEB], turn % 2 == 0);
+        pass_seconds(5);
+        if (turn == 0) {
+            (void)world_do("POST", "/v1/kill-switches/stop/activate", "{'reason': 'r'}");
+            day.killed_ms = world.now_ms;
+        }
+    }
+}
+
+void play_tight_spot(void)
+{
+    const uint64_t spot = world.options.seed % 5;
+    if (spot == 0)
+        release_to_partners();
+    else if (spot == 1)
+        release_during_restart();
+    else if (spot == 2)
+        stop_flapping_host();
+    else
+        roll_back_to_dead_version(spot == 3);
+}

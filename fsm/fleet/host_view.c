@@ -116,6 +116,9 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host->host_id, row, arena, &wish))
         return OFFER_NONE;
+    if (reader_meta(reader)->level >= LEVEL_5 && row->action == HOST_REVERT &&
+        host_end_of(row, &row->told) == HOST_GAVE_UP)
+        return OFFER_NONE; /* it has forgotten its refusal, and has no slot until that is on record */
     const bool is_rollback = row->action == HOST_REVERT || wish.is_rollback;
     if (row->holds_offer && (is_rollback || wish.leaves_bad || !waits_with(now, row->offer_id)))
         return OFFER_NONE;

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_budget.h"
@@ -182,11 +183,27 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
 
 /* --- the end of a turn --- */
 
+/* An order may be on its way when the restart stops, so its host keeps the slot until it has answered. */
+static void recall_orders(struct apply *apply, const struct restart *self)
+{
+    const char *artifact = self->request.artifact;
+    for (size_t i = 0; i < self->out_count && !plan_wrote_enough(apply); i++) {
+        struct apply_part part;
+        struct host host;
+        apply_part_begin(apply, &part);
+        if (host_read(apply_reader(apply), self->out[i], apply->arena, &host) && host.answers &&
+            budget_host_is_up(&host, host_artifact(&host, artifact)))
+            evidence_ask(apply, self->out[i], artifact);
+        apply_part_end(apply, &part);
+    }
+}
+
 static void stop_because(struct apply *apply, struct restart *self, const char *why)
 {
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
     record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
+    recall_orders(apply, self);
     restart_budget_tell(apply, self, self->out, self->out_count);
 }
 
@@ -548,6 +565,8 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
     restart.phase = to;
     restart.why_stopped =
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
+    if (stops)
+        recall_orders(apply, &restart);
     write_turns(apply, &restart, restart.restart_id);
     record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
     save(apply, &restart);

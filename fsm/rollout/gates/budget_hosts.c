@@ -26,6 +26,15 @@ bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms)
                (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + BUDGET_ANSWER_MS;
 }
 
+static bool may_be_restarting(const struct restart *restart, const struct host *host,
+                              const struct host_artifact *row)
+{
+    if (row->evidence.asked != 0 && row->evidence.asked_ms <= restart->updated_ms)
+        return true;
+    return host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
+                                      : budget_host_is_down(host, row);
+}
+
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
 static bool is_out(struct reader reader, const struct restart *restart, const char *host_id, bool has_turn)
 {
@@ -35,8 +44,7 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
     const bool is = row != NULL && host.silent_ms == 0 && row->offered_ms <= restart->updated_ms &&
-                    (has_turn && host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
-                                                            : budget_host_is_down(&host, row));
+                    (has_turn ? may_be_restarting(restart, &host, row) : budget_host_is_down(&host, row));
     arena_done(&one);
     return is;
 }

@@ -303,6 +303,13 @@ static bool may_try_again(const struct party *self, const struct seat *home)
            self->seats.row->offered_ms > home->plan->budget.excused_ms;
 }
 
+/* An agent that couldn't store its refusal takes the offer again after a restart, which needs a new turn. */
+static bool has_forgotten_refusal(const struct party *self, const struct seat *home)
+{
+    return home != NULL && home->node.state == NODE_REVERT_FAILED && self->slots.holder == NULL &&
+           host_row_has_offer(self->seats.row);
+}
+
 static bool is_admitted(struct party *self, struct seat *seat, bool joins_wave)
 {
     struct plan *plan = seat->plan;
@@ -323,7 +330,8 @@ static void offer_within_budget(struct party *self)
     const struct host_artifact *row = self->seats.row;
     struct seat *home = find_rollback(self),
                 *seat = home != NULL ? home : seat_of(&self->seats, self->wanted.by);
-    const bool is_new = !seats_offered(&self->seats, &self->wanted) || may_try_again(self, home);
+    const bool is_new = !seats_offered(&self->seats, &self->wanted) || may_try_again(self, home) ||
+                        has_forgotten_refusal(self, home);
     if (!is_new && !slots_must_reenter(&self->slots))
         return;
     const bool has_returned = home == NULL && is_new && !budget_host_is_up(&self->seats.host, row) &&

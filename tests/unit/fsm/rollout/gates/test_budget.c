@@ -385,6 +385,22 @@ static void operator_continues_past_the_canary(void **state)
     assert_string_equal(finish_all(2), "211111");
 }
 
+static void host_that_forgets_its_refusal_needs_a_new_turn(void **state)
+{
+    (void)state;
+    ship(1, "");
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, ARRIVES);
+    wait_seconds(16);
+    finish(1, RETURNS);
+    assert_turns("2");
+    agents[1] = (struct agent){.version = "2"};
+    (void)poll_host(1);
+    assert_string_equal(agents[1].next, "");
+    assert_string_equal(finish_all(1), "111111");
+}
+
 static void immediate_pace_lifts_a_stall(void **state)
 {
     (void)state;
@@ -537,6 +553,20 @@ static void restart_and_release_wait_for_each_other(void **state)
     assert_turns("1");
 }
 
+static void stopped_restart_keeps_its_slot_until_the_host_answers(void **state)
+{
+    (void)state;
+    restart();
+    assert_turns("0");
+    agents[0].is_offline = true;
+    create("p2", 2, "\"max_parallel\": 1, \"target\": {\"labels\": {\"pair\": \"1\"}}", "");
+    assert_result(run(fixture, "fleet.restart.stop", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_OK);
+    assert_turns("");
+    agents[0].is_offline = false;
+    assert_turns("2");
+}
+
 static void restart_takes_the_host_that_is_down_first(void **state)
 {
     (void)state;
@@ -608,6 +638,7 @@ int main(void)
         TEST(restart_asks_the_partner_again_after_a_window),
         TEST(stall_ends_when_the_canary_stays_up),
         TEST(operator_continues_past_the_canary),
+        TEST(host_that_forgets_its_refusal_needs_a_new_turn),
         TEST(immediate_pace_lifts_a_stall),
         TEST(giving_up_leaves_room_for_a_fix),
         TEST(repeat_strands_no_further_host),
@@ -618,6 +649,7 @@ int main(void)
         TEST(timeout_frees_only_a_host_that_does_not_answer),
         TEST(plans_of_one_undo_share_pace_and_pause),
         TEST(restart_and_release_wait_for_each_other),
+        TEST(stopped_restart_keeps_its_slot_until_the_host_answers),
         TEST(restart_takes_the_host_that_is_down_first),
         TEST(restart_spares_the_partner_of_a_dead_machine),
     };

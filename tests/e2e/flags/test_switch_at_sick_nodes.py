@@ -8,6 +8,7 @@ import re
 import signal
 
 from harness import Cluster, cli, cli_env, main, wait_for
+from real_faults import Fleet, unplugged
 from cluster.test_sick_nodes import HANGS_MS, SickCluster, cart_at, conditions, host_at, set_sync_ms
 
 SWITCH = "/v1/kill-switches/DISABLE_NEW"
@@ -98,6 +99,18 @@ def test_request_at_a_frozen_leader_does_not_undo_the_reset():
         cluster.wait_equal()
         assert cli(without_frozen, *local, "--timeout", "30s", check=False).returncode != 0
         wait_for("the flag to be on", lambda: all(cart_at(node)["value"] is True for node in cluster.nodes))
+
+
+def test_local_switch_at_an_isolated_node_reaches_the_others():
+    with contextlib.ExitStack() as stack:
+        fleet = Fleet(stack, Cluster(3))
+        fleet.cluster.wait_equal()
+        isolated, other, dead = fleet.cluster.nodes
+        env = cli_env(fleet.cluster, AUTONOMY_ORCHESTRATOR_FALLBACK_URLS="")
+        dead.kill()
+        with unplugged(isolated.port, isolated.wire_port, only_from_servers=True):
+            assert "not every node" in cli(env, *ACTIVATE, "--local", "--timeout", "30s").stderr
+            wait_for("the other node to obey", lambda: other.ask("GET", f"{SWITCH}/reach").json()["active"])
 
 
 def test_hosts_leave_room_for_people():

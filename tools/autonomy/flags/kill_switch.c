@@ -10,6 +10,7 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
+#include "tools/autonomy/flags/reach.h"
 
 static const char *switch_path(struct cli *cli, const char *rest)
 {
@@ -29,12 +30,16 @@ static enum cli_exit send_and_warn(struct cli *cli, const char *method, const ch
 {
     json_t *answer = NULL;
     const enum cli_exit exit = cli_call(cli, method, switch_path(cli, rest), body, &answer);
+    const char *body_text = json_value_text(cli, body);
     json_decref(body);
     if (exit != CLI_DONE)
         return exit;
     if (!cli->json && !voice_say(cli, answer))
         object_print(cli, answer);
     fflush(cli->out);
+    if (cli_on(cli, "local") && !reach_spread_switch(cli, switch_path(cli, rest), body_text))
+        fprintf(cli->err, "not every node has confirmed it; see who has it: autonomy kill-switch status %s\n",
+                printable(cli, cli->positional[0]));
     json_t *left_on = switch_left_on(cli, answer, cli_on(cli, "local"));
     if (cli->json) {
         json_object_set(answer, "stays_on", left_on != NULL ? left_on : json_null());

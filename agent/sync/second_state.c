@@ -167,6 +167,15 @@ static bool is_overdue(struct second_state *self, const struct sync_state *sync,
     return since_ms != 0 && is_due(self, from_ms + backoff_ms(grace_ms, SYNC_ANSWER_MS, sync->moves), now_ms);
 }
 
+/* A move would begin a long answer again. Only a rollback is worth one try, in case the node is slow and not the host's link. */
+static bool is_receiving(struct second_state *self, const struct sync_state *sync, uint64_t now_ms)
+{
+    return sync->due_ms != 0 &&
+           sync->received_ms > later_of(sync->answered_ms, later_of(sync->moved_ms, sync->failed_ms)) &&
+           (self->rollback_ms == 0 || sync->moves > 0) &&
+           !is_due(self, sync->received_ms + OVERDUE_MS, now_ms);
+}
+
 static bool should_move(struct second_state *self, const struct sync_state *sync,
                         const struct second_host *host, uint64_t now_ms)
 {
@@ -182,6 +191,8 @@ static bool should_move(struct second_state *self, const struct sync_state *sync
     track_since(&self->rollback_ms, is_newer && lacks_rollback(notice, host), now_ms);
     track_since(&self->flags_ms,
                 is_newer && notice->file_tag[0] && strcmp(notice->file_tag, host->file_tag) != 0, now_ms);
+    if (is_receiving(self, sync, now_ms))
+        return false;
     const uint64_t flags_ms = later_of(self->flags_ms, later_of(sync->quiet_until_ms, self->calm_until_ms));
     const bool is_at_fallback = sync->in_touch && sync->choice.home >= sync->nodes.listed_count &&
                                 self->place < sync->nodes.listed_count && self->heartbeats > 0;

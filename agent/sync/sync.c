@@ -39,7 +39,8 @@ struct sync {
     struct arena arena; /* of one turn */
     char seen_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES], incarnation[17];
     struct second *second;
-    bool must_ask; /* the second stream has ended the request, or the pause */
+    curl_off_t received_bytes; /* of the answer under way */
+    bool must_ask;             /* the second stream has ended the request, or the pause */
     struct sync_state state;
     struct contact contact; /* the exchange under way */
     struct host_token token;
@@ -103,8 +104,18 @@ static void renew_if_due(struct sync *self)
     self->renewal_pinned.curl = self->renewal.curl;
 }
 
+static void note_progress(struct sync *self, CURL *curl)
+{
+    curl_off_t bytes = 0;
+    if (curl != NULL)
+        curl_easy_getinfo(curl, CURLINFO_SIZE_DOWNLOAD_T, &bytes);
+    if (bytes > self->received_bytes)
+        self->state.received_ms = clock_monotonic_ms();
+    self->received_bytes = bytes;
+}
+
 /** Lets libcurl work on the sync, and on the second stream and a renewal beside it. @return whether the sync is over */
-static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *result)
+static bool advance_requests(struct sync *self, CURL *curl, CURLcode *result)
 {
     int running, left;
     bool over = false;
@@ -117,6 +128,7 @@ static bool advance_requests(struct sync *self, const CURL *curl, CURLcode *resu
         } else if (!second_finish(self->second, message->easy_handle, message->data.result)) {
             token_renewal_finish(&self->renewal, message->data.result);
         }
+    note_progress(self, curl);
     self->must_ask = !over && second_turn(self->second);
     return over;
 }

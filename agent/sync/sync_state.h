@@ -47,7 +47,8 @@ struct sync_state {
     uint64_t due_ms;         /* when the one under way should be answered; 0: there is none */
     uint64_t quiet_until_ms; /* the end of the pause that it carries */
     uint64_t answered_ms, failed_ms, moved_ms;
-    uint32_t moves; /* since the last answer */
+    uint64_t received_ms; /* when the last part of an answer arrived; the driver sets it */
+    uint32_t moves;       /* since the last answer */
     bool lacks_second;
     struct sync_switch unoffered; /* the driver sets it before each request */
 };

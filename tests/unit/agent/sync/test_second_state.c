@@ -164,6 +164,22 @@ static void slow_home_is_not_left_for_a_node_that_has_died_silently(void **state
     assert_int_equal(host.moves, 0);
 }
 
+static void long_answer_is_given_up_only_when_it_stalls(void **state)
+{
+    (void)state;
+    start_host(3, 200, 200);
+    (void)sync_begin_request(&host.sync, &host.last, 0, host.now_ms);
+    host.told.seen.index = 11;
+    host.told.file_tag = "newer";
+    for (unsigned i = 0; i < 20; i++) {
+        run_for(500);
+        host.sync.received_ms = host.now_ms;
+    }
+    assert_int_equal(host.moves, 0);
+    run_for(4000);
+    assert_int_equal(host.moves, 1);
+}
+
 static void node_without_a_leader_is_no_contact(void **state)
 {
     (void)state;
@@ -187,6 +203,7 @@ int main(void)
         cmocka_unit_test(stream_prefers_another_zone_but_takes_any),
         cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),
+        cmocka_unit_test(long_answer_is_given_up_only_when_it_stalls),
         cmocka_unit_test(node_without_a_leader_is_no_contact),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "agent/flags/reserve.h"
 #include "base/check.h"
@@ -18,6 +19,9 @@
 #include "base/schema/schema.h"
 
 /* Fuzzed by: targeting */
+
+#define POSITION_ATTRIBUTE "user.edged.position"
+#define POSITION_BYTES     256u
 
 struct edge_flags {
     char path[PATH_TEXT_BYTES];
@@ -69,6 +73,28 @@ static void show(struct edge_flags *self, const json_t *file, const json_t *shar
     flag_snapshot_release(before);
 }
 
+/* So that after a restart, too, a stale node can't bring back a switch that was reset. It isn't in the text, whose digest must
+ * match the node's. Without it the host only obeys more. */
+static void store_position(const struct edge_flags *self)
+{
+    struct bytes text;
+    if (self->state.order.file_at == NULL)
+        return;
+    flags_file_text(self->state.order.file_at, &text);
+    (void)setxattr(self->path, POSITION_ATTRIBUTE, text.data, text.length, 0);
+    bytes_done(&text);
+}
+
+static json_t *read_position(const struct edge_flags *self)
+{
+    char text[POSITION_BYTES];
+    struct error ignored = {0};
+    json_t *position = NULL;
+    const ssize_t bytes = getxattr(self->path, POSITION_ATTRIBUTE, text, sizeof text);
+    return bytes > 0 && json_parse(span_of(text, (size_t)bytes), &position, &ignored) == ERROR_OK ? position
+                                                                                                  : NULL;
+}
+
 /* What the disk doesn't take is tried again, since the file is for programs, too.
  * @param sent  the text of the shared file, with FLAGS_REPLACED */
 static void keep(struct edge_flags *self, enum flags_change change, struct span sent)
@@ -90,6 +116,8 @@ static void keep(struct edge_flags *self, enum flags_change change, struct span 
         flags_file_text(file, &text);
     const bool written =
         reserve_replace(self->path, text.length > 0 ? bytes_span(&text) : sent, &error) == ERROR_OK;
+    if (written)
+        store_position(self);
     if (keeps_time)
         (void)!utimensat(AT_FDCWD, self->path, (struct timespec[]){before.st_atim, before.st_mtim}, 0);
     flags_state_note_write(&self->state, written, clock_now_ms(&self->clock));
@@ -344,6 +372,7 @@ static void recall(struct edge_flags *self)
         stored.text = bytes_span(&text);
         show(self, stored.file, stored.file);
         flags_state_recall(&self->state, &stored, age_ms(self, &status), clock_now_ms(&self->clock));
+        self->state.order.file_at = read_position(self);
         flags_news_done(&stored);
         note_unread(self, self->state.host.staged);
         edge_flags_turn(self); /* nobody gets what has run out meanwhile */

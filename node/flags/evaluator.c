@@ -201,6 +201,21 @@ static enum error_code read_stamp(struct view *view, uint8_t out[DIGEST_BYTES], 
     return view_audit(view, &flags, false, 0, take_stamp, out, error);
 }
 
+/* A node that missed a reset sends killed flags that hosts ignore. A local activation of that switch kills the same flags, so
+ * only this makes their text a new one, which is sent again. */
+static uint32_t hash_acts(struct local_switches *local, struct view *view)
+{
+    struct switch_local acts[LOCAL_ACTS_MAX];
+    struct arena arena;
+    uint32_t hash = 0;
+    arena_init(&arena, FLAG_ARENA_BYTES);
+    const uint32_t count = local_switches_holding(local, view_reader(view), &arena, acts);
+    for (uint32_t i = 0; i < count; i++)
+        hash ^= (uint32_t)span_hash(span_text(acts[i].act_id));
+    arena_done(&arena);
+    return hash;
+}
+
 /* Under the lock. */
 static enum error_code bring_up_to_date(struct evaluator *self, struct view *view, struct error *error)
 {
@@ -222,7 +237,8 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
         flag_snapshot_release(self->set);
         flag_text_release(self->killed);
         self->set = fresh;
-        self->killed = flag_text_killed(fresh, local_switches_test(self->local));
+        self->killed =
+            flag_text_killed(fresh, local_switches_test(self->local), hash_acts(self->local, view));
         memcpy(self->stamp, stamp, sizeof stamp);
         self->local_version = local_version;
     }

@@ -286,7 +286,8 @@ struct flag_text *flag_text_with_needs(struct flag_text *self, const struct json
     return own;
 }
 
-struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch)
+struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch,
+                                   uint32_t acts_hash)
 {
     struct bytes text;
     size_t bytes_max;
@@ -295,6 +296,8 @@ struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_
     json_t *file = json_pack("{s:o}", "flags", flags);
     if (test_switch != 0)
         json_object_set_new(file, "test_switch", json_integer((json_int_t)test_switch));
+    if (acts_hash != 0)
+        json_object_set_new(file, "local", json_integer(acts_hash));
     bytes_init(&text, 0);
     write_json(file, &text);
     struct flag_text *self = finish(&text);

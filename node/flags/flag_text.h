@@ -34,8 +34,10 @@ struct flag_text {
 
 /** Each held once. @param flags  as GET /v1/flags shows them; they are changed  @param snapshot  knows the kill switches */
 struct flag_text *flag_text_all(struct json_t *flags, const struct flag_snapshot *snapshot);
-/** @param test_switch  is only named in the file, so that hosts fetch and confirm it; 0: there is none */
-struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch);
+/** @param test_switch  is only named in the file, so that hosts fetch and confirm it; 0: there is none
+ * @param acts_hash  of the local activations that hold; likewise */
+struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch,
+                                   uint32_t acts_hash);
 /** All flags with the needs of old_needs_choose(), held once more. Only one thread at a time may call it. */
 struct flag_text *flag_text_with_needs(struct flag_text *self, const struct json_t *chosen);
 void flag_text_hold(struct flag_text *self);

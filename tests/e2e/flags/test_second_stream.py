@@ -1,11 +1,12 @@
 """Real agents with two nodes each: kill switches, resets and rollbacks arrive while the home node is frozen, and hosts outlive their `urls`."""
 import contextlib
 import json
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from edge import Host, steady, text_of
-from harness import Cluster, cli, cli_env, main, wait_for
+from harness import Cluster, Skip, cli, cli_env, main, wait_for
 from network import free_port
 from real_faults import stopped
 from agent.test_edge_faults import small_folder
@@ -74,6 +75,31 @@ def test_restarted_agent_finds_the_nodes_that_it_has_learned():
         cluster.nodes[2].kill()
         host.start()
         press_and_reset(cluster, cluster.nodes[0], host)
+
+
+def test_node_that_missed_a_reset_kills_only_by_a_new_activation():
+    with cluster_with_switch() as (cluster, token):
+        first, second, behind = cluster.nodes
+        change(cluster, first, "POST", f"{SWITCH}/activate", {"reason": "test"})
+        cluster.wait_equal()
+        behind.stop()
+        change(cluster, first, "POST", f"{SWITCH}/reset", {**RESET, "force": True})
+        with Host([behind.url, first.url], listed_urls_only=True, **token) as host:
+            wait_for("flags on the host", lambda: cart(host) is True)
+            host.stop()
+            try:
+                os.setxattr(host.config, "user.test", b"")
+            except OSError as error:
+                raise Skip("NOT CHECKED: this file system has no extended attributes") from error
+            first.kill()
+            second.kill()
+            behind.start()
+            wait_for("the stale node", behind.status)
+            host.start()
+            wait_for("its answer", lambda: "has seen a newer state" in json.dumps(contact(host)))
+            assert steady(lambda: cart(host) is True)
+            assert behind.ask("POST", f"{SWITCH}/activate-here", {"reason": "again"}).status == 200
+            wait_for("the new activation", lambda: cart(host) is False)
 
 
 def test_refused_twin_gets_the_switch_and_counts_until_then():

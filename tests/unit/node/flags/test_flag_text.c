@@ -40,7 +40,7 @@ static struct texts text_of(json_t *flags, const char *switch_name)
     }
     flag_snapshot_sort(snapshot);
     flag_snapshot_cover(snapshot, switch_name, is_killed, NULL);
-    const struct texts texts = {flag_text_all(flags, snapshot), flag_text_killed(snapshot, 0)};
+    const struct texts texts = {flag_text_all(flags, snapshot), flag_text_killed(snapshot, 0, 0)};
     flag_snapshot_release(snapshot);
     json_decref(flags);
     return texts;

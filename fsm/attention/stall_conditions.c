@@ -151,6 +151,15 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
         return true;
     }
     found->version = plan->artifact.version;
+    const char *stranded = budget_find_dead_end(view_reader(view), plan, arena);
+    if (stranded != NULL) {
+        found->condition = RELEASE_STALLED;
+        found->names = budget_say_host(view_reader(view), plan, stranded, arena);
+        found->why = quote_host(view_reader(view), plan, stranded, arena);
+        add_remedy(found, "give up, and keep this version",
+                   arena_printf(arena, "recover %s rollback", plan->plan_id), " --policy keep", arena);
+        return true;
+    }
     explain_rollback(&search, plan, find_stall(plan, time));
     if (plan->budget.others.goes_later && budget_has_waiting(plan) && budget_count_switching(plan) == 0)
         budget_visit_siblings(view_reader(view), plan, explain_sibling, &search);

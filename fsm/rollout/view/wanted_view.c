@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -82,6 +83,18 @@ static void add_retry(const struct seats *seats, const char *installed, struct a
         !is.has_nothing && wanted_find_barrier(seats->plans, seats->count, plan->version, installed) != NULL;
 }
 
+static void keep_from_dead_end(struct reader reader, const struct seats *seats, const struct plan *left,
+                               struct arena *arena, struct plan_wish *wish)
+{
+    const char *stranded =
+        budget_host_is_up(&seats->host, seats->row) ? budget_find_dead_end(reader, left, arena) : NULL;
+    if (stranded == NULL)
+        return;
+    wish->version = arena_printf(arena, "%s", seats->is.on);
+    wish->why =
+        arena_printf(arena, "its rollback is stalled: %s", budget_say_host(reader, left, stranded, arena));
+}
+
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out)
 {
@@ -119,6 +132,8 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
             .no_rollback = seats.is.on != NULL &&
                            wanted_find_barrier(seats.plans, seats.count, version, seats.is.on) != NULL,
             .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
+        if (out->is_rollback && left != NULL)
+            keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);
         if (facts != NULL)
             add_retry(&seats, facts->installed, arena, out);
     }

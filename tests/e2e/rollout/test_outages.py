@@ -18,9 +18,9 @@ class Shop:
     def __init__(self, cluster, hosts):
         self.cluster, self.hosts, self.outage = cluster, hosts, cluster.folder / "database-is-down"
 
-    def release(self, version, *words, needs_database=True, code=0):
+    def release(self, version, *words, needs_database=True, code=0, **more):
         script = f'echo {version} >>"$EDGED_DATA/starts"; while [ ! -e "{self.outage if needs_database else ""}" ]; do sleep 0.3; done; exit 1'
-        about = {"name": "shop", "version": version, "worker": {"command": ["/bin/sh", "-c", script, f"shop={version}"]}}
+        about = {"name": "shop", "version": version, "worker": {"command": ["/bin/sh", "-c", script, f"shop={version}"]}, **more}
         return release(self.cluster, Archive(self.cluster.folder, about), *words, code=code)
 
     def hold_in_last_stage(self, version):
@@ -127,6 +127,23 @@ def test_rollbacks_do_no_harm(release_of=""):
     check_outage_after_an_undo(release_of)
     check_outage_keeps_a_proven_first_release(release_of)
     check_withdrawn_release_is_not_uninstalled(release_of)
+
+
+def test_dead_destination_takes_one_new_agent_down_at_level_4():
+    with open_shop("0.4.0") as shop:
+        for host in shop.hosts:
+            host.kill()
+            host.start(program=BIN / "edged")
+        shop.release("1", "--wait", apply=["true"])  # which bars the return to 2
+        shop.release("2", "--wait", needs_database=False)
+        shop.outage.touch()
+        said = run(shop.cluster, "rollout", "undo", "shop", "--yes", "--wait", code=9)
+        assert "1 no longer starts on" in said, said
+        tries = max(map(len, shop.starts()))
+        wait_for("the keeper's next tries", lambda: max(map(len, shop.starts())) >= tries + 2)
+        assert ["1", "2"] in shop.starts(), shop.starts()
+        shop.outage.unlink()
+        shop.wait_running("1")
 
 
 def test_rollbacks_do_no_harm_at_level_4():

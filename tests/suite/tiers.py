@@ -23,7 +23,7 @@ RELEASE_TIERS = {
     "containers": ["tools/Containerfile", "tools/image", "docs/examples/containers/*", "tests/e2e/package/test_containers*"],
     "sites": [],
 }
-COSTLY_TIERS = ("packages", "containers")  # too slow to join every run until the next release
+COSTLY_TIERS = ("packages", "containers", "recipes")  # too slow to join every run until the next release
 SCHEDULED_TIERS = ("sizes", "machines")
 MARKS = {"plain", "alone", "optimised"}
 

@@ -85,6 +85,13 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
 
 /* --- its ends --- */
 
+/** An update becomes a rollback if the node learns only then that the host is on a withdrawn version. */
+static bool is_rollback_to(const struct offer *offer, const char *version)
+{
+    return offer->name[0] && offer->direction == DIRECTION_ROLLBACK &&
+           strcmp(offer->release.version, version) == 0;
+}
+
 /** `next` is `now` from here on. */
 static enum unit_state take_over(struct unit_core *self, const struct unit_event *event)
 {
@@ -100,8 +107,9 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     journal->step = STEP_RESTING;
     journal->now = journal->next;
     journal->activated_ms = event->wall_ms;
+    /* A failed trial would undo the rollback. */
     journal->on_trial =
-        !journal->next_is_back && !journal->goes_back; /* a failed trial would undo the rollback */
+        !journal->next_is_back && !journal->goes_back && !is_rollback_to(&event->wishes->offer, version);
     self->up_ms = event->now_ms;
     retry_note_outcome(self, false);
     undrain_forget_failures(self);
@@ -192,6 +200,8 @@ static bool is_serving(const struct unit_core *self, uint64_t now_ms)
 
 enum unit_state switch_begin(struct unit_core *self, const struct unit_event *event)
 {
+    if (self->offer.offer_id[0] && is_rollback_to(&event->wishes->offer, self->prepared.version))
+        self->offer.direction = DIRECTION_ROLLBACK;
     const struct offer *offer = &self->offer;
     const bool is_offered = offer->offer_id[0] != '\0', is_rollback = offer->direction == DIRECTION_ROLLBACK;
     struct journal *journal = &self->journal;

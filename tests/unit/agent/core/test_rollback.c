@@ -210,6 +210,19 @@ static void own_return_to_a_dead_version_is_no_arrival(void **state)
     assert_false(host.core.report.failed);
 }
 
+static void update_that_becomes_a_rollback_gets_no_trial(void **state)
+{
+    (void)state;
+    host.hanging = "start1 ";
+    UPDATE('1');
+    EXPECT("stop2 start1 ", false);
+    ROLL_BACK('1');
+    host.hanging = NULL;
+    take_steps(5);
+    host.broken = "start1 ";
+    EXPECT("", false);
+}
+
 static void restored_data_bars_the_return(void **state)
 {
     (void)state;
@@ -374,6 +387,7 @@ int main(void)
         cmocka_unit_test_setup(serving_host_returns_however_often_its_agent_is_killed, set_up),
         cmocka_unit_test_setup(dead_host_stays_and_arrives_later, set_up),
         cmocka_unit_test_setup(own_return_to_a_dead_version_is_no_arrival, set_up),
+        cmocka_unit_test_setup(update_that_becomes_a_rollback_gets_no_trial, set_up),
         cmocka_unit_test_setup(restored_data_bars_the_return, set_up),
         cmocka_unit_test_setup(immediate_pace_ends_the_drain_and_bars_the_return, set_up),
         cmocka_unit_test_setup(only_a_first_version_is_uninstalled, set_up),

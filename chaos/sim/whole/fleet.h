@@ -117,6 +117,8 @@ void fleet_remove_gone(void);
 
 /* fleet_check.c */
 bool fleet_plan(struct view *view, uint64_t number, struct arena *arena, struct plan *out);
+/** Below level 5: do nodes withhold the rollback of this version, because a host is stranded on its destination? */
+bool fleet_has_dead_end(const char *version);
 /** The host has a new offer of PROGRAM_WEB, from an answer with this index. */
 void fleet_check_offer(const struct sim_host *host, uint64_t index);
 /** What the host would be told now. Free it with host_orders_done(). */

@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
@@ -56,6 +57,24 @@ static bool is_taken_back(const char *version)
     }
     arena_done(&arena);
     return shipped && !holds;
+}
+
+bool fleet_has_dead_end(const char *version)
+{
+    const struct reader reader = view_reader(reference_view());
+    bool has = false;
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    for (uint64_t number = 1; reader_meta(reader)->level < LEVEL_5 && number <= fleet.shipped && !has;
+         number++) {
+        has = fleet_plan(reference_view(), number, &arena, &plan) &&
+              version_same(plan.artifact.version, version) &&
+              budget_find_dead_end(reader, &plan, &arena) != NULL;
+        arena_clear(&arena);
+    }
+    arena_done(&arena);
+    return has;
 }
 
 /* --- while it runs --- */
@@ -215,7 +234,7 @@ static bool waits_for_wave(const struct fleet_look *look, const char *version)
             plan->revert.pace == REVERT_STAGED && plan_wave_limit_ms(plan) != 0)
             return true;
     }
-    return false;
+    return fleet_has_dead_end(version);
 }
 
 /* It doesn't run what it should: may it? */
@@ -369,7 +388,7 @@ static void check_stray(const struct sim_host *host)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
     if (!host->gone && program->activated && !program->core.report.failed &&
-        is_taken_back(program->version) && has_way_back(program))
+        is_taken_back(program->version) && has_way_back(program) && !fleet_has_dead_end(program->version))
         world_fail("fleet", "host %s stays on version %s, which was taken back", host->name,
                    program->version);
 }

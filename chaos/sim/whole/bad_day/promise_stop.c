@@ -4,6 +4,7 @@
 
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define LOOK_MS     500u
@@ -13,12 +14,15 @@
 #define SETTLE_MS   (10 * SECOND_MS)               /* after an absence or a fault */
 
 static struct alarm next_look;
+static uint64_t withheld_ms[FLEET_HOSTS_MAX]; /* when a dead end last kept its rollback from it */
 static uint64_t
     turn_ms[FLEET_HOSTS_MAX]; /* since when it has a rollback that it hasn't heard of; 0: it has none */
 
 /** @param what  is still missing on the host */
 static void check_delay(const struct sim_host *host, const char *what, uint64_t since_ms)
 {
+    const bool was_withheld =
+        strcmp(what, "rollback") == 0 && since_ms <= withheld_ms[host - fleet.hosts] + LOOK_MS;
     const uint64_t back_ms = host->absent_until_ms + SETTLE_MS;
     since_ms = back_ms > since_ms ? back_ms : since_ms;
     if (world.now_ms <= since_ms + PROMISED_MS)
@@ -30,7 +34,8 @@ static void check_delay(const struct sim_host *host, const char *what, uint64_t 
         !is_past_patience) /* it has no second stream */
         return;
     promise_break(
-        is_past_patience
+        was_withheld && world.now_ms < since_ms + PATIENCE_MS ? "stop/stall-at-level-4"
+        : is_past_patience
             ? "stop/patience"
             : text_of(day.sick_until_ms + SETTLE_MS > since_ms ? "stop/%s-past-fault" : "stop/%s", what),
         text_of("%s at %s lacks the %s after %" PRIu64 " ms", host->name, agent_home(host)->name, what,
@@ -60,6 +65,8 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
     fleet_read_orders(host, arena, &orders);
     const bool is_rollback = strcmp(member_text(json_array_get(orders.offers, 0), "action"), "revert") == 0;
     host_orders_done(&orders);
+    if (!is_rollback && host_row_has_offer(row) && fleet_has_dead_end(row->on))
+        withheld_ms[host - fleet.hosts] = world.now_ms;
     return is_rollback && !awaits_turn(host, row, arena);
 }
 

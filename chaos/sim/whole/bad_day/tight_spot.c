@@ -3,6 +3,8 @@
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 
+#define SPOTS 5u
+
 static void pass_seconds(uint32_t seconds)
 {
     while (seconds-- > 0)
@@ -57,6 +59,16 @@ static void roll_back_to_dead_version(bool has_apply)
     expect_outcome(1, "failed");
 }
 
+static void resume_stalled_rollback(void)
+{
+    world.first_level = world.options.seed / SPOTS % 2 == 1 ? LEVEL_4 : 0;
+    roll_back_to_dead_version(true);
+    stop_watch_begin();
+    day.versions[0].is_outdated = false;
+    pass_seconds(120);
+    expect_outcome(1, "rolled_back");
+}
+
 /* The host has news so often that none of its requests gets old. */
 static void stop_flapping_host(void)
 {
@@ -79,13 +91,15 @@ static void stop_flapping_host(void)
 
 void play_tight_spot(void)
 {
-    const uint64_t spot = world.options.seed % 5;
+    const uint64_t spot = world.options.seed % SPOTS;
     if (spot == 0)
         release_to_partners();
     else if (spot == 1)
         release_during_restart();
     else if (spot == 2)
         stop_flapping_host();
+    else if (spot == 3)
+        resume_stalled_rollback();
     else
-        roll_back_to_dead_version(spot == 3);
+        roll_back_to_dead_version(false);
 }

@@ -151,7 +151,7 @@ const struct mutant sim_mutants[] = {
     HOOK("seen-forgotten", "an agent takes the position of a node that is behind it",
          .caught_by = "recovery/behind", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("sickness-untold", "an agent reports any installed version as healthy",
-         .caught_by = "green/status|green/release", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+         .caught_by = "green/status|green/release|green/own-return", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("one-stream", "an agent holds no second stream",
          .caught_by = "stop/switch-past-fault", .seeds = 100, .scenario = "switch-race", .nodes = 3),
     HOOK("notice-ignored", "an agent stays at a node that owes it a rollback",

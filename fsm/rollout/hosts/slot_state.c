@@ -15,6 +15,12 @@ static bool is_switching(const struct seats *seats)
     return host_activity_is_switch(host_last_status(seats->row).activity);
 }
 
+/* A host that waits with a restart may begin an offer at once. */
+static bool waits_with_offer(const struct host_artifact *row)
+{
+    return host_waits(row) != NULL && version_same(row->told.waiting_id, row->offer_id);
+}
+
 static bool is_down(const struct slots *self)
 {
     return budget_host_is_down(&self->seats->host, self->seats->row) ||
@@ -185,14 +191,14 @@ static enum slot find_next_slot(const struct slots *self)
     const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
     if (!is_open && !is_down(self))
         return SLOT_NONE;
-    if (has_offer && host_waits(row) != NULL && (!is_down(self) || self->holder->node.budget.was_down))
+    if (has_offer && waits_with_offer(row) && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
     if (slot == SLOT_EXCUSED || is_excused(self))
         return SLOT_EXCUSED;
     if (!is_unreachable(self))
-        return !is_open || (!has_begun && host_waits(row) != NULL) ? find_final_slot(self)
-               : slot == SLOT_RECALLED                             ? slot
-                                                                   : SLOT_SWITCHING;
+        return !is_open || (!has_begun && waits_with_offer(row)) ? find_final_slot(self)
+               : slot == SLOT_RECALLED                           ? slot
+                                                                 : SLOT_SWITCHING;
     if (slot == SLOT_RECALLED)
         return has_begun ? SLOT_EXCUSED : SLOT_NONE;
     return has_offer && !has_begun ? SLOT_AWAY : find_silent_slot(self->holder);
@@ -302,7 +308,7 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
 bool slots_must_reenter(const struct slots *self)
 {
     return self->holder != NULL && self->holder->node.budget.slot == SLOT_PARKED &&
-           host_waits(self->seats->row) == NULL;
+           !waits_with_offer(self->seats->row);
 }
 
 static void give_up_slot(struct slots *self, enum slot to)

@@ -567,6 +567,19 @@ static void stopped_restart_keeps_its_slot_until_the_host_answers(void **state)
     assert_turns("2");
 }
 
+static void waiting_restart_frees_no_slot_of_a_rollback(void **state)
+{
+    (void)state;
+    ship(1, "");
+    restart();
+    assert_turns("0");
+    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    assert_turns("");
+    steer(STAGED);
+    assert_turns("");
+    assert_string_equal(agents[0].next, "1");
+}
+
 static void restart_takes_the_host_that_is_down_first(void **state)
 {
     (void)state;
@@ -650,6 +663,7 @@ int main(void)
         TEST(plans_of_one_undo_share_pace_and_pause),
         TEST(restart_and_release_wait_for_each_other),
         TEST(stopped_restart_keeps_its_slot_until_the_host_answers),
+        TEST(waiting_restart_frees_no_slot_of_a_rollback),
         TEST(restart_takes_the_host_that_is_down_first),
         TEST(restart_spares_the_partner_of_a_dead_machine),
     };

@@ -162,7 +162,9 @@ static void survey_service(struct fleet_survey *self, const struct host *host,
     for (size_t i = 0; i < row->evidence.excused_count; i++)
         was_failing |= strcmp(row->evidence.excused[i], row->told.name) == 0;
     const uint64_t offered_ms = store_wall_ms(reader_meta(self->reader), row->offered_ms);
-    const bool has_failed_since = row->told.failed && host_text_same(row->told.offer_id, row->offer_id);
+    const bool has_failed_since =
+        row->told.failed && (host_text_same(row->told.offer_id, row->offer_id) ||
+                             (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
     if (!(was_failing && row->restart_id == NULL) &&
         time_is_before(self->time, (has_failed_since ? offered_ms : since_ms) + LONG_SWITCH_MS))
         return;

@@ -10,6 +10,18 @@
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+/* An open plan also counts a host on which this restart has failed. By resuming, the operator has continued past that one. */
+static uint64_t count_down_hosts(struct restart_budget *self, const struct plan *plan,
+                                 const struct restart *restart)
+{
+    const struct slot_hosts down = slot_find_hosts(apply_reader(self->apply), plan, SLOT_DOWN, &self->arena);
+    uint64_t count = plan->budget.slots[SLOT_DOWN];
+    for (uint32_t i = 0; i < down.count; i++)
+        for (size_t j = 0; j < restart->failed.named_count; j++)
+            count -= version_same(down.ids[i], restart->failed.named[j].host_id);
+    return count;
+}
+
 void restart_budget_init(struct restart_budget *self, struct apply *apply, const struct restart *restart)
 {
     const struct restart_request *request = &restart->request;
@@ -27,7 +39,7 @@ void restart_budget_init(struct restart_budget *self, struct apply *apply, const
             !budget_meets_labels(plan, request->labels, request->label_count))
             continue;
         self->switching += budget_count_switching(plan);
-        self->down += plan->budget.slots[SLOT_DOWN];
+        self->down += count_down_hosts(self, plan, restart);
         self->count++;
     }
 }

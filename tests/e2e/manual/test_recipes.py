@@ -90,8 +90,10 @@ def test_celery_loses_no_job():
         with repeating(keep_workers_busy):
             wait_for("the first job", list_done)
             recipe.release_undo_restart()
-        wait_for("every job, once", lambda: list_done() == sent)
-        print(f"{len(sent)} jobs")
+        try:
+            wait_for("every job, once", lambda: list_done() == sent)
+        finally:
+            print(f"{len(sent)} jobs, {len(list_done())} results; missing: {sorted(set(sent) - set(list_done()))}")
 
 
 class Store(Recipe):

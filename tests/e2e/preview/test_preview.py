@@ -49,8 +49,9 @@ def test_rollback_at_a_follower_happens_as_told_and_once() -> None:
         wait_for("the canary", lambda: len(follower.ask("GET", "/v1/rollouts/p/nodes?state=activated").json().get("items", [])) == 2)
         told = preview(follower, "POST", RECOVER, ROLLBACK)
         assert told == {"allowed": True, "code": None, "refusal": None, "title": "Roll web back to 1?", "deed": "Roll back 2 hosts",
-                        "text": "2 hosts will stop running 2 at once: h0, h1.", "reversible": False,
-                        "hosts": {"total": 2, "names": ["h0", "h1"]}, "token": told["token"]}
+                        "text": "2 hosts will stop running 2 at once: h0, h1. "
+                                "Pace: immediate, so the service will be down on all of these hosts together.",
+                        "reversible": False, "hosts": {"total": 2, "names": ["h0", "h1"]}, "token": told["token"]}, told
 
         assert client.change("POST", "/v1/rollouts/p/pause", REASON).status == 200
         stale = follower.ask("POST", RECOVER, ROLLBACK, {"X-Autonomy-Preview": told["token"]})

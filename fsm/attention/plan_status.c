@@ -87,6 +87,32 @@ static void name_unserved(struct search *self)
     }
 }
 
+static bool find_earlier_switch(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    const struct reader reader = view_reader(self->view);
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        node->budget.slot == SLOT_RECALLED
+            ? host_read_artifact(reader, node->node_id, self->plan->artifact.name, &one)
+            : NULL;
+    const bool is_earlier =
+        row != NULL && !text_given(row->told.version) &&
+        store_wall_ms(reader_meta(reader), row->since_ms) < self->plan->stages[0].opened_ms;
+    arena_done(&one);
+    return note_match(self, is_earlier ? node->node_id : NULL);
+}
+
+/* A host that has been in one switch since before the plan began is only named: an earlier plan waits for it. */
+static bool awaits_switch(const struct search *self)
+{
+    struct search earlier = {.view = self->view, .arena = self->arena, .plan = self->plan};
+    if (self->plan->budget.slots[SLOT_RECALLED] > 0)
+        release_hosts(self->view, self->plan, NODE_SUPERSEDED, find_earlier_switch, &earlier);
+    return budget_count_switching(self->plan) > earlier.count;
+}
+
 static enum release_outcome judge_rollback(struct search *self, const struct finding *finding)
 {
     const struct plan *plan = self->plan;
@@ -120,9 +146,9 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
         return RELEASE_OUTCOME_KEPT;
     }
     if (condition != RELEASE_UNCONFIRMED)
-        return budget_count_switching(plan) > 0 ? RELEASE_OUTCOME_NONE
-               : condition == RELEASE_UNSERVED  ? RELEASE_OUTCOME_FAILED
-                                                : RELEASE_OUTCOME_ROLLED_BACK;
+        return awaits_switch(self)             ? RELEASE_OUTCOME_NONE
+               : condition == RELEASE_UNSERVED ? RELEASE_OUTCOME_FAILED
+                                               : RELEASE_OUTCOME_ROLLED_BACK;
     (void)note_match(self, finding->names);
     return self->now.wall_ms > plan->ended_ms + plan_wave_ms(plan) ? RELEASE_OUTCOME_FAILED
                                                                    : RELEASE_OUTCOME_NONE;

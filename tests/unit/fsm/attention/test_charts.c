@@ -188,7 +188,7 @@ static void later_stages_are_forecast_and_actions_follow_the_plan(void **state)
     assert_done(verb(self, "halt"));
     assert_string_equal(releases_at(self, "items.0.actions"), "[\"rollback\",\"skip_failed\"]");
     assert_done(recover(self, "rollback"));
-    assert_string_equal(releases_at(self, "items.0.actions"), "[]");
+    assert_string_equal(releases_at(self, "items.0.actions"), "[\"pause\"]");
 }
 
 static void no_rollback_bars_the_way_back(void **state)

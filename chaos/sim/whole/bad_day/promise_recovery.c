@@ -69,6 +69,7 @@ void recovery_check_revert(void)
         struct before *before = &befores[host - fleet.hosts];
         *before = (struct before){.was_killed = host->flag_is_killed, .index = host->sync.seen.index};
         memcpy(before->offer_id, host->programs[PROGRAM_WEB].wishes.offer.offer_id, sizeof before->offer_id);
+        host->killed_index = 0; /* indexes repeat from here on, and watch_switches() takes over */
     }
     REQUIRE(disk_remove(DISKS, &error) == ERROR_OK, "recovery", "%s", error.message);
     fake_disk_copy(SNAPSHOT, DISKS);

@@ -6,8 +6,6 @@
 #include "base/evaluation/flag_file.h"
 #include "base/limits.h"
 
-/* Fuzzed by: edge */
-
 #define HELD     "$held" /* a member of the stored file: an order with `killed_at` and `local` */
 #define ACTS_MAX 32u     /* as many as a node holds, and takes in a sync */
 

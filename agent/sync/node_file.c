@@ -7,8 +7,6 @@
 #include "base/disk/path.h"
 #include "base/logger.h"
 
-/* Not fuzzed. Input: lines of its own file, which node_list_learn() checks as it checks a node's answer */
-
 #define HEAD_BYTES     17u
 #define FILE_BYTES_MAX (64u * 1024u)
 

@@ -15,8 +15,6 @@
 #include "base/logger.h"
 #include "base/schema/json_text.h"
 
-/* Fuzzed by: edge */
-
 #define ANSWER_BYTES_MAX (2u * 1024u * 1024u + 2 * FLAG_KILLED_BYTES_MAX)
 #define FAREWELL_MS      60000u
 /* The kernel notices a node that has lost power, long before the next heartbeat. */

@@ -16,8 +16,6 @@
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
 
-/* Fuzzed by: route */
-
 #define ARENA_BYTES   (16u * 1024u * 1024u)
 #define FILE_AFTER_MS 1000u /* however often flags change, a stream hears of it no more often */
 #define FIRST_FILE_MS 250u  /* after a kill switch, which other hosts must get first */

@@ -183,7 +183,7 @@ static enum slot find_next_slot(const struct slots *self)
     const struct seats *seats = self->seats;
     const struct host_artifact *row = seats->row;
     const enum slot slot = self->holder->node.budget.slot;
-    if (seats->is.on == NULL)
+    if (row == NULL || seats->is.on == NULL)
         return SLOT_NONE;
     if (slot == SLOT_PARKED || slot == SLOT_AWAY)
         return follow_waiting_host(self, slot);
@@ -230,8 +230,8 @@ static struct seat *find_holder(const struct slots *self)
     for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->there && seat->node.budget.slot != SLOT_NONE)
             return seat;
-    if (seats->is.on == NULL || seats->is.ran_count == 0 || host_row_is_by_hand(seats->row) ||
-        !(is_down(self) || host_row_has_offer(seats->row)))
+    if (seats->row == NULL || seats->is.on == NULL || seats->is.ran_count == 0 ||
+        host_row_is_by_hand(seats->row) || !(is_down(self) || host_row_has_offer(seats->row)))
         return NULL;
     for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->there && must_take_again(seats, seat))
@@ -242,7 +242,7 @@ static struct seat *find_holder(const struct slots *self)
 static void watch_holder(const struct slots *self)
 {
     const struct seat *seat = self->holder;
-    if (seat == NULL || seat->node.budget.slot > SLOT_RECALLED ||
+    if (seat == NULL || self->seats->row == NULL || seat->node.budget.slot > SLOT_RECALLED ||
         (seat->node.budget.slot == SLOT_SWITCHING && !budget_is_limited(seat->plan, seat->node.stage)))
         return;
     const struct evidence *evidence = &self->seats->row->evidence;
@@ -278,8 +278,9 @@ static void survey_host(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
-        if (seat->plan->budget.is_surveying && seats->is.on != NULL && seats->host.answers &&
-            !slots_is_away(self) && seats->row->evidence.asked_ms < seat->plan->budget.surveyed_ms &&
+        if (seat->plan->budget.is_surveying && seats->row != NULL && seats->is.on != NULL &&
+            seats->host.answers && !slots_is_away(self) &&
+            seats->row->evidence.asked_ms < seat->plan->budget.surveyed_ms &&
             group_of(&seats->host, seat->plan->one_per) != 0)
             slots_ask_host(self);
 }

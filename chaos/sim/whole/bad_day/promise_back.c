@@ -10,6 +10,7 @@
 
 static struct journey {
     uint32_t from, to;            /* of its newest switch */
+    uint32_t barrier;             /* the newest version with no_rollback that it has started */
     bool is_ordered, is_rollback; /* by the cluster */
     bool was_serving, was_steady; /* when that began; and it had never exited, and wasn't drained */
     bool was_well;                /* in its report before this action */
@@ -17,8 +18,7 @@ static struct journey {
     bool was_disturbed; /* by read errors, or by another order */
     bool has_restored;  /* in a return */
     uint64_t moved_ms, served_ms;
-    uint64_t served;  /* versions, as bits */
-    uint32_t barrier; /* the newest version with no_rollback that it has started */
+    uint64_t served; /* versions, as bits */
 } journeys[FLEET_HOSTS_MAX];
 
 static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */

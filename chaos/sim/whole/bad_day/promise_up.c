@@ -10,10 +10,10 @@ static struct outage {
     enum move out_for; /* we stopped a worker that served, and none has since */
     uint32_t to;
     uint64_t out_ms, unserved_ms;
-    char offer_id[HOST_OFFER_BYTES + 1]; /* the newest on record */
     uint64_t offered_ms;
-    bool is_old_offer;       /* from level 4 */
-    bool had_no_service;     /* when it got that offer */
+    char offer_id[HOST_OFFER_BYTES + 1]; /* the newest on record */
+    bool is_old_offer;                   /* from level 4 */
+    bool had_no_service;                 /* when it got that offer */
     bool is_old, is_excused; /* of the outage: ordered at level 4; the operator has continued past it */
 } outages[FLEET_HOSTS_MAX];
 

@@ -10,9 +10,9 @@
 static struct history {
     enum move move;    /* its newest switch; none: a person's */
     uint32_t from, to; /* of that */
-    uint64_t moved_ms, served_ms;
-    uint64_t served;   /* versions, as bits */
     bool owes_service; /* it has stopped a worker for that switch, and hasn't served since */
+    uint64_t moved_ms, served_ms;
+    uint64_t served; /* versions, as bits */
 } histories[FLEET_HOSTS_MAX];
 
 static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */

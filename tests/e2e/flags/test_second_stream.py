@@ -136,7 +136,8 @@ def test_status_names_a_host_with_one_node_and_no_flag_file():
 
 
 def test_switch_reaches_the_file_on_a_full_disk():
-    with cluster_with_switch(1) as (cluster, token), small_folder() as disk, Host([cluster.nodes[0].url], state_dir=disk / "state", **token) as host:
+    with cluster_with_switch(1) as (cluster, token), small_folder() as disk, \
+            Host([cluster.nodes[0].url], state_dir=disk / "state", **token) as host:
         wait_for("flags and their reserve", lambda: cart(host) is True and text_of(host.state / "flags.json.reserve"))
         for _ in range(2):
             with contextlib.suppress(OSError), open(disk / "filler", "ab", buffering=0) as filler:
@@ -179,7 +180,8 @@ def test_host_behind_nginx_holds_two_nodes():
             proxy("nginx", site.localize(printed("nginx, ending TLS", "nginx"), port), port, cluster.folder), \
             Host([f"https://127.0.0.1:{port}"], ca_file=str(site.both), listed_urls_only=True, **token) as host:
         wait_for_two_nodes(host)
-        home = wait_for("its home node", lambda: next((node for node in cluster.nodes if node.ask("GET", f"{SWITCH}/reach").json()["hosts"]), None))
+        home = wait_for("its home node",
+                        lambda: next((node for node in cluster.nodes if node.ask("GET", f"{SWITCH}/reach").json()["hosts"]), None))
         with stopped(home):
             press_and_reset(cluster, cluster.nodes[home.number % 3], host)
         assert "Timeout" not in host.log()

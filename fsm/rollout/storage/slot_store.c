@@ -90,8 +90,9 @@ void slot_set(struct apply *apply, struct plan *plan, struct plan_node *node, en
 struct slot_hosts slot_find_hosts(struct reader reader, const struct plan *plan, enum slot slot,
                                   struct arena *arena)
 {
-    return plan->budget.slots[slot] == 0 ? (struct slot_hosts){.count = 0}
-                                         : gather_hosts(reader, down_prefix(plan, slot), 0, arena);
+    if (plan->budget.slots[slot] == 0)
+        return (struct slot_hosts){.count = 0};
+    return gather_hosts(reader, down_prefix(plan, slot), 0, arena);
 }
 
 /* --- waiting lists --- */

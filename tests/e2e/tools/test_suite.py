@@ -147,7 +147,7 @@ def test_changes_pull_parts_in():
         assert (pulled(), pulled("HEAD^"), pulled("HEAD")) == (core, {"packages"}, set())
         assert pulled("0" * 40) == core | {"console", "interop", "recipes", "packages", "containers"}
         (root / ".git").rename(root / "history")
-        assert pulled() == core | {"console", "interop", "recipes"}
+        assert pulled() == core | {"console", "interop"}
 
 
 def test_gate_passes_only_whole_and_on_one_commit():

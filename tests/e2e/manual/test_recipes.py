@@ -74,7 +74,7 @@ def test_celery_loses_no_job():
         return sorted(map(int, text_of(recipe.folder / "done").split()))
 
     def keep_workers_busy():
-        if len(sent) < len(list_done()) + 30:  # more than all workers prefetch
+        if len(sent) < len(list_done()) + 12:  # workers run jobs and have some in reserve, but still ask Redis for more
             print(len(sent), file=producer.stdin, flush=True)
             sent.append(len(sent))
     sent = []

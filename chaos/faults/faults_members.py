@@ -108,7 +108,7 @@ def clone(run):
         wait_for(f"{node.name} to be heard again, or fenced", lambda: run.cluster.well() or node.fenced(), 60)
         run.pause(2)  # the last peer may be the one that refuses it
         if node.fenced():
-            run.resync(node)
+            run.resync(node, was_cloned=True)
         elif node.alive():
             node.expected_end = False
         else:

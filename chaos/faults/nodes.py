@@ -190,13 +190,13 @@ class Cluster:
             seen = leader and [(m["name"], m["role"], m["reachable"]) for m in (leader.status() or {}).get("members", [])]
             raise Violation(f"{violation}; leader {leader and leader.name} sees {seen}") from violation
 
-    def change(self, method, path, body, patience_s=RECOVERY_S, first=0, key=None):
+    def change(self, method, path, body, patience_s=RECOVERY_S, first=0, key=None, timeout_s=5):
         """One change by any node, repeated under one key until its outcome is known."""
         key, end, attempt = key or uuid.uuid4().hex, time.monotonic() + patience_s, first
         while time.monotonic() < end:
             node = self.nodes[attempt % len(self.nodes)]
             attempt += 1
-            answer = node.ask(method, path, body, key) if node.alive() else None
+            answer = node.ask(method, path, body, key, timeout_s) if node.alive() else None
             if answer and answer[0] not in (503, 504, 507):
                 return answer
             time.sleep(0.05)

@@ -4,6 +4,7 @@ import json
 import pathlib
 import random
 import shutil
+import signal
 import subprocess
 import threading
 import time
@@ -154,11 +155,15 @@ class Run:
         if node.node_id() == old_id:
             raise Violation(f"{node.name} came back under its old id {old_id}")
 
-    def resync(self, node):
-        """The documented way for a node that runs and is fenced."""
+    def resync(self, node, was_cloned=False):
+        """The documented way for a node that runs and is fenced. A clone may have replaced its address in the members' records."""
         old_id = node.node_id()
         answer = self.cluster.change("POST", "/v1/ha/split-brain/recover?timeout=30s",
-                                     {"strategy": "resync-node", "node": node.name, "reason": "chaos: it is fenced"})
+                                     {"strategy": "resync-node", "node": node.name, "reason": "chaos: it is fenced"}, timeout_s=35)
+        if was_cloned and answer[1].get("code") == "node_silent":
+            node.end(signal.SIGTERM)
+            self.rejoin(node)
+            return
         if answer[0] != 200:
             raise Violation(f"{node.name} is fenced, and can't join anew: {answer}")
         node.expected_end = False

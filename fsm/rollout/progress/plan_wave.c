@@ -82,7 +82,9 @@ static uint32_t next_nodes(struct apply *apply, const struct plan *plan, uint64_
                            limit = store_key_after(&prefix);
     uint32_t count = 0;
     if (revert->stage == stage && revert->after != NULL) {
-        const struct store_key first = plan_exposed_key(plan->plan_id, stage, revert->after);
+        struct store_key first = plan_exposed_key(plan->plan_id, stage, revert->after);
+        if (plan->level >= LEVEL_5) /* a host that waits for its partner is still in the list */
+            store_key_append_u8(&first, 0);
         count = plan_node_ids(apply, &first, &limit, prefix.length, arena, count_max, node_ids);
     }
     return count > 0 ? count

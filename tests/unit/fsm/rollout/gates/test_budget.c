@@ -455,6 +455,21 @@ static void giving_up_names_the_hosts_that_are_down(void **state)
     assert_non_null(status.awaited);
 }
 
+/* The restart's survey puts both waiting hosts back into the wave, which has stopped at the last one. */
+static void wave_continues_past_a_host_that_waits_for_its_partner(void **state)
+{
+    (void)state;
+    ship(3, PAIRS);
+    agents[2].is_offline = agents[4].is_offline = true;
+    steer(STAGED);
+    assert_string_equal(finish_all(1), "112222");
+    restart();
+    for (uint32_t ticks = 0; next_deadline(fixture) == FSM_DEADLINE_SWEEP; ticks++) {
+        assert_true(ticks < 20);
+        tick(fixture);
+    }
+}
+
 static void earlier_exits_do_not_fail_a_release_of_the_same_version(void **state)
 {
     (void)state;
@@ -656,6 +671,7 @@ int main(void)
         TEST(giving_up_leaves_room_for_a_fix),
         TEST(repeat_strands_no_further_host),
         TEST(giving_up_names_the_hosts_that_are_down),
+        TEST(wave_continues_past_a_host_that_waits_for_its_partner),
         TEST(earlier_exits_do_not_fail_a_release_of_the_same_version),
         TEST(destination_that_dies_at_once_takes_one_host),
         TEST(half_of_a_dead_fleet_tries_first),

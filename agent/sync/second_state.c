@@ -188,7 +188,10 @@ static bool should_move(struct second_state *self, const struct sync_state *sync
     if (!self->is_open || notice->is_stale || sync->seq == 0 || sync_is_refused(sync) ||
         (shares_home(self, sync) && !is_backing_off))
         return false;
-    track_since(&self->rollback_ms, is_newer && lacks_rollback(notice, host), now_ms);
+    /* After a restart, a host has seen the rollback's index, but a stale home node can't repeat the offer. */
+    const bool knows_more = is_newer || (sync->lost_ms != 0 && notice->generation == sync->seen.generation &&
+                                         notice->index == sync->seen.index);
+    track_since(&self->rollback_ms, knows_more && lacks_rollback(notice, host), now_ms);
     track_since(&self->flags_ms,
                 is_newer && notice->file_tag[0] && strcmp(notice->file_tag, host->file_tag) != 0, now_ms);
     if (is_receiving(self, sync, now_ms))

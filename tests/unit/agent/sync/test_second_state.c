@@ -153,6 +153,22 @@ static void host_moves_only_for_a_rollback_that_it_lacks(void **state)
     }
 }
 
+static void restarted_host_leaves_a_stale_home_for_its_rollback(void **state)
+{
+    (void)state;
+    static const char *ids[] = {"9.1"};
+    for (unsigned is_stale = 0; is_stale < 2; is_stale++) {
+        start_host(3, 200, 200);
+        host.last.stale = is_stale;
+        host.last.flags = span_text("{}");
+        answer_sync();
+        host.told.rollbacks = ids;
+        host.told.rollback_count = 1;
+        run_for(1000);
+        assert_int_equal(host.moves, is_stale);
+    }
+}
+
 static void slow_home_is_not_left_for_a_node_that_has_died_silently(void **state)
 {
     (void)state;
@@ -202,6 +218,7 @@ int main(void)
         cmocka_unit_test(lone_host_warns_late_and_finds_a_returned_node_soon),
         cmocka_unit_test(stream_prefers_another_zone_but_takes_any),
         cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
+        cmocka_unit_test(restarted_host_leaves_a_stale_home_for_its_rollback),
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),
         cmocka_unit_test(long_answer_is_given_up_only_when_it_stalls),
         cmocka_unit_test(node_without_a_leader_is_no_contact),

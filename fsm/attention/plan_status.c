@@ -25,12 +25,38 @@ static bool find_host(void *context, const struct plan_node *node)
     return note_match(context, node->node_id);
 }
 
+/* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
+static bool may_be_installing(const struct search *self, const struct plan_node *node,
+                              const struct host_artifact *row)
+{
+    return !node->ran && node->failed_ms == 0 && row->offer_id != NULL &&
+           !version_same(row->offer_id, row->told.offer_id) &&
+           self->now.wall_ms < self->plan->ended_ms + plan_wave_ms(self->plan);
+}
+
+static bool find_down_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
+    const bool is_down = row != NULL && !text_given(row->told.version) &&
+                         (host_last_status(row).version != NULL || may_be_installing(self, node, row));
+    arena_done(&one);
+    return note_match(self, is_down ? arena_printf(self->arena, "%s (not serving)", node->node_id) : NULL);
+}
+
+/* A pin or a new label can take a host out of the stages in the middle of its switch. */
 static bool find_superseded_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
-    return note_match(self, node->stage != PLAN_STAGE_NONE
-                                ? arena_printf(self->arena, "%s (a later plan has it)", node->node_id)
-                                : NULL);
+    if (node->stage != PLAN_STAGE_NONE)
+        return note_match(self, arena_printf(self->arena, "%s (a later plan has it)", node->node_id));
+    if (node->budget.slot == SLOT_RECALLED)
+        return note_match(self, arena_printf(self->arena, "%s (may be switching)", node->node_id));
+    const bool is_named = node->budget.slot >= SLOT_DOWN && node->budget.slot <= SLOT_EXCUSED;
+    return is_named ? note_match(self, NULL) : find_down_host(self, node);
 }
 
 /* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry.
@@ -209,28 +235,6 @@ static enum release_outcome judge_rollout(struct search *self)
         (void)note_match(self, "no host runs its version, so check which hosts its stages select");
     release_hosts(self->view, plan, NODE_ACTIVATED, find_unproven_host, self);
     return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
-}
-
-/* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
-static bool may_be_installing(const struct search *self, const struct plan_node *node,
-                              const struct host_artifact *row)
-{
-    return !node->ran && node->failed_ms == 0 && row->offer_id != NULL &&
-           !version_same(row->offer_id, row->told.offer_id) &&
-           self->now.wall_ms < self->plan->ended_ms + plan_wave_ms(self->plan);
-}
-
-static bool find_down_host(void *context, const struct plan_node *node)
-{
-    struct search *self = context;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
-    const bool is_down = row != NULL && !text_given(row->told.version) &&
-                         (host_last_status(row).version != NULL || may_be_installing(self, node, row));
-    arena_done(&one);
-    return note_match(self, is_down ? arena_printf(self->arena, "%s (not serving)", node->node_id) : NULL);
 }
 
 /* The plan has no slot for these hosts: another plan has taken them over, or they moved below level 5. */

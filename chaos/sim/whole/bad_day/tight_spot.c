@@ -30,11 +30,25 @@ static void complete_release(struct sim_version version)
     expect_outcome(fleet.shipped, "completed");
 }
 
+/* The release completes without that host, and must name it. */
+static void pin_last_host_in_its_switch(void)
+{
+    people_release((struct sim_version){.start_ms = 30000}, true);
+    AWAIT(fleet_count_running("1.2") == 2, 5 * MINUTE_MS, "release", "the first hosts don't get the version");
+    pass_seconds(15);
+    EACH_HOST (host)
+        if (program_is_switching(&host->programs[PROGRAM_WEB]))
+            (void)world_do("PUT", text_of("/v1/hosts/%s/pins/web", host->name), "{'reason': 'r'}");
+    pass_seconds(60);
+    expect_outcome(2, "completed");
+}
+
 static void release_to_partners(void)
 {
     open_fleet(1, 2);
     day.has_one_per = true;
     complete_release((struct sim_version){.start_ms = 3000});
+    pin_last_host_in_its_switch();
 }
 
 static void release_during_restart(void)

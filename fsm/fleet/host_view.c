@@ -82,11 +82,12 @@ static json_t *offer_json(struct reader reader, const struct host *host, const s
 
 /* Nobody is told a version after the entry that took it back, or that paused its plan. */
 static bool is_still_wanted(struct reader reader, const char *host_id, const struct host_artifact *row,
-                            struct arena *arena, struct plan_wish *wish)
+                            const struct host_told *now, struct arena *arena, struct plan_wish *wish)
 {
     if (reader_meta(reader)->level < LEVEL_3)
         return row->action == HOST_REVERT || plan_offers(reader, row->plan_id, arena);
-    return plan_wanted(reader, host_id, row->told.name, arena, wish) &&
+    return plan_wanted_by_facts(reader, host_id, row->told.name, now != NULL ? &now->facts : NULL, arena,
+                                wish) &&
            host_text_same(wish->version, row->version);
 }
 
@@ -114,7 +115,7 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     if (text_given(on) && host_text_same(on, row->version))
         return OFFER_NONE; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
-        !is_still_wanted(reader, host->host_id, row, arena, &wish))
+        !is_still_wanted(reader, host->host_id, row, now, arena, &wish))
         return OFFER_NONE;
     if (reader_meta(reader)->level >= LEVEL_5 && row->action == HOST_REVERT &&
         host_end_of(row, &row->told) == HOST_GAVE_UP)

@@ -95,6 +95,14 @@ static void keep_from_dead_end(struct reader reader, const struct seats *seats, 
         arena_printf(arena, "its rollback is stalled: %s", budget_say_host(reader, left, stranded, arena));
 }
 
+/* The record can be behind the host, as when a node that was frozen passes on an old report. */
+static void keep_behind_barrier(const struct seats *seats, const char *installed, struct plan_wish *wish)
+{
+    if (installed != NULL && wish->version != NULL && !version_same(installed, seats->is.on) &&
+        wanted_find_barrier(seats->plans, seats->count, installed, wish->version) != NULL)
+        wish->version = installed;
+}
+
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out)
 {
@@ -134,8 +142,10 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
             .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
         if (out->is_rollback && left != NULL)
             keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);
-        if (facts != NULL)
+        if (facts != NULL) {
+            keep_behind_barrier(&seats, facts->installed, out);
             add_retry(&seats, facts->installed, arena, out);
+        }
     }
     arena_done(&own);
     return there;

@@ -368,8 +368,8 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
             wanted_decider(plans, plan_count, plan->version) != plan)
             continue;
         const bool is_completed = plan->phase == PLAN_COMPLETED;
-        if (offers_now(plan) && (plan->failed_ms != 0 || plan->had_turn) &&
-            (is_completed || !host->has_nothing))
+        /* An empty host may have lost the offer to a newer plan before its failure was on record. */
+        if (offers_now(plan) && (host->has_nothing ? is_completed : plan->failed_ms != 0 || plan->had_turn))
             return wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host),
                                        plan->version) == NULL
                        ? plan

@@ -3,6 +3,7 @@
  * Tests run with facts at level 5, with facts that level 4 drops, and with an agent that has none. */
 #include "fsm/attention/attention.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/wanted/wanted.h"
 #include "support/fleet_fixture.h"
 
 #define ALL "[{\"stage_id\": \"all\"}]"
@@ -342,6 +343,52 @@ static void random_detail_changes_no_decision(void **state)
     }
 }
 
+static void outdated_report_takes_no_host_across_no_rollback(void **state)
+{
+    struct world *self = *state;
+    offer_2(self);
+    finish_offer(self, self->offer_id, FAILURE_NONE, "2");
+    const struct host_told outdated = self->told;
+    roll_back(self);
+    finish_offer(self, self->offer_id, FAILURE_NONE, "1");
+    assert_result(fixture_run(self->fixture, "rollout.create",
+                              "{\"plan_id\": \"q\", \"artifact\": {\"name\": \"web\", \"version\": \"3\", "
+                              "\"no_rollback\": true}, \"stages\": [{}], \"publish\": true}"),
+                  RESULT_CREATED);
+    settle(self);
+    finish_offer(self, self->offer_id, FAILURE_NONE, "3");
+    act(self->fixture, "q", "rollout.recover", ROLLBACK);
+    say(self, "3", ARTIFACT_UNHEALTHY, ACTIVITY_IDLE);
+    const struct host_told current = self->told;
+    self->told = outdated;
+    settle(self);
+    assert_non_null(self->offer_id);
+    self->told = current;
+    (void)sync_once(self);
+    assert_null(self->offer_id);
+    settle(self);
+    assert_null(self->offer_id);
+}
+
+static void empty_host_retries_without_a_failure_on_record(void **state)
+{
+    (void)state;
+    const struct wanted_plan plans[] = {{.plan_id = "p2",
+                                         .version = "2",
+                                         .phase = PLAN_ACTIVE,
+                                         .may_have = true,
+                                         .has = true,
+                                         .offers = true},
+                                        {.plan_id = "p1",
+                                         .version = "1",
+                                         .phase = PLAN_COMPLETED,
+                                         .may_have = true,
+                                         .has = true,
+                                         .offers = true}};
+    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}), &plans[1]);
+    assert_null(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}));
+}
+
 static int set_up(void **state)
 {
     world_open(*state);
@@ -370,6 +417,9 @@ int main(void)
         IN_EACH(only_the_ends_of_a_switch_are_committed),
         IN_EACH(crash_log_is_not_searched),
         IN_EACH(wrong_bytes_are_no_start),
+        IN_WORLD(5, true, outdated_report_takes_no_host_across_no_rollback),
+        IN_WORLD(4, true, outdated_report_takes_no_host_across_no_rollback),
+        cmocka_unit_test(empty_host_retries_without_a_failure_on_record),
         cmocka_unit_test(random_detail_changes_no_decision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

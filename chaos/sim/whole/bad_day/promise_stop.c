@@ -14,7 +14,7 @@
 #define SETTLE_MS   (10 * SECOND_MS)               /* after an absence or a fault */
 
 static struct alarm next_look;
-static uint64_t withheld_ms[FLEET_HOSTS_MAX]; /* when a dead end last kept its rollback from it */
+static uint64_t withheld_ms[FLEET_HOSTS_MAX]; /* when the nodes last kept its rollback from it */
 static uint64_t
     turn_ms[FLEET_HOSTS_MAX]; /* since when it has a rollback that it hasn't heard of; 0: it has none */
 
@@ -64,8 +64,10 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
     struct host_orders orders;
     fleet_read_orders(host, arena, &orders);
     const bool is_rollback = strcmp(member_text(json_array_get(orders.offers, 0), "action"), "revert") == 0;
+    const bool is_withheld =
+        reader_meta(view_reader(reference_view()))->level < LEVEL_5 && json_array_size(orders.offers) == 0;
     host_orders_done(&orders);
-    if (!is_rollback && host_row_has_offer(row) && fleet_has_dead_end(row->on))
+    if (!is_rollback && host_row_has_offer(row) && (is_withheld || fleet_has_dead_end(row->on)))
         withheld_ms[host - fleet.hosts] = world.now_ms;
     return is_rollback && !awaits_turn(host, row, arena);
 }

@@ -15,6 +15,7 @@ static struct outage {
     bool is_old_offer;                   /* from level 4 */
     bool had_no_service;                 /* when it got that offer */
     bool is_old, is_excused; /* of the outage: ordered at level 4; the operator has continued past it */
+    bool has_given_up;       /* the switch that took it out */
 } outages[FLEET_HOSTS_MAX];
 
 static uint64_t level_4_ms; /* when the cluster was last seen at that level */
@@ -29,6 +30,14 @@ static bool serves(const struct sim_host *host)
     return worker_serves(&host->programs[PROGRAM_WEB]) && !host->programs[PROGRAM_WEB].is_drained;
 }
 
+/* It has arrived, and isn't meant to serve. promise_back.c checks whether the rollback may uninstall. */
+static bool is_uninstalled(const struct sim_host *host)
+{
+    const struct sim_program *program = &host->programs[PROGRAM_WEB];
+    return outage_of(host)->out_for == MOVE_ROLLBACK && program->link.version[0] == '\0' &&
+           program->core.report.doing < UNIT_SWITCHING;
+}
+
 void up_note_service(void)
 {
     EACH_HOST (host) {
@@ -38,7 +47,8 @@ void up_note_service(void)
                 host->programs[PROGRAM_WEB].core.report.doing >= UNIT_SWITCHING && serves(host)
                     ? outage->unserved_ms
                     : world.now_ms;
-        if (serves(host) && outage->out_ms < world.now_ms)
+        outage->has_given_up |= host->programs[PROGRAM_WEB].core.state == STATE_REFUSING;
+        if ((serves(host) && outage->out_ms < world.now_ms) || is_uninstalled(host))
             outage->out_for = MOVE_NONE;
     }
 }
@@ -74,8 +84,8 @@ static bool shares_operation(const struct outage *mine, const struct sim_host *o
 {
     const struct outage *theirs = outage_of(other);
     const struct unit_core *core = &other->programs[PROGRAM_WEB].core;
-    return theirs->out_for == mine->out_for && core->report.doing == UNIT_SWITCHING &&
-           strcmp(theirs->offer_id, core->journal.next_offer) == 0 &&
+    return theirs->out_for == mine->out_for && !theirs->has_given_up &&
+           core->report.doing == UNIT_SWITCHING && strcmp(theirs->offer_id, core->journal.next_offer) == 0 &&
            other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
 }
 
@@ -116,6 +126,7 @@ void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, boo
     outage->out_for = move;
     outage->out_ms = world.now_ms;
     outage->to = to;
+    outage->has_given_up = false;
     outage->is_excused = move != MOVE_RESTART && outage->offered_ms <= day.overridden_ms + SECOND_MS;
     outage->is_old = move == MOVE_RESTART ? level_4_ms != 0 && day.restarted_ms < level_4_ms + NEWS_MS
                                           : outage->is_old_offer;

@@ -298,12 +298,13 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     add_rows(apply, &host, report);
     const size_t count = host.artifact_count;
     struct news *news = arena_new(apply->arena, (count + 1) * sizeof *news);
-    bool *has_evidence = arena_new(apply->arena, count + 1);
+    bool *has_evidence = arena_new(apply->arena, count + 1),
+         *was_pending = arena_new(apply->arena, count + 1);
     for (size_t i = 0; i < count; i++) {
         struct host_artifact *row = &host.artifacts[i];
         const struct host_told before = row->told;
         const struct host_told *told = host_told_of(report, row->told.name);
-
+        was_pending[i] = restart_is_pending(row);
         has_evidence[i] =
             host.answers && told != NULL && !host_text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
@@ -321,7 +322,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     evidence_take_report(apply, &host, report, has_evidence);
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
-    restart_hear(apply, &host, report);
+    restart_hear(apply, &host, report, was_pending);
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */
     if (!known)

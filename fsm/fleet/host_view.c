@@ -198,7 +198,10 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
 static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
                         struct arena *arena, struct host_orders *out)
 {
-    if (row->holds_restart && !waits_with(now, row->restart_id))
+    /* Its turn was that of a host with nothing to lose. The budget decides again once this report is stored. */
+    const bool has_recovered = restart_is_pending(row) && now != NULL && text_given(now->version) &&
+                               reader_meta(reader)->level >= LEVEL_5;
+    if ((row->holds_restart || has_recovered) && !waits_with(now, row->restart_id))
         return false;
     json_t *order =
         now == NULL || host_restart_has_ended(row, now) ? NULL : restart_order_json(reader, row, arena);

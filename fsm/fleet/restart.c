@@ -157,8 +157,17 @@ static struct restart_verdict claim_slot(struct restart_budget *budget, struct r
     return verdict;
 }
 
-/* A host needs its slot neither while it waits for its window, nor once its new worker serves. */
-static void follow_turn(struct apply *apply, struct host *host, struct host_artifact *row)
+bool restart_is_pending(const struct host_artifact *row)
+{
+    if (row->restart_id == NULL || text_given(row->told.version))
+        return false;
+    return host_has_facts(&row->told) ? row->told.facts.activity != ACTIVITY_RESTARTING
+                                      : host_activity_is_switch(host_last_status(row).activity);
+}
+
+/* A host needs its slot neither while it waits for its window, nor once its new worker serves. One that recovers before its
+ * restart has a service to lose again, so it needs the slot of a serving host. */
+static void follow_turn(struct apply *apply, struct host *host, struct host_artifact *row, bool was_pending)
 {
     const bool waits = host_waits(row) != NULL, is_back = row->evidence.healthy_ms == apply->time_ms &&
                                                           row->told.facts.activity != ACTIVITY_RESTARTING;
@@ -169,6 +178,7 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
         return;
     drop_name(self.out, &self.out_count, host->host_id);
     restart_budget_tell(apply, &self, &host->host_id, 1);
+    row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
     if (!row->holds_restart || self.phase != RESTART_RUNNING) {
         row->holds_restart |= waits;
         save(apply, &self);
@@ -244,7 +254,8 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
     row->holds_restart = false;
 }
 
-void restart_hear(struct apply *apply, struct host *host, const struct host_report *report)
+void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
+                  const bool *was_pending)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
@@ -258,7 +269,7 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
         else if (restart_obstacle(host) != NULL)
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, restart_obstacle(host));
         else
-            follow_turn(apply, host, row);
+            follow_turn(apply, host, row, was_pending[i]);
     }
 }
 

@@ -21,9 +21,13 @@ bool restart_concerns(const struct restart_request *request, const struct host *
 const char *restart_obstacle(const struct host *host);
 void restart_name(struct restart_hosts *hosts, const char *host_id, const char *detail, struct arena *arena);
 
+/** Does the host have a turn, and its last report shows that it is busy or down for another reason? */
+bool restart_is_pending(const struct host_artifact *row);
+
 /* Of hosts that have a turn; the caller writes the host. */
-/** @param host  as it is with the report */
-void restart_hear(struct apply *apply, struct host *host, const struct host_report *report);
+/** @param host  as it is with the report @param was_pending  restart_is_pending() of each row before it */
+void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
+                  const bool *was_pending);
 void restart_note_silent(struct apply *apply, struct host *host);
 void restart_note_removed(struct apply *apply, struct host *host);
 

@@ -319,6 +319,17 @@ static void give_up_slot(struct slots *self, enum slot to)
     move_slot(self, to);
 }
 
+/* The restart stops counting a host that a plan takes over, so the plan inherits it. */
+static bool is_out_for_restart(const struct slots *self, const struct plan *plan)
+{
+    const struct budget_restart *restart = &plan->pool->restart;
+    const uint64_t down = plan->budget.excused_ms > restart->updated_ms ? 0 : restart->down;
+    for (uint64_t i = 0; i < restart->switching + down; i++)
+        if (version_same(restart->hosts[i], self->seats->host.host_id))
+            return true;
+    return false;
+}
+
 void slots_take(struct slots *self, struct seat *seat)
 {
     const struct seats *seats = self->seats;
@@ -334,7 +345,7 @@ void slots_take(struct slots *self, struct seat *seat)
     self->holder = seat;
     const bool may_be_out = was_out && before.slot != SLOT_LOST;
     move_slot(self, slots_is_away(self) && !may_be_out ? SLOT_AWAY : SLOT_SWITCHING);
-    seat->node.budget.was_down = !is_up && (!was_out || before.was_down);
+    seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;

@@ -18,6 +18,7 @@ static struct agent {
     char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
     bool is_down, has_failed, is_offline, is_crashing;
     uint32_t exits;
+    const char *more;                             /* members of its artifact; NULL: none */
     char next[8], order_id[HOST_OFFER_BYTES + 1]; /* from its last answer */
 } agents[HOSTS];
 
@@ -33,9 +34,10 @@ static const char *describe_host(uint32_t i)
         "\"%u\"}, "
         "\"artifacts\": [{\"name\": \"web\", \"%s\": \"%s\", \"offer_id\": \"%s\", \"failed\": %s, "
         "\"restarts\": %u, "
-        "\"worker\": {\"runs\": true, \"exits\": %u}%s}]}",
+        "\"worker\": {\"runs\": true, \"exits\": %u}%s%s}]}",
         i, i / 2, self->is_down ? "on" : "version", self->version, self->offer_id,
         self->has_failed ? "true" : "false", self->is_crashing ? 3u : 0u, self->exits,
+        self->more != NULL ? self->more : "",
         self->waiting_id[0] ? TEXT(", \"waiting_id\": \"%s\", \"waits\": \"window\"", self->waiting_id) : "");
 }
 
@@ -603,6 +605,57 @@ static void restart_takes_the_host_that_is_down_first(void **state)
     assert_turns("1");
 }
 
+static void release_inherits_the_host_that_a_restart_took_down(void **state)
+{
+    (void)state;
+    restart();
+    assert_turns("0");
+    agents[0].is_down = true;
+    agents[0].more =
+        TEXT(", \"restart\": {\"restart_id\": \"%s\", \"outcome\": \"failed\"}", agents[0].order_id);
+    assert_turns("");
+    release(2, 1, "");
+    assert_turns("0");
+    finish(0, STAYS_DOWN);
+    assert_stall(STALL_HOSTS_DOWN, "h0");
+}
+
+static void set_unhealthy(uint32_t i, bool is_down)
+{
+    agents[i].is_down = is_down;
+    agents[i].more =
+        is_down ? TEXT(", \"facts\": {\"installed\": \"%s\", \"health\": \"unhealthy\"}", agents[i].version)
+                : NULL;
+}
+
+static void host_that_recovers_before_its_restart_keeps_the_slot(void **state)
+{
+    (void)state;
+    set_unhealthy(0, true);
+    assert_turns("");
+    restart();
+    assert_turns("0");
+    create("p2", 2, "\"max_parallel\": 1, \"target\": {\"labels\": {\"pair\": \"1\"}}", "");
+    set_unhealthy(0, false);
+    assert_turns("0");
+}
+
+static void host_that_recovers_is_not_restarted_while_another_is_down(void **state)
+{
+    (void)state;
+    create("p2", 2, "\"max_parallel\": 1, \"target\": {\"labels\": {\"pair\": \"1\"}}", "");
+    assert_turns("2");
+    finish(2, STAYS_DOWN);
+    set_unhealthy(0, true);
+    assert_turns("");
+    restart();
+    assert_turns("0");
+    set_unhealthy(0, false);
+    assert_true(poll_host(0));
+    assert_string_equal(agents[0].order_id, "");
+    assert_turns("");
+}
+
 static void restart_spares_the_partner_of_a_dead_machine(void **state)
 {
     (void)state;
@@ -681,6 +734,9 @@ int main(void)
         TEST(stopped_restart_keeps_its_slot_until_the_host_answers),
         TEST(waiting_restart_frees_no_slot_of_a_rollback),
         TEST(restart_takes_the_host_that_is_down_first),
+        TEST(release_inherits_the_host_that_a_restart_took_down),
+        TEST(host_that_recovers_before_its_restart_keeps_the_slot),
+        TEST(host_that_recovers_is_not_restarted_while_another_is_down),
         TEST(restart_spares_the_partner_of_a_dead_machine),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

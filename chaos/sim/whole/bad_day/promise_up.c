@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "chaos/sim/whole/bad_day/bad_day.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define NEWS_MS    (15 * SECOND_MS) /* in which a probe finds a change, and the cluster hears of it */
 #define TIMEOUT_MS (55 * SECOND_MS) /* after which the cluster may give up on a host */
@@ -19,6 +20,7 @@ static struct outage {
 } outages[FLEET_HOSTS_MAX];
 
 static uint64_t level_4_ms; /* when the cluster was last seen at that level */
+static bool has_plan;       /* without one, the cluster knows no one_per */
 
 static struct outage *outage_of(const struct sim_host *host)
 {
@@ -59,6 +61,7 @@ void up_note_offers(void)
     struct arena arena;
     arena_init(&arena, FLEET_ARENA);
     level_4_ms = reader_meta(reader)->level < LEVEL_5 ? world.now_ms : level_4_ms;
+    has_plan = has_plan || plan_newest(reader, "web", &arena) != NULL;
     EACH_HOST (host) {
         struct outage *outage = outage_of(host);
         const struct host_artifact *row = host_read_artifact(reader, host->name, "web", &arena);
@@ -139,6 +142,6 @@ void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, boo
             : move == MOVE_ROLLBACK                                ? "stays-up/rollback"
                                                                    : "stays-up/shared",
             "with %s, we have taken down%s, and %u may be", host->name, count.names, day.max_parallel);
-    PROMISE(count.partners == 0 || !day.has_one_per || day.ignores_one_per || fleet.shipped == 0,
-            "stays-up/one-per", "%s stops while its partner is out, among%s", host->name, count.names);
+    PROMISE(count.partners == 0 || !day.has_one_per || day.ignores_one_per || !has_plan, "stays-up/one-per",
+            "%s stops while its partner is out, among%s", host->name, count.names);
 }

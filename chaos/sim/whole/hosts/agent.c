@@ -214,7 +214,8 @@ void agent_disconnect(struct sim_host *host, uint64_t ms)
     host->is_offline = true;
     agent_second_cut(host);
     sync_end_request(&host->sync, 0, &host->answer);
-    while (!sync_note_failure(&host->sync, world.now_ms)) /* a visit fails first, then the home node */
+    /* A visit fails first, then the home node. An agent that has never started has neither. */
+    while (host->sync.nodes.count > 0 && !sync_note_failure(&host->sync, world.now_ms))
         continue;
     agent_flags_unheard(host);
     ask_again_in(host, ms);

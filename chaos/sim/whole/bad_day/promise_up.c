@@ -36,8 +36,7 @@ static bool serves(const struct sim_host *host)
 static bool is_uninstalled(const struct sim_host *host)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
-    return outage_of(host)->out_for == MOVE_ROLLBACK && program->link.version[0] == '\0' &&
-           program->core.report.doing < UNIT_SWITCHING;
+    return program->link.version[0] == '\0' && program->core.report.doing < UNIT_SWITCHING;
 }
 
 void up_note_service(void)

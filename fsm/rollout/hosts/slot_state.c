@@ -165,6 +165,14 @@ static enum slot find_final_slot(const struct slots *self)
     return self->holder->node.budget.was_down ? SLOT_EXCUSED : SLOT_DOWN;
 }
 
+/* The version that the host had has failed its trial while the offer waited. */
+static bool returns_from_other_version(const struct host_artifact *row)
+{
+    const struct host_facts *facts = &row->told.facts;
+    return host_row_has_offer(row) && row->action == HOST_ACTIVATE && facts->activity == ACTIVITY_RETURNING &&
+           !version_same(facts->next, row->version);
+}
+
 static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
 {
     const struct seats *seats = self->seats;
@@ -173,7 +181,8 @@ static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
         return SLOT_AWAY;
     if (slot == SLOT_AWAY && host_row_has_offer(row) && (row->evidence.asked != 0 || !seats->host.answers))
         return SLOT_AWAY;
-    if (is_switching(seats) && (!row->holds_offer || host_has_facts(&row->told)))
+    if (is_switching(seats) && !returns_from_other_version(row) &&
+        (!row->holds_offer || host_has_facts(&row->told)))
         return SLOT_SWITCHING;
     return host_row_has_offer(row) ? SLOT_PARKED : find_final_slot(self);
 }

@@ -231,6 +231,23 @@ static void window_that_opens_keeps_the_pace(void **state)
     assert_string_equal(finish_all(1), "222222");
 }
 
+static void failed_trial_gives_a_waiting_host_no_slot(void **state)
+{
+    (void)state;
+    release(2, 1, "");
+    assert_turns("0");
+    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    assert_turns("1");
+    agents[0].waiting_id[0] = '\0';
+    agents[0].is_down = true;
+    agents[0].more = ", \"facts\": {\"installed\": \"1\", \"next\": \"1\", \"health\": \"unknown\", "
+                     "\"activity\": \"returning\", \"failure\": \"crash\"}";
+    assert_turns("1");
+    agents[0].is_down = false;
+    agents[0].more = NULL;
+    assert_string_equal(finish_all(1), "222222");
+}
+
 static void late_hosts_keep_the_pace_in_both_directions(void **state)
 {
     (void)state;
@@ -709,6 +726,7 @@ int main(void)
         TEST(removing_a_host_frees_its_slot),
         TEST(silent_host_holds_its_release_but_no_rollback),
         TEST(window_that_opens_keeps_the_pace),
+        TEST(failed_trial_gives_a_waiting_host_no_slot),
         TEST(late_hosts_keep_the_pace_in_both_directions),
         TEST(partner_that_has_just_died_holds_its_pair),
         TEST(partner_that_dies_during_the_release_holds_its_pair),

@@ -15,10 +15,10 @@
 
 static struct fixture *fixture;
 static struct agent {
+    const char *more; /* members of its artifact; NULL: none */
+    uint32_t exits;
     char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
     bool is_down, has_failed, is_offline, is_crashing;
-    uint32_t exits;
-    const char *more;                             /* members of its artifact; NULL: none */
     char next[8], order_id[HOST_OFFER_BYTES + 1]; /* from its last answer */
 } agents[HOSTS];
 

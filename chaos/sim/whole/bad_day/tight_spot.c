@@ -36,9 +36,13 @@ static void pin_last_host_in_its_switch(void)
     people_release((struct sim_version){.start_ms = 30000}, true);
     AWAIT(fleet_count_running("1.2") == 2, 5 * MINUTE_MS, "release", "the first hosts don't get the version");
     pass_seconds(15);
+    uint32_t pinned = 0;
     EACH_HOST (host)
-        if (program_is_switching(&host->programs[PROGRAM_WEB]))
+        if (program_is_switching(&host->programs[PROGRAM_WEB])) {
             (void)world_do("PUT", text_of("/v1/hosts/%s/pins/web", host->name), "{'reason': 'r'}");
+            pinned++;
+        }
+    REQUIRE(pinned > 0, "release", "no host is switching, so none can be pinned");
     pass_seconds(60);
     expect_outcome(2, "completed");
 }

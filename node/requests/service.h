@@ -147,23 +147,24 @@ enum service_act {
     SERVICE_RECONCILE,     /* the same with the strategy manual-reconcile: on this node, whoever leads */
     SERVICE_REJOIN,      /* POST /v1/internal/rejoin {cluster_id, generation, node_id, urls}: on this node */
     SERVICE_SPLIT_BRAIN, /* {commit}: asks every known node what it says of itself; on this node */
-    SERVICE_BACKUP_CREATE,  /* POST /v1/ha/backups {reason?} */
-    SERVICE_BACKUP_VERIFY,  /* POST /v1/ha/backups/{backup_id}/verify {backup_id} */
-    SERVICE_BACKUP_RESTORE, /* POST /v1/ha/backups/{backup_id}/restore {backup_id, reason, new_cluster?} */
-    SERVICE_ACTIVATE,       /* POST /v1/ha/activate {reason}: a copy is the cluster now */
-    SERVICE_REHEARSAL,      /* POST /v1/ha/migration/rehearsal {} */
-    SERVICE_RENEW,          /* POST /v1/authority {reason} */
-    SERVICE_OFFER,          /* POST /v1/internal/authority {authority}: on this node */
-    SERVICE_DRILL,          /* POST /v1/ha/drills */
-    SERVICE_ROLL_CALL,      /* {}; on this node */
-    SERVICE_TEST_REACH,     /* {test_switch, hosts}; on this node */
-    SERVICE_SAMPLE,         /* POST /v1/rollouts/{plan_id}/samples: on this node */
-    SERVICE_READINGS,       /* POST /v1/internal/samples {readings}: on this node */
-    SERVICE_REACH,          /* {}: how many hosts have all flags; on this node */
-    SERVICE_HEARD,          /* POST /v1/internal/heard {node_id, hosts}: on this node */
-    SERVICE_ALERT_TEST,     /* POST /v1/alerts/targets/{name}/test {name} */
-    SERVICE_PROMETHEUS,     /* POST /v1/prometheus/trial {errors, requests, host_label} */
-    SERVICE_ALERT_HOOK,     /* POST /v1/hooks/alertmanager */
+    SERVICE_BACKUP_CREATE,   /* POST /v1/ha/backups {reason?} */
+    SERVICE_BACKUP_VERIFY,   /* POST /v1/ha/backups/{backup_id}/verify {backup_id} */
+    SERVICE_BACKUP_RESTORE,  /* POST /v1/ha/backups/{backup_id}/restore {backup_id, reason, new_cluster?} */
+    SERVICE_BACKUP_DOWNLOAD, /* /v1/ha/downloads: see node/backup/downloads.h; on this node */
+    SERVICE_ACTIVATE,        /* POST /v1/ha/activate {reason}: a copy is the cluster now */
+    SERVICE_REHEARSAL,       /* POST /v1/ha/migration/rehearsal {} */
+    SERVICE_RENEW,           /* POST /v1/authority {reason} */
+    SERVICE_OFFER,           /* POST /v1/internal/authority {authority}: on this node */
+    SERVICE_DRILL,           /* POST /v1/ha/drills */
+    SERVICE_ROLL_CALL,       /* {}; on this node */
+    SERVICE_TEST_REACH,      /* {test_switch, hosts}; on this node */
+    SERVICE_SAMPLE,          /* POST /v1/rollouts/{plan_id}/samples: on this node */
+    SERVICE_READINGS,        /* POST /v1/internal/samples {readings}: on this node */
+    SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
+    SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */
+    SERVICE_ALERT_TEST,      /* POST /v1/alerts/targets/{name}/test {name} */
+    SERVICE_PROMETHEUS,      /* POST /v1/prometheus/trial {errors, requests, host_label} */
+    SERVICE_ALERT_HOOK,      /* POST /v1/hooks/alertmanager */
     /** {name, url, doubted} -> {keys, discovery: the issuer's endpoints and the scopes to ask for, fresh: just fetched,
      * pause_s: until a doubt leads to a fetch again}; on this node */
     SERVICE_ISSUER_KEYS,

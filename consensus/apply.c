@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "base/logger.h"
 
 #define APPLY_LOAD_ENTRIES 4u   /* so many within `gather_ms` are a sign of load */
 #define APPLY_GATHERED_MAX 256u /* a group that has gathered: nobody is answered after it */
@@ -60,13 +61,18 @@ static uint32_t copy_cached(struct consensus *self, uint64_t next, uint64_t limi
     return count;
 }
 
+/* A store that catches up has its own place in the log. */
+static uint64_t next_index(const struct consensus *self)
+{
+    return (self->snapshots.catching_up ? self->snapshots.state.index : self->applied_index) + 1;
+}
+
 /* The next group: from what was read from the disk, which may take some turns, or from the cache.
  * @return how many; 0: none, or being read */
 static uint32_t gather(struct consensus *self, uint64_t limit, uint32_t count_max,
                        const struct entry **entries)
 {
-    const uint64_t next = self->applied_index + 1,
-                   first = self->read_count > 0 ? self->read_entries[0].index : 0;
+    const uint64_t next = next_index(self), first = self->read_count > 0 ? self->read_entries[0].index : 0;
     uint32_t count = 0;
 
     if (self->read_count > 0 && next >= first && next - first < self->read_count) {
@@ -131,6 +137,20 @@ static void store_refused(struct consensus *self, const struct applying *applyin
     consensus_fatal(self, &error);
 }
 
+/* A restart wouldn't help a store that was opened as damaged. It takes every entry before the one that needs the
+ * damaged block, and then waits for its replacement. */
+static void damaged_store_failed(struct consensus *self, const struct applying *applying)
+{
+    self->singly_until = applying->entries[applying->count - 1].index;
+    if (applying->count > 1)
+        return;
+    if (!self->halted)
+        log_error("consensus", "an entry can't be applied to the damaged state",
+                  "index=%" PRIu64 " error=\"%s\"", self->singly_until, applying->error.message);
+    self->halted = true;
+    self->apply_retry_ms = consensus_now(self) + DRIVE_HALTED_MS;
+}
+
 static void apply_work(struct worker_job *job)
 {
     struct applying *applying = (struct applying *)(void *)job;
@@ -150,10 +170,17 @@ static void apply_done(struct worker_job *job)
 
     CHECK(!self->driving, "a group ended inside a callback");
     self->driving = true; /* callers that are answered may ask for more: that waits for the next group */
-    if (applying->code == ERROR_OK && machine->applied != NULL)
-        machine->applied(machine->context);
-    if (applying->code == ERROR_OK && !self->closing && !self->failed)
-        after_group(self, applying->entries, applying->count);
+    const bool catching_up = self->snapshots.catching_up;
+    if (applying->code == ERROR_OK && catching_up) {
+        self->snapshots.state.index = applying->entries[applying->count - 1].index;
+        self->snapshots.state.term = applying->entries[applying->count - 1].term;
+    } else if (applying->code == ERROR_OK) {
+        self->halted = false;
+        if (machine->applied != NULL)
+            machine->applied(machine->context);
+        if (!self->closing && !self->failed)
+            after_group(self, applying->entries, applying->count);
+    }
     self->driving = false;
     applying->busy = false;
     if (self->closing)
@@ -163,6 +190,8 @@ static void apply_done(struct worker_job *job)
         self->refused_ms = 0;
     else if (applying->code == ERROR_BUSY || applying->code == ERROR_NO_SPACE)
         store_refused(self, applying);
+    else if (self->store_damaged && !catching_up && applying->code != ERROR_INVALID)
+        damaged_store_failed(self, applying);
     else
         consensus_fatal(self, &applying->error);
     consensus_drive(self);
@@ -199,12 +228,13 @@ void apply_committed(struct consensus *self)
     if (applying->busy || self->snapshots.install_waits || !snapshot_may_apply(self) ||
         consensus_now(self) < self->apply_retry_ms || self->apply_gathers_ms != 0)
         return;
-    uint32_t count =
-        gather(self, apply_limit(self), gathered ? APPLY_GATHERED_MAX : CONSENSUS_APPLY_MAX, &entries);
+    const uint64_t limit = self->snapshots.catching_up ? self->applied_index : apply_limit(self);
+    const uint32_t usual = gathered ? APPLY_GATHERED_MAX : CONSENSUS_APPLY_MAX;
+    uint32_t count = gather(self, limit, next_index(self) <= self->singly_until ? 1 : usual, &entries);
     if (count == 0)
         return;
-    CHECK(entries[0].index == self->applied_index + 1, "index %" PRIu64 " after %" PRIu64, entries[0].index,
-          self->applied_index);
+    CHECK(entries[0].index == next_index(self), "index %" PRIu64 " instead of %" PRIu64, entries[0].index,
+          next_index(self));
     *applying = (struct applying){.job = {.work = apply_work, .done = apply_done},
                                   .consensus = self,
                                   .busy = true,

@@ -33,7 +33,8 @@ bool consensus_ready(const struct consensus *self)
 
 bool consensus_takes_commands(const struct consensus *self)
 {
-    return leads_since(self, self->elected_term) && self->handover.phase != HANDOVER_SENT;
+    return leads_since(self, self->elected_term) && self->handover.phase != HANDOVER_SENT &&
+           !consensus_cannot_apply(self);
 }
 
 bool consensus_takes_over(const struct consensus *self)
@@ -50,6 +51,8 @@ enum error_code consensus_not_leader(const struct consensus *self, struct error 
     if (self->seen.role == CONSENSUS_LEADER && self->handover.phase == HANDOVER_SENT)
         return error_set(error, ERROR_NOT_LEADER, "this node is handing leadership to node %016" PRIx64,
                          self->handover.successor);
+    if (self->seen.role == CONSENSUS_LEADER && consensus_cannot_apply(self))
+        return error_set(error, ERROR_NOT_LEADER, "this node can't lead, because its state is damaged");
     if (self->seen.role == CONSENSUS_LEADER)
         return error_set(error, ERROR_NOT_LEADER, "this node was just elected and is not ready yet");
     if (leader == NULL)
@@ -186,7 +189,7 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
         break;
     case MESSAGE_TIMEOUT_NOW:
         /* Without its state it could not take office. */
-        if (!self->snapshots.state_lost)
+        if (!consensus_cannot_apply(self))
             engine_receive(self->engine, &message, address, false);
         break;
     case MESSAGE_VOTE:
@@ -291,6 +294,7 @@ static enum error_code open_log(struct consensus *self, struct error *error)
     struct log_options options = {.folder = self->folder,
                                   .clock = self->options.clock,
                                   .reserve_bytes = self->options.reserve_bytes,
+                                  .machine = &self->options.machine,
                                   .on_synced = on_synced,
                                   .on_failed = on_log_failed,
                                   .context = self};
@@ -472,7 +476,9 @@ enum error_code consensus_check_store(struct consensus *self, struct error *erro
     log_snapshot(self->log, &snapshot);
     self->applied_index = state->index;
     self->applied_term = state->term;
-    self->snapshots.state_lost = state->damaged || state->index < snapshot.index;
+    self->store_damaged = state->damaged;
+    self->snapshots.diverged = self->snapshots.replacing = state->diverged;
+    self->snapshots.state_lost = state->diverged || state->index < snapshot.index;
     if (state->cluster_id[0] != '\0' && strcmp(state->cluster_id, self->identity.cluster_id) != 0)
         return error_set(error, ERROR_CORRUPT, "the store belongs to cluster %s, but the log to cluster %s",
                          state->cluster_id, self->identity.cluster_id);
@@ -660,7 +666,7 @@ enum error_code consensus_confirm(struct consensus *self, reader_done_fn *done, 
 
     if (self->closing || self->failed)
         return error_set(error, ERROR_CLOSED, "this node is shutting down");
-    if (!consensus_ready(self))
+    if (!consensus_ready(self) || consensus_cannot_apply(self))
         return consensus_not_leader(self, error);
     enum error_code code = confirm_read(&self->confirm, deadline_ms, done, context, error);
     if (code == ERROR_OK && first)

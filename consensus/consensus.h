@@ -100,10 +100,16 @@ struct consensus_status {
     int64_t clock_jump_ms; /* how far the machine's clock has jumped within the last minute; it isn't believed
                               yet */
     bool fetching;         /* a state transfer is under way */
-    bool state_lost;    /* the store is older than the log's snapshot: fetching it, reads must not trust it */
-    bool stale;         /* for seconds it has heard no leader, or hasn't applied what one committed */
-    uint64_t lag_ms;    /* for how long */
-    uint64_t faster_id; /* a voter that would commit several times faster than the leader; 0: none */
+    bool state_lost; /* the store is older than the log's snapshot, or diverged: reads must not trust it */
+    bool state_diverged;  /* see consensus_replace_state() */
+    bool state_replacing; /* the same */
+    bool state_halted;    /* the next entry can't be applied to the damaged store; reads still work */
+    bool log_damaged;     /* a read of the log has failed, and consensus_repair_log() hasn't succeeded yet */
+    uint32_t replace_failures;  /* fetches of a replacement that have failed in a row */
+    uint64_t log_repairs_total; /* since the start, and at it */
+    bool stale;                 /* for seconds it has heard no leader, or hasn't applied what one committed */
+    uint64_t lag_ms;            /* for how long */
+    uint64_t faster_id;         /* a voter that would commit several times faster than the leader; 0: none */
     uint32_t election_timeout_ms; /* as configured, or longer on long links */
     uint64_t configuration_index; /* of the membership below */
     uint32_t member_count;
@@ -186,6 +192,14 @@ enum error_code consensus_survey(struct consensus *self, struct consensus_survey
  * when its store can't lead on, ERROR_IO, ERROR_NO_SPACE */
 enum error_code consensus_force_quorum(struct consensus *self, struct span command,
                                        struct error *error) MUST_USE;
+/** The same two for a node whose log is damaged or lost, from its state alone. No process may have the data open.
+ * @param folder  of the log  @param out  `committed_index` is beyond `last_index` if committed entries are lost */
+enum error_code consensus_survey_state(const char *folder, const struct machine_state *state,
+                                       uint64_t node_id, struct consensus_survey *out,
+                                       struct error *error) MUST_USE;
+enum error_code consensus_force_state(const char *folder, const char *state_folder,
+                                      const struct machine_state *state, const struct consensus_member *own,
+                                      struct span command, struct error *error) MUST_USE;
 /** A committed command that no node survives: reads it before consensus_start(), with the machine's store open.
  * @param out  appended: its content
  * @return ERROR_CONFLICT when it is applied and stored here, ERROR_NOT_FOUND when the log doesn't have it, ERROR_INVALID when
@@ -277,6 +291,24 @@ enum error_code consensus_transfer(struct consensus *self, uint64_t node_id,
                                    void (*done)(void *context, uint64_t new_leader, uint64_t new_term,
                                                 const struct error *error),
                                    void *context, struct error *error) MUST_USE;
+
+/** Fetches a verified copy of the state from another node, with backoff until that succeeds, and then switches to it.
+ * The present store stays in use until then, and the applied index doesn't fall. Repeating the call is harmless.
+ * @param diverged  the present store is wrong, not just partly unreadable: nothing more is applied to it, it counts
+ * as lost, and this node gives up leadership and doesn't campaign. It still votes and stores entries */
+void consensus_replace_state(struct consensus *self, bool diverged);
+
+/** @param next  the index to continue from; 0: the log has been read to its end, or as far as its damage allows
+ * @param error  NULL, or why the read failed */
+typedef void consensus_checked_fn(void *context, uint64_t next, uint64_t bytes, const struct error *error);
+/** Reads about `bytes_max` of the log from the disk, on a worker. Damage shows as `log_damaged` in the status.
+ * @param from  0 begins a pass
+ * @param done  on the loop thread, never within this call; not at all once consensus_close() has been called
+ * @return ERROR_BUSY while another read is under way, ERROR_CLOSED */
+enum error_code consensus_check_log(struct consensus *self, uint64_t from, uint64_t bytes_max,
+                                    consensus_checked_fn *done, void *context, struct error *error) MUST_USE;
+/** Takes a snapshot, drops the entries that it covers, and writes the rest of the log into new files. */
+void consensus_repair_log(struct consensus *self);
 
 /** This node fetches its state and has so much of it: for its leader to tell. */
 void consensus_fetched(struct consensus *self, uint32_t percent);

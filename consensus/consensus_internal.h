@@ -44,6 +44,8 @@
 /** Waited for so long in all, half a minute, while the disk has space: it won't by itself any more. Summed
  * up, not timed: a node that was frozen has waited for nothing. */
 #define DRIVE_REFUSED_MS              25000u
+/** Again after a damaged store couldn't take an entry: only one read may have failed. */
+#define DRIVE_HALTED_MS               2000u
 /** Submitted proposals of a lost leadership wait so many election timeouts for their fate. */
 #define DRIVE_STRAY_TIMEOUTS          4u
 /** Readers wait so many election timeouts for a majority. */
@@ -92,10 +94,14 @@ struct snapshots {
     bool fetching;     /* machine.fetch runs */
     bool fetched;      /* a checkpoint waits for a leader to be installed from */
     bool state_lost;
-    bool install_waits; /* for the end of the group that is being applied: no other begins */
-    uint64_t number;    /* of the state folder */
-    char folder[32];    /* being fetched */
-    uint64_t wanted;    /* index_min of the fetch */
+    bool replacing, diverged; /* see consensus_replace_state() */
+    bool catching_up;         /* the fetched store gets the entries that the present one has applied */
+    uint32_t replace_failures;
+    uint64_t replace_ms; /* no fetch of a replacement before */
+    bool install_waits;  /* for the end of the group that is being applied: no other begins */
+    uint64_t number;     /* of the state folder */
+    char folder[32];     /* being fetched */
+    uint64_t wanted;     /* index_min of the fetch */
     struct machine_state state;
     uint64_t held_index, held_until_ms; /* a follower fetches a state from there on, or did so until lately */
 };
@@ -111,6 +117,21 @@ struct applying {
     enum error_code code;
     struct error error;
     bool has_room; /* more could be written, whatever the store says */
+};
+
+/* repair.c */
+struct repair {
+    struct worker_job job; /* a read of the log */
+    struct consensus *consensus;
+    bool checking;
+    uint64_t next, bytes;
+    struct error error;
+    consensus_checked_fn *done;
+    void *context;
+    bool wanted;             /* see consensus_repair_log() */
+    uint64_t snapshot_index; /* that a snapshot must reach first */
+    uint64_t again_ms;       /* no attempt before */
+    uint64_t resign_ms; /* when a leader that can't apply steps down; 0: it hasn't tried to hand over yet */
 };
 
 struct apply_load { /* what was applied lately */
@@ -153,6 +174,9 @@ struct consensus {
     uint32_t fetched_percent;       /* as the owner said last */
     bool told_condition;            /* the leader knows of one */
     uint32_t refused_ms;            /* that the store was waited for while there was space */
+    bool store_damaged;             /* as the machine said at the start */
+    bool halted;                    /* that store can't take the next entry */
+    uint64_t singly_until;          /* entries up to this one are applied one at a time */
     bool store_full;                /* it found no space for what it was given last */
     uint64_t stall_ms, stall_index; /* when all was durable or more became so, and what then was */
     uint64_t stall_told_ms;         /* when a successor was last looked for */
@@ -184,12 +208,19 @@ struct consensus {
     struct handover handover;
     struct change change;
     struct snapshots snapshots;
+    struct repair repair;
     uint64_t checks;
 };
 
 static inline bool rule_on(const struct consensus *self, enum consensus_rule rule)
 {
     return (self->options.rules_off & (uint32_t)rule) == 0;
+}
+
+/** Such a node could not take office, so it doesn't campaign. */
+static inline bool consensus_cannot_apply(const struct consensus *self)
+{
+    return self->snapshots.state_lost || self->halted;
 }
 
 /** How long to wait for something that takes a message and a write on other nodes. Two writes may be ahead of that one. */
@@ -279,6 +310,10 @@ void snapshot_needed(struct consensus *self, const struct message *message);
 void snapshot_hold(struct consensus *self, uint64_t index);
 bool snapshot_may_apply(const struct consensus *self);
 uint64_t snapshot_deadline_ms(const struct consensus *self);
+
+/* repair.c */
+/** Ends the leadership of a node that can't apply, and repairs the log when that is due. */
+void repair_progress(struct consensus *self);
 
 /* invariants.c */
 void consensus_check(struct consensus *self);

@@ -45,9 +45,10 @@ static bool observe(struct consensus *self)
     bool led = before.role == CONSENSUS_LEADER;
     if (led && (now->role != CONSENSUS_LEADER || now->term != before.term))
         lost_leadership(self);
-    if (now->role != CONSENSUS_LEADER && !consensus_takes_over(self) && self->proposals.waiting.count > 0) {
+    const bool may_submit = now->role == CONSENSUS_LEADER || consensus_takes_over(self);
+    if ((!may_submit || consensus_cannot_apply(self)) && self->proposals.waiting.count > 0) {
         struct error error = {0};
-        consensus_not_leader(self, &error); /* it was to take over, and wasn't elected */
+        consensus_not_leader(self, &error); /* it was to take over and wasn't elected, or its state failed */
         proposals_refuse(&self->proposals, &error);
     }
     contact_update(&self->contact, now->configuration, now->role, now->leader_id, consensus_now(self));
@@ -253,6 +254,7 @@ static void one_round(struct consensus *self, bool *changed)
     handover_watch_disk(self);
     handover_watch_space(self);
     handover_progress(self);
+    repair_progress(self);
     snapshot_progress(self);
     confirm_progress(self);
     confirm_applied(&self->confirm, self->applied_index); /* who waits for an index that is applied already */
@@ -276,10 +278,10 @@ static void give_up(struct consensus *self)
 static uint32_t worth_telling(const struct consensus *self)
 {
     const struct configuration *configuration = self->seen.configuration;
-    uint32_t bits = (uint32_t)consensus_ready(self) | (uint32_t)self->contact.quorum << 1 |
-                    (uint32_t)(self->handover.phase == HANDOVER_SENT) << 2 |
-                    (uint32_t)(self->leader_ready_term == self->seen.term) << 3 |
-                    (uint32_t)self->pulse.stale << 4;
+    uint32_t bits =
+        (uint32_t)(consensus_ready(self) && !consensus_cannot_apply(self)) |
+        (uint32_t)self->contact.quorum << 1 | (uint32_t)(self->handover.phase == HANDOVER_SENT) << 2 |
+        (uint32_t)(self->leader_ready_term == self->seen.term) << 3 | (uint32_t)self->pulse.stale << 4;
 
     for (uint32_t i = 0; i < configuration->count; i++)
         if (contact_reachable(&self->contact, configuration->members[i].node_id, self->seen.role,
@@ -371,7 +373,7 @@ static uint64_t next_deadline(const struct consensus *self)
 {
     uint64_t at_ms = engine_deadline_ms(self->engine);
 
-    if (self->snapshots.state_lost && self->seen.role != CONSENSUS_LEADER)
+    if (consensus_cannot_apply(self) && self->seen.role != CONSENSUS_LEADER)
         at_ms = CONSENSUS_NEVER;
     at_ms = earlier(at_ms, proposals_deadline_ms(&self->proposals));
     at_ms = earlier(at_ms, self->confirm.deadline_ms);
@@ -416,7 +418,7 @@ static void hasten(struct consensus *self, uint64_t now_ms)
                    self->seen.term == contact->gone_term;
     bool stands = self->seen.role == CONSENSUS_CANDIDATE && self->seen.pre_vote;
 
-    if ((!follows && !stands) || self->snapshots.state_lost || contact->hastened == CONTACT_HASTEN_MAX) {
+    if ((!follows && !stands) || consensus_cannot_apply(self) || contact->hastened == CONTACT_HASTEN_MAX) {
         contact->hasten_ms = CONSENSUS_NEVER;
     } else if (engine_hasten(self->engine)) {
         contact->hastened++;
@@ -450,7 +452,7 @@ void consensus_tick(struct consensus *self)
     uint64_t now_ms = consensus_now(self);
     if (self->contact.hasten_ms <= now_ms)
         hasten(self, now_ms);
-    if (!self->snapshots.state_lost || self->seen.role == CONSENSUS_LEADER)
+    if (!consensus_cannot_apply(self) || self->seen.role == CONSENSUS_LEADER)
         engine_tick(self->engine);
     if (self->seen.role == CONSENSUS_LEADER && !self->failed)
         note_what_others_hold(self);

@@ -115,6 +115,8 @@ enum error_code engine_transfer(struct engine *self, uint64_t node_id) MUST_USE;
  * refuse; one whose pre-vote is open asks again.
  * @return false when it is too early after the leader's last word: call again in 2 ms */
 bool engine_hasten(struct engine *self);
+/** Starts libraft again from the log, at once or when all is synced. A leader becomes a follower. */
+void engine_restart(struct engine *self);
 /** The store was flushed at `snapshot`: records it and lets the log's head go, but for `trailing` entries.
  * @return false when the engine can't take it now: just started anew, it may not know yet that this is
  * committed */

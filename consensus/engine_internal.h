@@ -96,7 +96,6 @@ bool engine_must(struct engine *self, int code, const char *what);
 void engine_settle(struct engine *self);
 void engine_feed(struct engine *self, uint64_t index);
 bool engine_idle(const struct engine *self); /* takes no event now */
-void engine_restart(struct engine *self);    /* does it, or remembers it until all is synced */
 /** R6: true when it is a sole voter that doesn't lead: it has started anew in a new term, or will when all is
  * synced. */
 bool engine_sole_voter_restarts(struct engine *self);

@@ -13,7 +13,8 @@
  *
  * Opening checks: WAL recovery mode 0 first; where it refuses, mode 2 on a copy, accepted only when nothing
  * valid follows and the mark is covered. A log that ends before its mark, has a hole, a falling term or a
- * damaged record: ERROR_CORRUPT, with the exact command to go on in the message.
+ * damaged record: ERROR_CORRUPT, with the exact command to go on in the message, unless log_repair.c can prove that
+ * only entries are lost which the state has durably.
  *
  * Threads: the loop thread; the worker touches only the batch it was handed. */
 #pragma once
@@ -48,6 +49,7 @@ struct log_options {
     struct worker *worker; /* the log thread */
     struct clock clock;
     uint64_t reserve_bytes;
+    const struct machine *machine; /* for find_stored(); may be NULL */
     /** Everything up to operation `operation` is durable: claim it (R3). */
     void (*on_synced)(void *context, uint64_t operation);
     /** Final: a write or sync failed for another reason than space. */
@@ -123,6 +125,26 @@ enum error_code log_force(struct log *self, uint64_t generation, const struct en
 /** Another command stands where one stood, in the same term: one synced write. Only for a log that was just opened.
  * Blocks. */
 enum error_code log_replace(struct log *self, const struct entry *entry, struct error *error) MUST_USE;
+
+/* damage */
+/** Reads entries from the disk, from `*next` on, until they add up to `*bytes`. A pass that begins at 0 first moves
+ * the write-ahead log into tables. On any worker, but not during log_rewrite().
+ * @param next  becomes the index to continue from; 0: none  @param bytes  becomes what was read */
+enum error_code log_verify(struct log *self, uint64_t *next, uint64_t *bytes, struct error *error) MUST_USE;
+/** Has a read or a merge met damage in the log's present files? */
+bool log_is_damaged(const struct log *self);
+uint64_t log_repairs(const struct log *self);
+/** Writes the log into new files, and keeps the old ones as `log.corrupt`. Blocks until that and all
+ * queued writes are done, and calls nothing back. After an error the log is as it was, unless it has failed. */
+enum error_code log_rewrite(struct log *self, struct error *error) MUST_USE;
+const struct error *log_failure(const struct log *self); /* NULL: it hasn't failed */
+/** For a log that isn't open and can't be: what its mark says was committed. @return 0: the mark can't be read */
+uint64_t log_look_at_mark(const char *folder);
+/** Replaces such a log by one that begins behind `state` with `entries`, in their term and a new incarnation. A crash
+ * leaves the new log, or one that refuses to open. */
+enum error_code log_force_behind(const char *folder, const struct wire_identity *identity,
+                                 const char *state_folder, const struct machine_state *state,
+                                 const struct entry *entries, uint32_t count, struct error *error) MUST_USE;
 
 /* mark and space */
 /** What is committed and durable here; written at once at a clean stop, else as the owner calls this, outside

@@ -1,5 +1,6 @@
 /* What the files of the log share. log.c: entries in memory; log_open.c: reading and checking what is on the
- * disk; log_sync.c: writing; log_read.c: reading back; log_record.c: the form of everything stored. */
+ * disk; log_sync.c: writing; log_read.c: reading back; log_record.c: the form of everything stored; log_repair.c: what
+ * is saved of a damaged log. */
 #pragma once
 
 #include "base/disk/disk.h"
@@ -15,8 +16,9 @@ struct log_cached {
     size_t bytes;
 };
 
-#define LOG_BLOCK_ENTRIES   1024u
-#define LOG_DROPPED_AT_ONCE 1024u
+#define LOG_STORE_MEMORY_BYTES (32u * 1024u * 1024u)
+#define LOG_BLOCK_ENTRIES      1024u
+#define LOG_DROPPED_AT_ONCE    1024u
 
 /* The newest entries, `first` on; the last one is the log's last. Those before the log's first wait to be
  * dropped by log_cache_trim(). They stand in blocks, and these in a ring: an index alone says where. */
@@ -97,6 +99,9 @@ struct log_read_job {
 struct log {
     struct log_options options;
     char *folder, *data_folder, *mark_path, *reserve_path, *trial_path;
+    char *making_path, *ready_path,
+        *corrupt_path;  /* a new log while it is written, and when it is whole; the old one */
+    char *damaged_path; /* KV_DAMAGED_FILE */
     struct kv *kv;
 
     struct wire_identity identity;
@@ -130,6 +135,9 @@ struct log {
     uint64_t retry_ms; /* monotonic: not before */
     struct log_restore restore;
 
+    _Atomic bool damaged; /* see log_is_damaged(); the store may know of more */
+    uint64_t repairs;
+
     bool failed; /* final */
     struct error failure;
     bool muted; /* inside log_install() and log_close(): callbacks wait or are dropped */
@@ -142,6 +150,27 @@ void log_memory_add(struct log *self, uint64_t index, uint64_t term, enum entry_
 void log_memory_reset(struct log *self, uint64_t last_index);
 void log_cache_trim(struct log *self);
 void log_cache_free(struct log_cache *cache);
+
+/* log_open.c */
+struct log *log_new(const struct log_options *options);
+void log_free(struct log *self);
+enum error_code log_open_store(struct log *self, struct error *error) MUST_USE;
+/** @param out  its text points into `arena` */
+enum error_code log_read_mark(const struct log *self, struct arena *arena, struct log_mark_record *out,
+                              struct error *error) MUST_USE;
+/** Checks one more entry that was read from the disk, and adds it to what is in memory. */
+enum error_code log_add_stored(struct log *self, const struct entry *entry, bool first,
+                               struct error *error) MUST_USE;
+/** Checks what is in memory against the snapshot and the mark. */
+enum error_code log_check_loaded(struct log *self, struct error *error) MUST_USE;
+
+/* log_repair.c */
+/** Completes or forgets a replacement of the log's folder that a crash has interrupted. */
+enum error_code log_finish_swap(struct log *self, struct error *error) MUST_USE;
+bool log_can_repair(const struct log *self);
+/** Replaces a closed, damaged log by one that begins behind `state`, if nothing else is lost by that. */
+enum error_code log_salvage(struct log *self, const char *state_folder, const struct machine_state *state,
+                            struct error *error) MUST_USE;
 
 /* log_record.c: keys, and records with a checksum over key and content */
 #define LOG_KEY_BYTES        9u

@@ -6,12 +6,12 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/logger.h"
 #include "consensus/log_internal.h"
 
 /* Fuzzed by: log */
 
-#define NODE_ID_MAX        ((1ull << 53) - 1) /* what every JSON reader keeps */
-#define MEMORY_BYTES_STORE (32u * 1024u * 1024u)
+#define NODE_ID_MAX ((1ull << 53) - 1) /* what every JSON reader keeps */
 
 static char *path_in(const char *folder, const char *name)
 {
@@ -33,7 +33,7 @@ static char *parent_of(const char *folder)
     return path_in(folder, "..");
 }
 
-static struct log *log_new(const struct log_options *options)
+struct log *log_new(const struct log_options *options)
 {
     struct log *self = memory_zero(1, sizeof(*self));
     self->options = *options;
@@ -42,6 +42,10 @@ static struct log *log_new(const struct log_options *options)
     self->mark_path = path_in(self->data_folder, "mark");
     self->reserve_path = path_in(self->data_folder, "reserve");
     self->trial_path = path_in(self->data_folder, "reserve.trial");
+    self->making_path = path_in(self->data_folder, "log.making");
+    self->ready_path = path_in(self->data_folder, "log.ready");
+    self->corrupt_path = path_in(self->data_folder, "log.corrupt");
+    self->damaged_path = path_in(self->folder, KV_DAMAGED_FILE);
     self->gathered = kv_batch_new();
     self->sync.batch = kv_batch_new();
     bytes_init(&self->mark_job.content, DISK_SMALL_BYTES_MAX);
@@ -49,7 +53,7 @@ static struct log *log_new(const struct log_options *options)
     return self;
 }
 
-static void log_free(struct log *self)
+void log_free(struct log *self)
 {
     log_memory_reset(self, 0);
     kv_close(self->kv);
@@ -64,6 +68,10 @@ static void log_free(struct log *self)
     free(self->mark_path);
     free(self->reserve_path);
     free(self->trial_path);
+    free(self->making_path);
+    free(self->ready_path);
+    free(self->corrupt_path);
+    free(self->damaged_path);
     free(self);
 }
 
@@ -73,16 +81,23 @@ static enum error_code damaged(const struct log *self, struct error *error, cons
     PRINTF(3, 4);
 static enum error_code damaged(const struct log *self, struct error *error, const char *format, ...)
 {
-    char what[200];
+    char what[200], advice[ERROR_MESSAGE_BYTES];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(what, sizeof(what), format, arguments);
     va_end(arguments);
-    return error_set(error, ERROR_CORRUPT,
-                     "the log in %.80s is damaged: %s. This node must not vote any more: move its data away "
-                     "(mv %.80s %.80s.damaged-$(date +%%s)), remove it (autonomy ha members remove NAME "
-                     "--reason REASON) and start it with `join:` configured",
-                     self->folder, what, self->data_folder, self->data_folder);
+    const int advice_bytes = snprintf(advice, sizeof(advice),
+                                      "This node must not vote any more: move its data away (mv %.70s "
+                                      "%.70s.damaged-$(date +%%s)), remove it "
+                                      "(autonomy ha members remove NAME --reason REASON) and start it with "
+                                      "`join:` configured. If no node has a "
+                                      "sound log: autonomyd recover force-quorum --from-state",
+                                      self->data_folder, self->data_folder);
+    const int room =
+        (int)(ERROR_MESSAGE_BYTES - sizeof "the log in  is damaged: . " - strnlen(self->folder, 74)) -
+        advice_bytes;
+    return error_set(error, ERROR_CORRUPT, "the log in %.74s is damaged: %.*s. %s", self->folder,
+                     room > 0 ? room : 0, what, advice);
 }
 
 /* --- reading and checking
@@ -109,8 +124,7 @@ static enum error_code read_records(struct log *self, struct error *error)
     return code;
 }
 
-static enum error_code add_stored(struct log *self, const struct entry *entry, bool first,
-                                  struct error *error)
+enum error_code log_add_stored(struct log *self, const struct entry *entry, bool first, struct error *error)
 {
     if (first) {
         if (entry->index == 0 || entry->index > self->snapshot.index + 1)
@@ -146,7 +160,7 @@ static enum error_code read_entries(struct log *self, struct error *error)
         if (code)
             code = damaged(self, error, "%s", cause.message);
         else
-            code = add_stored(self, &entry, first, error);
+            code = log_add_stored(self, &entry, first, error);
         first = false;
     }
     enum error_code closing = kv_iterator_close(iterator, &cause);
@@ -204,17 +218,25 @@ static enum error_code compare_mark(struct log *self, const struct log_mark_reco
     return ERROR_OK;
 }
 
-static enum error_code check_mark(struct log *self, struct error *error)
+enum error_code log_read_mark(const struct log *self, struct arena *arena, struct log_mark_record *out,
+                              struct error *error)
 {
     struct bytes content;
+    bytes_init(&content, 0);
+    enum error_code code = disk_small_read(self->mark_path, &content, error);
+    if (code == ERROR_OK)
+        code = log_mark_decode(bytes_span(&content), arena, out, error);
+    bytes_done(&content);
+    return code;
+}
+
+static enum error_code check_mark(struct log *self, struct error *error)
+{
     struct arena arena;
     struct log_mark_record mark = {0};
     struct error cause = {0};
-    bytes_init(&content, 0);
     arena_init(&arena, 4 * DISK_SMALL_BYTES_MAX);
-    enum error_code code = disk_small_read(self->mark_path, &content, &cause);
-    if (code == ERROR_OK)
-        code = log_mark_decode(bytes_span(&content), &arena, &mark, &cause);
+    enum error_code code = log_read_mark(self, &arena, &mark, &cause);
     if (code == ERROR_OK)
         code = compare_mark(self, &mark, error);
     else if (code == ERROR_NOT_FOUND && self->last_index == 0 && self->term == 0)
@@ -224,8 +246,13 @@ static enum error_code check_mark(struct log *self, struct error *error)
     else
         *error = cause;
     arena_done(&arena);
-    bytes_done(&content);
     return code;
+}
+
+enum error_code log_check_loaded(struct log *self, struct error *error)
+{
+    const enum error_code code = check_snapshot(self, error);
+    return code ? code : check_mark(self, error);
 }
 
 static enum error_code load(struct log *self, struct error *error)
@@ -233,9 +260,7 @@ static enum error_code load(struct log *self, struct error *error)
     enum error_code code = read_records(self, error);
     if (code == ERROR_OK)
         code = read_entries(self, error);
-    if (code == ERROR_OK)
-        code = check_snapshot(self, error);
-    return code ? code : check_mark(self, error);
+    return code ? code : log_check_loaded(self, error);
 }
 
 /* --- the first start
@@ -278,11 +303,17 @@ static enum error_code open_store(struct log *self, bool read_only, bool point_i
                                  .wal = true,
                                  .read_only = read_only,
                                  .recover_point_in_time = point_in_time,
-                                 .memory_bytes = MEMORY_BYTES_STORE};
+                                 .correct_bits = log_can_repair(self) && !point_in_time,
+                                 .memory_bytes = LOG_STORE_MEMORY_BYTES};
     enum error_code code = kv_open(self->folder, &options, &self->kv, error);
     if (code == ERROR_NO_SPACE && disk_reserve_release(self->reserve_path) > 0)
         code = kv_open(self->folder, &options, &self->kv, error);
     return code;
+}
+
+enum error_code log_open_store(struct log *self, struct error *error)
+{
+    return open_store(self, false, false, error);
 }
 
 /* The strict mode refused. What a crash tears is the end of the write-ahead log; kv_open() checks that
@@ -301,11 +332,19 @@ static enum error_code open_torn(struct log *self, struct error *error)
     return code == ERROR_CORRUPT ? damaged(self, error, "%s", cause.message) : code;
 }
 
+static bool find_state(const struct log *self, char folder[NAME_BYTES_MAX], struct machine_state *out)
+{
+    return log_can_repair(self) &&
+           self->options.machine->find_stored(self->options.machine->context, folder, out);
+}
+
 static enum error_code open_checked(struct log *self, struct error *error)
 {
+    char state_folder[NAME_BYTES_MAX];
+    struct machine_state state;
     enum error_code code = disk_folder_make(self->folder, error);
     if (code == ERROR_OK)
-        code = open_store(self, false, false, error);
+        code = log_open_store(self, error);
     if (code == ERROR_CORRUPT && !self->kv)
         code = open_torn(self, error);
     if (code == ERROR_NOT_FOUND)
@@ -313,11 +352,35 @@ static enum error_code open_checked(struct log *self, struct error *error)
     if (code)
         return code;
     if (is_blank(self)) {
+        if (find_state(self, state_folder,
+                       &state)) /* a new log would have that state removed as a leftover */
+            return damaged(self, error, "it is empty, but %s has applied entries", state_folder);
         code = create(self, error);
         if (code)
             return code;
     }
     return load(self, error);
+}
+
+static enum error_code open_or_salvage(struct log *self, struct error *error)
+{
+    char state_folder[NAME_BYTES_MAX];
+    struct machine_state state;
+    struct error why = {0};
+    const enum error_code code = open_checked(self, error);
+    const bool is_damaged =
+        code == ERROR_CORRUPT || (code != ERROR_OK && self->kv && kv_damage(self->kv, &why));
+    if (!is_damaged || !find_state(self, state_folder, &state))
+        return code;
+    kv_close(self->kv);
+    self->kv = NULL;
+    if (log_salvage(self, state_folder, &state, &why) != ERROR_OK) {
+        log_error("consensus", "the state doesn't make up for the damage in the log",
+                  "state_index=%" PRIu64 " why=\"%s\"", state.index, why.message);
+        return code;
+    }
+    *error = (struct error){0};
+    return open_checked(self, error);
 }
 
 /* Every start has a number, so that two processes with one identity can be told apart. */
@@ -335,7 +398,9 @@ enum error_code log_open(const struct log_options *options, struct log **out, st
 {
     struct error ignored;
     struct log *self = log_new(options);
-    enum error_code code = open_checked(self, error ? error : &ignored);
+    enum error_code code = log_finish_swap(self, error);
+    if (code == ERROR_OK)
+        code = open_or_salvage(self, error ? error : &ignored);
     if (code == ERROR_OK)
         code = count_start(self, error);
     if (code) {
@@ -346,6 +411,7 @@ enum error_code log_open(const struct log_options *options, struct log **out, st
      */
     self->reserve_held = options->reserve_bytes == 0 ||
                          disk_reserve_make(self->reserve_path, options->reserve_bytes, NULL) == ERROR_OK;
+    self->damaged = disk_exists(self->damaged_path);
     log_check(self);
     *out = self;
     return ERROR_OK;
@@ -365,5 +431,8 @@ void log_close(struct log *self)
     }
     if (!self->failed && !self->mark_written)
         (void)!log_mark_write_now(self, NULL); /* the older mark holds less, and is as true */
+    if (log_can_repair(self) &&
+        log_is_damaged(self)) /* the next start may not read the damaged block, but a merge would */
+        (void)!disk_small_write(self->damaged_path, span_text("a read failed"), NULL);
     log_free(self);
 }

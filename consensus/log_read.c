@@ -157,6 +157,8 @@ static void read_done(struct worker_job *job)
 {
     struct log_read_job *read = (struct log_read_job *)job;
     struct log *self = read->log;
+    if (read->code == ERROR_CORRUPT)
+        self->damaged = true;
     if (self->muted) {
         read->next = self->unheard;
         self->unheard = read;

@@ -19,7 +19,9 @@ struct machine_state {
     size_t configuration_bytes;
     uint8_t digest[DIGEST_BYTES];
     uint32_t schema;
-    bool damaged; /* it can't be relied on: nothing more is applied to it, and another one is fetched */
+    bool damaged; /* known when it was opened: an entry that can't be applied to it waits, and isn't fatal */
+    bool
+        diverged; /* its contents can't be trusted: nothing more is applied to it, and another one is fetched */
 };
 
 /** The state's clock. */
@@ -63,6 +65,13 @@ struct machine {
                   void (*done)(void *done_context, const struct machine_state *state,
                                const struct error *error),
                   void *done_context);
+    /** Until install(), apply() writes to the store that was fetched into `folder`, and applied() isn't called: that
+     * store catches up with the one that it replaces. NULL if consensus_replace_state() is never called. */
+    enum error_code (*stage)(void *context, const char *folder, struct error *error);
+    /** Before any store is open: describes what the store on the disk has durably, for a log that is damaged or lost.
+     * NULL: a damaged log is always refused.
+     * @param folder  receives the store's name  @return false: there is no readable store that belongs to a cluster */
+    bool (*find_stored)(void *context, char folder[NAME_BYTES_MAX], struct machine_state *out);
     /** Switches to the store in `folder` (the log names it already); the old one closes with its last reader.
      */
     enum error_code (*install)(void *context, const char *folder, struct error *error);

@@ -7,12 +7,29 @@
 #include "consensus/consensus_internal.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
 
 #define TERMS_SKIPPED (1ull << 20) /* more elections than the old side could hold */
 #define TERMS_OF_NODE 0xffffull    /* and some more, by the node's id */
+
+static uint64_t forced_term(uint64_t term, uint64_t node_id)
+{
+    return term + TERMS_SKIPPED + (node_id & TERMS_OF_NODE);
+}
+
+static void list_members(const struct configuration *configuration, struct consensus_survey *survey)
+{
+    survey->member_count = configuration->count;
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        survey->members[i] = (struct consensus_member){.node_id = configuration->members[i].node_id,
+                                                       .role = configuration->members[i].role,
+                                                       .heard_ms = UINT64_MAX};
+        memcpy(survey->members[i].address, configuration->members[i].address, ADDRESS_BYTES_MAX);
+    }
+}
 
 enum error_code consensus_survey(struct consensus *self, struct consensus_survey *out, struct error *error)
 {
@@ -44,14 +61,8 @@ enum error_code consensus_survey(struct consensus *self, struct consensus_survey
     if (self->applied_index > survey.committed_index)
         survey.committed_index = self->applied_index;
     survey.last_term = log_term_of(self->log, survey.last_index);
-    survey.forced_term = survey.term + TERMS_SKIPPED + (self->identity.node_id & TERMS_OF_NODE);
-    survey.member_count = configuration.count;
-    for (uint32_t i = 0; i < configuration.count; i++) {
-        survey.members[i] = (struct consensus_member){.node_id = configuration.members[i].node_id,
-                                                      .role = configuration.members[i].role,
-                                                      .heard_ms = UINT64_MAX};
-        memcpy(survey.members[i].address, configuration.members[i].address, ADDRESS_BYTES_MAX);
-    }
+    survey.forced_term = forced_term(survey.term, self->identity.node_id);
+    list_members(&configuration, &survey);
     *out = survey;
     return ERROR_OK;
 }
@@ -69,10 +80,23 @@ static bool votes_alone(const struct consensus *self, const struct consensus_sur
     return votes && voters == 1;
 }
 
+/* The configuration with one voter, and the record of it. @param payload  keeps the first entry's data */
+static void make_forced_entries(uint64_t node_id, const char *address, uint64_t last_index, uint64_t term,
+                                struct span command, struct bytes *payload, struct entry out[2])
+{
+    struct configuration alone = {.count = 1, .members = {{node_id, MEMBER_VOTER, ""}}};
+
+    snprintf(alone.members[0].address, sizeof alone.members[0].address, "%s", address);
+    configuration_encode(&alone, payload);
+    out[0] = (struct entry){
+        .index = last_index + 1, .term = term, .type = ENTRY_CHANGE, .data = bytes_span(payload)};
+    out[1] = (struct entry){.index = last_index + 2, .term = term, .type = ENTRY_COMMAND, .data = command};
+}
+
 enum error_code consensus_force_quorum(struct consensus *self, struct span command, struct error *error)
 {
     struct consensus_survey survey;
-    struct configuration alone = {.count = 1, .members = {{self->identity.node_id, MEMBER_VOTER, ""}}};
+    struct entry entries[2];
     struct bytes payload;
     enum error_code code = consensus_survey(self, &survey, error);
 
@@ -82,18 +106,51 @@ enum error_code consensus_force_quorum(struct consensus *self, struct span comma
         return error_set(error, ERROR_CONFLICT, "this node is the only voter already; start it");
     if (strlen(self->advertise_address) >= ADDRESS_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "the address %s is too long", self->advertise_address);
-    memcpy(alone.members[0].address, self->advertise_address, strlen(self->advertise_address) + 1);
     bytes_init(&payload, 0);
-    configuration_encode(&alone, &payload);
-    struct entry entries[] = {
-        {.index = survey.last_index + 1,
-         .term = survey.forced_term,
-         .type = ENTRY_CHANGE,
-         .data = bytes_span(&payload)},
-        {.index = survey.last_index + 2, .term = survey.forced_term, .type = ENTRY_COMMAND, .data = command}};
+    make_forced_entries(self->identity.node_id, self->advertise_address, survey.last_index,
+                        survey.forced_term, command, &payload, entries);
     code = log_force(self->log, survey.forced_generation, entries, 2, error);
     bytes_done(&payload);
     log_identity(self->log, &self->identity);
+    return code;
+}
+
+/* --- without a log --- */
+
+enum error_code consensus_survey_state(const char *folder, const struct machine_state *state,
+                                       uint64_t node_id, struct consensus_survey *out, struct error *error)
+{
+    struct configuration configuration = {0};
+    const uint64_t mark_index = log_look_at_mark(folder);
+
+    if (configuration_decode(span_of(state->configuration, state->configuration_bytes), &configuration,
+                             error) != ERROR_OK)
+        return error_prefix(error, "the state's membership");
+    *out = (struct consensus_survey){.last_index = state->index,
+                                     .last_term = state->term,
+                                     .committed_index = mark_index > state->index ? mark_index : state->index,
+                                     .term = state->term,
+                                     .generation = state->generation,
+                                     .forced_term = forced_term(state->term, node_id),
+                                     .forced_generation = state->generation + 1};
+    list_members(&configuration, out);
+    return ERROR_OK;
+}
+
+enum error_code consensus_force_state(const char *folder, const char *state_folder,
+                                      const struct machine_state *state, const struct consensus_member *own,
+                                      struct span command, struct error *error)
+{
+    struct wire_identity identity = {.node_id = own->node_id, .generation = state->generation + 1};
+    struct entry entries[2];
+    struct bytes payload;
+
+    memcpy(identity.cluster_id, state->cluster_id, sizeof identity.cluster_id);
+    bytes_init(&payload, 0);
+    make_forced_entries(own->node_id, own->address, state->index, forced_term(state->term, own->node_id),
+                        command, &payload, entries);
+    const enum error_code code = log_force_behind(folder, &identity, state_folder, state, entries, 2, error);
+    bytes_done(&payload);
     return code;
 }
 

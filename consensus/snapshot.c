@@ -10,7 +10,10 @@
  * a voter that installs refuses votes and entries.
  *
  * Meanwhile the leader keeps its log from where that state may begin: under load a big state is older than
- * the log's head by the time it has arrived, and the next one would be, too. */
+ * the log's head by the time it has arrived, and the next one would be, too.
+ *
+ * Replacement: our store is damaged or diverged. It is fetched in the same way, while we keep our own log from the
+ * snapshot on. A checkpoint that is behind the present store catches up from that log before it is installed. */
 #include "consensus/consensus_internal.h"
 
 #include <inttypes.h>
@@ -24,6 +27,9 @@
 
 /** Between two attempts to fetch a state, and to take a snapshot. */
 #define RETRY_MS         1000u
+/** Fetches of a replacement back off up to this. A source checks itself only when it is asked again while it still
+ * has the last checkpoint, so this is less than it keeps one. */
+#define REPLACE_MS_MAX   30000u
 /** The log is kept for so long after a follower was last told to fetch, which is repeated while it does. */
 #define HELD_MS          10000u
 #define HELD_ENTRIES_MAX 500000u /* about 100 bytes of memory each */
@@ -42,14 +48,19 @@ void snapshot_init(struct consensus *self)
 /* While the store is older than the log's snapshot, the entries in between are nowhere to be had. */
 bool snapshot_may_apply(const struct consensus *self)
 {
-    return !self->snapshots.state_lost;
+    return !self->snapshots.state_lost || self->snapshots.catching_up;
 }
 
 uint64_t snapshot_deadline_ms(const struct consensus *self)
 {
     const struct snapshots *snapshots = &self->snapshots;
-    bool retry = snapshots->state_lost && !snapshots->fetching && !snapshots->fetched;
-    return retry ? snapshots->retry_ms : CONSENSUS_NEVER;
+
+    if (snapshots->fetching || snapshots->fetched)
+        return CONSENSUS_NEVER;
+    if (snapshots
+            ->replacing) /* a snapshot that is under way would move the index that the log continues from */
+        return snapshots->flushing ? CONSENSUS_NEVER : snapshots->replace_ms;
+    return snapshots->state_lost ? snapshots->retry_ms : CONSENSUS_NEVER;
 }
 
 /* --- our own
@@ -79,6 +90,8 @@ static uint32_t trailing(const struct consensus *self)
     const struct snapshots *snapshots = &self->snapshots;
     const uint32_t usual = self->options.trailing_entries;
 
+    if (self->repair.wanted)
+        return 0;
     if (consensus_now(self) >= snapshots->held_until_ms || snapshots->taken.index <= snapshots->held_index ||
         log_space_low(self->log, HELD_SPACE_FACTOR * self->options.reserve_bytes))
         return usual;
@@ -111,9 +124,11 @@ static bool snapshot_due(const struct consensus *self)
     const struct snapshots *snapshots = &self->snapshots;
 
     if (snapshots->flushing || snapshots->state_lost || snapshots->fetched || self->applying.busy ||
-        self->applied_index == 0 || consensus_now(self) < snapshots->again_ms)
+        self->applied_index == 0 || consensus_now(self) < snapshots->again_ms ||
+        (snapshots->replacing && snapshots->fetching))
         return false;
-    return self->applied_index >= log_snapshot_index(self->log) + self->options.snapshot_entries;
+    return self->applied_index >=
+           log_snapshot_index(self->log) + (self->repair.wanted ? 1 : self->options.snapshot_entries);
 }
 
 static void take_snapshot(struct consensus *self)
@@ -141,6 +156,11 @@ static void take_snapshot(struct consensus *self)
 /* --- another node's
  * ----------------------------------------------------------------------------------------------------- */
 
+static bool needs_other_store(const struct consensus *self)
+{
+    return self->snapshots.state_lost || self->snapshots.replacing;
+}
+
 /* A checkpoint is taken only if it is of this cluster and leads further than we are. */
 static bool checkpoint_fits(const struct consensus *self, const struct machine_state *state)
 {
@@ -150,7 +170,7 @@ static bool checkpoint_fits(const struct consensus *self, const struct machine_s
         state->generation != self->identity.generation)
         return false;
     if (state->index < self->snapshots.wanted || state->term == 0 ||
-        (state->index <= self->applied_index && !self->snapshots.state_lost))
+        (state->index <= self->applied_index && !needs_other_store(self)))
         return false;
     return configuration_decode(span_of(state->configuration, state->configuration_bytes), &configuration,
                                 NULL) == ERROR_OK;
@@ -163,6 +183,12 @@ static void fetch_done(void *context, const struct machine_state *state, const s
 
     snapshots->fetching = false;
     snapshots->retry_ms = consensus_now(self) + RETRY_MS;
+    if (snapshots->replacing) {
+        const uint32_t doublings = snapshots->replace_failures < 5 ? snapshots->replace_failures : 5;
+        const uint32_t wait_ms = RETRY_MS << doublings;
+        snapshots->replace_ms = consensus_now(self) + (wait_ms < REPLACE_MS_MAX ? wait_ms : REPLACE_MS_MAX);
+        snapshots->replace_failures += error != NULL;
+    }
     if (error != NULL && error->code == ERROR_INVALID && !self->closing) {
         consensus_fatal(self, error);
         consensus_drive(self);
@@ -205,7 +231,10 @@ static void installed(struct consensus *self)
     struct snapshots *snapshots = &self->snapshots;
 
     snapshots->fetched = false;
-    snapshots->state_lost = false;
+    snapshots->state_lost = snapshots->replacing = snapshots->diverged = snapshots->catching_up = false;
+    snapshots->replace_failures = 0;
+    snapshots->replace_ms = 0;
+    self->store_damaged = self->halted = false;
     snapshots->number++;
     snapshots->installs++;
     snapshots->retry_ms = 0;
@@ -225,6 +254,26 @@ static void installed(struct consensus *self)
     confirm_applied(&self->confirm, self->applied_index);
 }
 
+/* Readers never see the state go back: the fetched store first gets the entries that the present one has. */
+static void begin_catching_up(struct consensus *self)
+{
+    struct snapshots *snapshots = &self->snapshots;
+    const struct machine *machine = &self->options.machine;
+    struct error error = {0};
+
+    if (snapshots->state.index < log_snapshot_index(self->log) ||
+        log_term_of(self->log, snapshots->state.index) != snapshots->state.term) {
+        snapshots->fetched = false; /* our log doesn't continue from it */
+        return;
+    }
+    if (machine->stage(machine->context, snapshots->folder, &error) != ERROR_OK) {
+        consensus_fatal(self, &error);
+        return;
+    }
+    snapshots->catching_up = true;
+    self->apply_retry_ms = self->singly_until = 0;
+}
+
 /* A node whose term has just risen still answers the leader of the term before. Nothing breaks by it: that
  * one steps down, if it hasn't yet. */
 static void try_install(struct consensus *self)
@@ -237,12 +286,17 @@ static void try_install(struct consensus *self)
                                     .configuration_bytes = state->configuration_bytes};
     bool taken = false, retry = false;
 
-    if (!snapshots->state_lost && state->index <= self->applied_index) {
+    if (!needs_other_store(self) && state->index <= self->applied_index) {
         snapshots->fetched = false; /* the log was quicker */
         return;
     }
+    if (state->index < self->applied_index) {
+        if (!snapshots->catching_up)
+            begin_catching_up(self);
+        return;
+    }
     memcpy(snapshot.configuration, state->configuration, state->configuration_bytes);
-    if (snapshots->state_lost)
+    if (needs_other_store(self))
         taken = engine_replace(self->engine, &snapshot, snapshots->folder, &retry);
     if (!taken && !retry)
         engine_install(self->engine, &snapshot, snapshots->folder, &taken, &retry);
@@ -256,16 +310,13 @@ void snapshot_progress(struct consensus *self)
     struct snapshots *snapshots = &self->snapshots;
 
     if (self->in_turn)
-        snapshots->install_waits = snapshots->fetched && self->applying.busy;
+        snapshots->install_waits = snapshots->fetched && self->applying.busy && !snapshots->catching_up;
     if (snapshots->fetched && !self->applying.busy && self->in_turn)
         try_install(self);
     else if (snapshots->fetched && !self->applying.busy)
         self->work_left = true; /* the log waits for its worker: not inside a worker's `done` */
-    if (snapshots->state_lost && !snapshots->fetching && !snapshots->fetched &&
-        consensus_now(self) >= snapshots->retry_ms) {
-        const uint64_t leads_on = log_snapshot_index(self->log); /* the log does, from there */
-        start_fetch(self, leads_on > self->applied_index ? leads_on : self->applied_index);
-    }
+    if (consensus_now(self) >= snapshot_deadline_ms(self))
+        start_fetch(self, log_snapshot_index(self->log)); /* the log continues from there */
     if (!self->failed && snapshot_due(self))
         take_snapshot(self);
 }

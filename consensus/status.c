@@ -52,6 +52,8 @@ static void log_status(const struct consensus *self, struct consensus_status *ou
     out->durable_index = log_durable_index(self->log);
     out->first_index = log_first_index(self->log);
     out->snapshot_index = log_snapshot_index(self->log);
+    out->log_damaged = log_is_damaged(self->log);
+    out->log_repairs_total = log_repairs(self->log);
     const uint64_t log_ms = log_busy_ms(self->log),
                    state_ms = self->applying.busy ? consensus_now(self) - self->applying.began_ms : 0;
     out->disk_busy_ms = log_ms > state_ms ? log_ms : state_ms;
@@ -79,6 +81,10 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
                                      .transferring = self->handover.phase != HANDOVER_NONE,
                                      .fetching = self->snapshots.fetching || self->snapshots.fetched,
                                      .state_lost = self->snapshots.state_lost,
+                                     .state_diverged = self->snapshots.diverged,
+                                     .state_replacing = self->snapshots.replacing,
+                                     .state_halted = self->halted,
+                                     .replace_failures = self->snapshots.replace_failures,
                                      .election_timeout_ms = self->timing.timeout_ms,
                                      .clock_jump_ms = self->wall.jump_ms};
     memcpy(out->cluster_id, self->identity.cluster_id, sizeof out->cluster_id);
@@ -86,15 +92,17 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
     if (!self->started || self->failed)
         return;
     out->role = seen->role;
-    out->ready = consensus_ready(self);
+    out->ready = consensus_ready(self) && !consensus_cannot_apply(self);
     out->quorum = self->contact.quorum;
     out->stale = self->pulse.stale;
     out->lag_ms = freshness_lag_ms(&self->freshness, consensus_now(self));
     out->faster_id = self->placement.term == seen->term ? self->placement.faster_id : 0;
     out->had_quorum = self->contact.had_quorum;
     out->removed = contact_removed(&self->contact);
-    out->leader_id = seen->leader_id;
-    out->taker_id = taker(self);
+    if (!self->halted || self->contact.quorum) { /* without its timer, the engine never forgets a leader */
+        out->leader_id = seen->leader_id;
+        out->taker_id = taker(self);
+    }
     out->commit_index = seen->commit_index;
     out->contact_lost_ms = self->contact.lost_ms;
     out->membership_pending = seen->change_pending || self->change.phase != CHANGE_NONE;

@@ -4,78 +4,91 @@
 
 #include "base/logger.h"
 #include "node/requests/status.h"
+#include "node/state/transfer.h"
 
 #define HAND_OVER_EVERY_MS 5000u
+#define LOOK_EVERY_MS      1000u
+#define FAILURES_TOLD      2u /* fetches that fail before the operator is asked for help */
 
-#define ONLY_COPY                                                                                            \
-    "no other node has this state, and the log doesn't go back to its beginning: restore the last backup "   \
-    "(autonomyd backup restore), preferably on another disk"
-#define BAD_DISK                                                                                             \
-    "this is the second damaged store within a day, so the disk is probably failing: remove this member "    \
-    "(autonomy ha members remove), and let it join with an empty folder on another disk"
+static const char only_copy[] =
+    "no other node has this state: restart this node in case only one read failed, and otherwise restore the "
+    "last backup (autonomyd backup restore), preferably on another disk";
+static const char no_source[] = "no other node has sent a sound copy yet: start the nodes that are down, and "
+                                "check the space on this disk. If "
+                                "every copy is damaged, restore the last backup (autonomyd backup restore)";
+static const char bad_disk[] =
+    "this is the second damaged store within a day, so the disk is probably failing: remove this member "
+    "(autonomy ha members remove), and let it join with an empty folder on another disk";
 
-/** Only a leader hears how far others have applied. */
-static bool lacks_state(const struct service *self, const struct consensus_member *member)
+static bool record_damage(struct service *service, const char *why, bool diverged)
 {
-    return self->now.role == CONSENSUS_LEADER && member->match_index != 0 &&
-           member->applied_index < self->now.snapshot_index;
+    struct error error = {0};
+    if (!state_condemned(service->state))
+        log_error("state", "damaged: this node keeps its copy until a replacement has been verified",
+                  "diverged=%s error=\"%s\"", diverged ? "yes" : "no", why);
+    if (state_condemn(service->state, why, diverged, &error) == ERROR_OK)
+        return true;
+    log_warn("state", "can't record the damage", "error=\"%s\"", error.message);
+    return false;
 }
 
-/** Is there another voter, by the log's last configuration, that isn't known to lack its state, too? */
-static bool is_elsewhere(const struct service *self)
+void damage_replace_state(struct damage *self, const char *why, bool diverged, const uint64_t *sources,
+                          uint32_t source_count)
 {
-    struct consensus_survey survey = {0};
-    struct error error = {0};
-    const struct consensus_member *members = self->now.members;
-    uint32_t count = self->now.member_count, others = 0;
-    if (!self->joined) {
-        if (consensus_survey(self->consensus, &survey, &error) != ERROR_OK)
-            return false;
-        members = survey.members;
-        count = survey.member_count;
+    struct service *service = self->service;
+    if (!service->joined || service->failed)
+        return;
+    for (self->source_count = 0; self->source_count < source_count && self->source_count < NODES_MAX;
+         self->source_count++)
+        self->sources[self->source_count] = sources[self->source_count];
+    if (!state_condemned(service->state) || (diverged && !service->now.state_diverged))
+        self->is_recorded = record_damage(service, why, diverged);
+    if (!diverged)
+        return;
+    consensus_replace_state(service->consensus, true);
+    status_publish(service);
+}
+
+void damage_limit_sources(const struct damage *self, struct transfer_request *request)
+{
+    if (self->source_count == 0)
+        return;
+    request->source_count = 0;
+    for (uint32_t i = 0; i < self->source_count; i++) {
+        const char *url = member_url(self->service, self->sources[i]);
+        if (url[0] && self->sources[i] != self->service->now.node_id)
+            request->sources[request->source_count++] = url;
     }
-    for (uint32_t i = 0; i < count; i++)
-        others += members[i].role == MEMBER_VOTER && !lacks_state(self, &members[i]) &&
-                  members[i].node_id != consensus_node_id(self->consensus);
-    return others > 0;
 }
 
-/** One read that fails isn't a lost block. Reads the whole state, so only for a node that serves nothing. */
-static bool has_passed(const struct service *self)
+bool damage_condemn(struct service *service, const struct error *error)
 {
-    struct error error = {0};
-    if (self->joined && !self->failed)
-        return false;
-    struct state_hold *hold = state_hold(self->state);
-    const bool whole = fsm_verify(state_held(hold), &error) == ERROR_OK;
-    state_release(self->state, hold);
-    return whole;
-}
-
-bool damage_condemn(struct service *self, struct error *error)
-{
-    struct error damage = {0}, refusal = {0}, other = *error;
+    struct error damage = {0};
     struct consensus_status status;
-    if (!self->state || !self->consensus || !state_damage(self->state, &damage))
+    if (!service->state || !service->consensus)
         return false;
-    consensus_status(self->consensus, &status);
-    const bool is_only_copy = status.snapshot_index > 0 && !is_elsewhere(self);
-    if (is_only_copy && has_passed(self)) {
-        log_warn("state", "a read failed, and the state is whole: this node starts again", "error=\"%s\"",
-                 damage.message);
+    consensus_status(service->consensus, &status);
+    if (service->joined && status.log_damaged && error->code == ERROR_CORRUPT) {
+        log_error("node", "the log is damaged: this node restarts to repair it", "error=\"%s\"",
+                  error->message);
         return true;
     }
-    if (is_only_copy) {
-        error_set(error, ERROR_INVALID, ONLY_COPY " (%.200s)", damage.message);
-    } else if (state_condemn(self->state, &damage, &refusal) != ERROR_OK) {
-        error_set(error, ERROR_CORRUPT, "%s (%.200s)",
-                  refusal.code == ERROR_CONFLICT ? BAD_DISK : refusal.message, damage.message);
-    } else {
-        log_error("state", "damaged: this node restarts without it", "error=\"%s\"", damage.message);
-        return true;
-    }
-    if (!strstr(other.message, state_folder(self->state)))
-        *error = other; /* the node ends for another reason */
+    if (state_opened_condemned(service->state) ||
+        (!state_damage(service->state, &damage) && !state_condemned(service->state)) ||
+        !record_damage(service, damage.message, false))
+        return false;
+    log_error("state", "damaged: this node restarts", "error=\"%s\"", error->message);
+    return true;
+}
+
+/* --- filling a new store from the log --- */
+
+static bool has_other_voter(const struct service *service)
+{
+    for (uint32_t i = 0; i < service->now.member_count; i++)
+        if (service->now.members[i].role == MEMBER_VOTER &&
+            service->now.members[i].node_id != service->now.node_id)
+            return true;
     return false;
 }
 
@@ -88,50 +101,71 @@ static void on_handed_over(void *context, uint64_t new_leader, uint64_t new_term
         log_info("state", "damaged: leadership handed over", "to=%s", member_name(self->service, new_leader));
 }
 
-/** Hands leadership to a node that has the whole state: else this damaged copy may be the only one. */
-static void hand_over(struct damage *self)
+/** May this node restart now? Not while it leads and others could, nor while no leader is known. */
+static bool may_restart(struct damage *self)
 {
+    struct service *service = self->service;
     struct error error = {0};
-    self->at_ms = clock_now_ms(&self->service->clock);
-    self->handing_over =
-        consensus_transfer(self->service->consensus, 0, on_handed_over, self, &error) == ERROR_OK;
-    if (!self->handing_over && !self->told)
-        log_error(
-            "state", "damaged, and no other voter with a whole state can take over leadership",
-            "go_on=\"bring the others back; if they can't fetch the state because of this damage, restore "
-            "the last backup (autonomyd backup restore)\" error=\"%s\"",
-            error.message);
-    self->told = self->told || !self->handing_over;
-}
-
-/** May this node start anew now? Not while it leads and others could, nor while nobody knows who leads. */
-static bool may_leave(struct damage *self)
-{
-    const struct service *service = self->service;
     if (self->handing_over)
         return false;
     if (service->now.role != CONSENSUS_LEADER)
         return leader_elsewhere(service) != NULL && service->now.quorum;
-    if (!is_elsewhere(service))
+    if (!has_other_voter(service))
         return true;
-    if (leads(service) && clock_now_ms(&service->clock) >= self->at_ms + HAND_OVER_EVERY_MS)
-        hand_over(self);
+    if (leads(service) && clock_now_ms(&service->clock) >= self->at_ms + HAND_OVER_EVERY_MS) {
+        self->at_ms = clock_now_ms(&service->clock);
+        self->handing_over =
+            consensus_transfer(service->consensus, 0, on_handed_over, self, &error) == ERROR_OK;
+    }
     return false;
+}
+
+/* --- deciding --- */
+
+/** @return what the operator has to do; NULL: nothing */
+static const char *repair_state(struct damage *self)
+{
+    struct service *service = self->service;
+    if (service->now.state_replacing)
+        return service->now.replace_failures >= FAILURES_TOLD ? no_source : NULL;
+    if (state_replaced_lately(service->state))
+        return bad_disk;
+    if (service->now.snapshot_index == 0 && self->is_recorded) {
+        if (may_restart(self)) {
+            log_error("state", "damaged: this node restarts without it", "folder=%s",
+                      state_folder(service->state));
+            service->ends.again(service->ends.context);
+        }
+        return NULL;
+    }
+    if (service->now.member_count == 1)
+        return only_copy;
+    consensus_replace_state(service->consensus, false);
+    return NULL;
 }
 
 void damage_turn(struct damage *self)
 {
     struct service *service = self->service;
     struct error error = {0};
-    if (!service->joined || service->stopping || service->failed || self->stays ||
-        !state_damage(service->state, &error) || !may_leave(self))
+    if (!service->joined || service->stopping || service->failed)
         return;
-    if (damage_condemn(service, &error)) {
-        service->ends.again(service->ends.context);
+    if (service->now.log_damaged)
+        consensus_repair_log(service->consensus);
+    if (state_damage(service->state, &error))
+        damage_replace_state(self, error.message, false, NULL, 0);
+    if (!state_condemned(service->state)) {
+        self->advice = NULL;
+        self->source_count = 0;
         return;
     }
-    self->told = self->stays = true; /* what isn't damaged is still served */
-    log_error("state", "damaged",
-              "go_on=\"start it again, in case only one read failed; if this comes back: %s\"",
-              error.message);
+    if (clock_now_ms(&service->clock) < self->look_ms)
+        return;
+    self->look_ms = clock_now_ms(&service->clock) + LOOK_EVERY_MS;
+    self->is_recorded = self->is_recorded || state_opened_condemned(service->state);
+    const char *advice = repair_state(self);
+    if (advice && advice != self->advice)
+        log_error("state", "damaged, and not replaced: this node serves what it can read",
+                  "go_on=\"%s\" error=\"%s\"", advice, state_condemned(service->state));
+    self->advice = advice;
 }

@@ -1,13 +1,11 @@
-/* What becomes of a node whose store turns out damaged while it runs. Whoever reads, applies, merges, copies
- * or checks the store notices (kv_damage()).
+/* Decides what a node does about a damaged state or log. Any read, merge, copy or check of a store notices damage
+ * (kv_damage()).
  *
- * The node writes down, durably, that the store is damaged, and starts anew. From then on, also after a
- * crash, nothing is applied to that store any more. A new one is filled from the log, or fetched from
- * another node, and only then the damaged one is set aside. Log, vote and mark stay as they are, so nothing
- * acknowledged is lost.
- *
- * The node doesn't do that where nobody else has the state, nor twice within a day: what is written anew
- * would be damaged, too.
+ * The node records durably that its state is damaged, and keeps using it until a replacement has been verified:
+ *   - If the log reaches back to its first entry, the node restarts, and fills a new store from the log.
+ *   - Otherwise it fetches a copy from another node, for as long as that takes.
+ *   - It replaces at most one damaged store a day, since a failing disk would damage the next one too.
+ * Log, vote and mark stay as they are, so nothing acknowledged is lost.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -16,20 +14,31 @@
 #include <stdint.h>
 
 #include "base/error.h"
+#include "base/limits.h"
 
 struct service;
+struct transfer_request;
 
 struct damage {
     struct service *service;
     bool handing_over;
-    bool stays;     /* there is no better state to be had */
-    bool told;      /* the log says what to do */
-    uint64_t at_ms; /* when leadership was last to be handed over */
+    bool is_recorded;   /* the next start knows of the damage */
+    uint64_t look_ms;   /* when to decide again */
+    uint64_t at_ms;     /* when leadership was last to be handed over */
+    const char *advice; /* what the operator has to do; NULL: nothing, or the node repairs itself */
+    uint64_t sources[NODES_MAX];
+    uint32_t source_count; /* 0: any node */
 };
 
-/** Is the store damaged, and can it be had anew? Then the next start replaces it.
- * @param error  what the node ends with. If that is the damage, and it stays, then it says what to do
- * @return true: start anew, also when the only copy was read again and is whole */
-bool damage_condemn(struct service *service, struct error *error);
-/** Looks for damage that readers met. */
+/** Has this node's state replaced by a verified copy. Repeating the call is harmless.
+ * @param diverged  see consensus_replace_state(); it holds across restarts
+ * @param sources   ids of the only nodes to fetch from, until a restart; without any, all nodes are asked */
+void damage_replace_state(struct damage *self, const char *why, bool diverged, const uint64_t *sources,
+                          uint32_t source_count);
+/** Removes the nodes that damage_replace_state() has ruled out from a request's sources. */
+void damage_limit_sources(const struct damage *self, struct transfer_request *request);
+/** The node can't continue. If damage is the reason, records it, so that the next start works around it.
+ * @return true: start again */
+bool damage_condemn(struct service *service, const struct error *error);
+/** Acts on damage that anything has met. */
 void damage_turn(struct damage *self);

@@ -87,7 +87,7 @@ static const char *trouble(const struct node *node)
         return "; removed from the cluster";
     if (!now->quorum)
         return "; no contact with a majority of voters";
-    if (node->damage.told)
+    if (node->damage.advice)
         return "; the state is damaged: the log says what to do";
     return mirror_feed_failed(node->service.mirror) ? "; the audit folder can't be written" : "";
 }

@@ -66,6 +66,7 @@ struct kv_batch {
 struct kv_snapshot {
     const rocksdb_snapshot_t *snapshot;
     rocksdb_readoptions_t *read;
+    bool spares_cache;
 };
 
 struct kv_iterator {
@@ -232,14 +233,15 @@ static void release(struct kv *self)
 enum error_code kv_open(const char *folder, const struct kv_options *options, struct kv **out,
                         struct error *error)
 {
-    char current[4096];
+    char current[4096], damaged[sizeof current];
     int length = snprintf(current, sizeof(current), "%s/CURRENT", folder);
     if (length < 0 || (size_t)length >= sizeof(current))
         return error_set(error, ERROR_INVALID, "path %.100s... is too long", folder);
     if (!options->create && !disk_exists(current))
         return error_set(error, ERROR_NOT_FOUND, "there is no store in %s", folder);
-    enum error_code code =
-        options->wal ? kv_wal_check(folder, options->recover_point_in_time, error) : ERROR_OK;
+    enum error_code code = options->correct_bits ? kv_wal_correct(folder, error) : ERROR_OK;
+    if (code == ERROR_OK && options->wal && !options->stop_at_damage)
+        code = kv_wal_check(folder, options->recover_point_in_time, error);
     if (code)
         return code;
     struct kv *self = memory_zero(1, sizeof(*self));
@@ -250,6 +252,8 @@ enum error_code kv_open(const char *folder, const struct kv_options *options, st
               pthread_mutex_init(&self->damage_lock, NULL) == 0,
           "no lock");
     self->options = kv_options_make(options);
+    snprintf(damaged, sizeof(damaged), "%s/" KV_DAMAGED_FILE, folder);
+    rocksdb_options_set_disable_auto_compactions(self->options, disk_exists(damaged));
     self->read = read_options(self);
     threads_add();
     code = open_inside(self, error);
@@ -331,7 +335,7 @@ enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, stru
 
 struct kv_snapshot *kv_snapshot_take(struct kv *self)
 {
-    struct kv_snapshot *snapshot = memory_new(sizeof(*snapshot));
+    struct kv_snapshot *snapshot = memory_zero(1, sizeof(*snapshot));
     pthread_rwlock_rdlock(&self->use);
     CHECK(self->db, "store %s is closed", self->folder);
     self->open++;
@@ -340,6 +344,11 @@ struct kv_snapshot *kv_snapshot_take(struct kv *self)
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
     pthread_rwlock_unlock(&self->use);
     return snapshot;
+}
+
+void kv_snapshot_spare_cache(struct kv_snapshot *snapshot)
+{
+    snapshot->spares_cache = true;
 }
 
 void kv_snapshot_release(struct kv *self, struct kv_snapshot *snapshot)
@@ -443,6 +452,8 @@ static rocksdb_readoptions_t *walk_options(const struct kv_iterator *iterator,
     rocksdb_readoptions_t *read = read_options(iterator->kv);
     if (snapshot)
         rocksdb_readoptions_set_snapshot(read, snapshot->snapshot);
+    if (snapshot && snapshot->spares_cache)
+        rocksdb_readoptions_set_fill_cache(read, 0);
     if (iterator->first_bytes > 0)
         rocksdb_readoptions_set_iterate_lower_bound(read, (const char *)iterator->first,
                                                     iterator->first_bytes);
@@ -694,6 +705,28 @@ enum error_code kv_verify(struct kv *self, struct error *error)
     rocksdb_readoptions_destroy(read);
     pthread_rwlock_unlock(&self->use);
     return done(self, "can't verify store", text, error);
+}
+
+enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **out, struct error *error)
+{
+    struct bytes batches;
+    struct kv *tail = NULL;
+    bytes_init(&batches, 0);
+    enum error_code code = kv_wal_tail(folder, &batches, error);
+    if (code == ERROR_OK)
+        code = kv_open(to, &(struct kv_options){.create = true, .wal = true}, &tail, error);
+    for (size_t at = 0; code == ERROR_OK && at < batches.length; at += 4 + get_u32(batches.data + at)) {
+        struct kv_batch batch = {.batch = rocksdb_writebatch_create_from((const char *)batches.data + at + 4,
+                                                                         get_u32(batches.data + at))};
+        code = kv_write(tail, &batch, (struct kv_write_options){0}, error);
+        rocksdb_writebatch_destroy(batch.batch);
+    }
+    bytes_done(&batches);
+    if (code == ERROR_OK)
+        *out = tail;
+    else
+        kv_close(tail);
+    return code;
 }
 
 uint64_t kv_disk_bytes(struct kv *self)

@@ -28,14 +28,21 @@ struct kv_overlay;  /* the same, and reads through it see what it holds over wha
 struct kv_snapshot; /* the store as it was at one moment */
 struct kv_iterator;
 
+/** A file in a store's folder. While it exists, kv_open() turns merges off: RocksDB refuses all writes once a merge
+ * has met a damaged block. */
+#define KV_DAMAGED_FILE "DAMAGED"
+
 /* A write-ahead log that is damaged and goes on behind the damage is ERROR_CORRUPT: RocksDB alone would
  * forget a part of it. */
 struct kv_options {
     bool create; /* make it if missing; otherwise a missing store is ERROR_NOT_FOUND */
     bool wal;    /* keep a write-ahead log (the raft log does, the state doesn't) */
     bool read_only;
+    bool
+        stop_at_damage; /* with `read_only`: the store as it was before the first damage in its write-ahead log */
     bool recover_point_in_time; /* leave out a torn end of the write-ahead log that the strict mode refuses */
-    size_t memory_bytes;        /* write buffers and block cache together; 0: 64 MiB */
+    bool correct_bits;   /* first correct single flipped bits in the write-ahead log, by its checksums */
+    size_t memory_bytes; /* write buffers and block cache together; 0: 64 MiB */
 };
 
 enum error_code kv_open(const char *folder, const struct kv_options *options, struct kv **out,
@@ -56,6 +63,8 @@ enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, stru
 enum error_code kv_recover(struct kv *self, struct error *error) MUST_USE;
 
 struct kv_snapshot *kv_snapshot_take(struct kv *self);
+/** Walks at this snapshot don't fill the block cache from now on. */
+void kv_snapshot_spare_cache(struct kv_snapshot *snapshot);
 void kv_snapshot_release(struct kv *self, struct kv_snapshot *snapshot);
 
 struct kv_batch *kv_batch_new(void);
@@ -114,6 +123,10 @@ enum error_code kv_verify(struct kv *self, struct error *error) MUST_USE;
 /** What any call has found damaged since the store was opened: bytes that fail their checksum, or that the
  * disk can't read. @return false: nothing */
 bool kv_damage(struct kv *self, struct error *out);
+/** Of a closed store whose write-ahead log is damaged: makes a store in `to` from only the writes that follow the
+ * last damage. @return ERROR_NOT_FOUND when the write-ahead log isn't damaged */
+enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **out,
+                                struct error *error) MUST_USE;
 uint64_t kv_disk_bytes(struct kv *self);
 /** Removes a store's folder and what is in it. A missing one is ERROR_OK. */
 enum error_code kv_destroy(const char *folder, struct error *error) MUST_USE;

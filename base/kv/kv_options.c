@@ -110,7 +110,7 @@ rocksdb_options_t *kv_options_make(const struct kv_options *wanted)
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
     rocksdb_options_set_max_manifest_file_size(options, MANIFEST_BYTES_MAX);
     rocksdb_options_set_manifest_preallocation_size(options, 64 * 1024);
-    rocksdb_options_set_wal_recovery_mode(options, wanted->recover_point_in_time
+    rocksdb_options_set_wal_recovery_mode(options, wanted->recover_point_in_time || wanted->stop_at_damage
                                                        ? rocksdb_point_in_time_recovery
                                                        : rocksdb_tolerate_corrupted_tail_records_recovery);
     return options;

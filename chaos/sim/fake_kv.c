@@ -124,6 +124,11 @@ struct kv_snapshot *kv_snapshot_take(struct kv *self)
     return snapshot;
 }
 
+void kv_snapshot_spare_cache(struct kv_snapshot *snapshot)
+{
+    (void)snapshot; /* nothing is cached here */
+}
+
 void kv_snapshot_release(struct kv *self, struct kv_snapshot *snapshot)
 {
     (void)self;
@@ -443,6 +448,12 @@ enum error_code kv_verify(struct kv *self, struct error *error)
 bool kv_damage(struct kv *self, struct error *out)
 {
     return kv_verify(self, out) == ERROR_CORRUPT;
+}
+
+enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **out, struct error *error)
+{
+    (void)to, (void)out;
+    return error_set(error, ERROR_NOT_FOUND, "store %s has no files of a write-ahead log", folder);
 }
 
 uint64_t kv_disk_bytes(struct kv *self)

@@ -69,7 +69,14 @@ static int by_name(const void *a, const void *b)
 void peer_survey_list(const struct service *service, const struct consensus_survey *survey,
                       struct peer_survey *out)
 {
-    const uint64_t own_id = consensus_node_id(service->consensus);
+    struct view *view = state_view(service->state);
+    peer_survey_list_from(service->config, view, consensus_node_id(service->consensus), survey, out);
+    state_view_close(service->state, view);
+}
+
+void peer_survey_list_from(const struct config *config, struct view *view, uint64_t own_id,
+                           const struct consensus_survey *survey, struct peer_survey *out)
+{
     out->count = 0;
     for (uint32_t i = 0; i < survey->member_count; i++) {
         struct peer *member =
@@ -79,11 +86,9 @@ void peer_survey_list(const struct service *service, const struct consensus_surv
         snprintf(member->address, sizeof member->address, "%s", survey->members[i].address);
         member->voter = survey->members[i].role == MEMBER_VOTER;
     }
-    struct view *view = state_view(service->state);
     peer_survey_add_recorded(view, own_id, out);
-    state_view_close(service->state, view);
     qsort(out->members, out->count, sizeof out->members[0], by_name);
-    peer_survey_add_configured(service->config, out);
+    peer_survey_add_configured(config, out);
 }
 
 void peer_survey_add_configured(const struct config *config, struct peer_survey *out)

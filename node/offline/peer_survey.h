@@ -35,6 +35,9 @@ struct peer_survey {
 /** Everybody but this node that the survey, the state or the configuration names. */
 void peer_survey_list(const struct service *service, const struct consensus_survey *survey,
                       struct peer_survey *out);
+/** The same without a service. */
+void peer_survey_list_from(const struct config *config, struct view *view, uint64_t own_id,
+                           const struct consensus_survey *survey, struct peer_survey *out);
 /** The members that a state has on record, but for `own_id`. */
 void peer_survey_add_recorded(struct view *view, uint64_t own_id, struct peer_survey *out);
 /** The addresses of `join:`, but for those that are among them. */

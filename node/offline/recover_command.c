@@ -47,6 +47,8 @@ static int read_arguments(const struct recover_command *self, int argc, char **a
             out->yes = true;
         else if (option == 'f')
             out->force = true;
+        else if (option == 's')
+            out->from_state = true;
         else
             *texts[option] = optarg;
     }

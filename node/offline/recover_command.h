@@ -24,7 +24,7 @@ typedef int recover_visit_fn(const struct config *config,
 struct recover_arguments {
     const char *config, *cluster_id, *operator_name, *reason;
     uint64_t index; /* of an entry */
-    bool dry_run, yes, force;
+    bool dry_run, yes, force, from_state;
 };
 
 struct recover_command {

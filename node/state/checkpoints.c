@@ -14,6 +14,7 @@
 #include "node/state/manifest.h"
 
 #define PATH_BYTES 1300u
+#define RECHECK_MS 60000u /* a damaged store is read again so often, in case its disk has recovered */
 
 struct checkpoint {
     struct worker_job job;
@@ -23,7 +24,7 @@ struct checkpoint {
     json_t *manifest; /* once made; not changed afterwards */
     uint64_t read_ms;
     bool ready, removing;
-    bool doubted; /* another one was fetched just now: it may have turned out damaged */
+    bool doubted; /* the store is condemned, or another one was fetched just now and may have been damaged */
     struct error error;
     void (*done)(void *context, const struct json_t *manifest, const struct error *error);
     void *context;
@@ -35,6 +36,7 @@ struct checkpoints {
     struct worker *worker;
     struct clock clock;
     uint32_t count;       /* the loop's, removing ones included */
+    uint64_t recheck_ms;  /* the loop's: a condemned store isn't read for another node before */
     pthread_mutex_t lock; /* guards the list, read_ms, ready */
     struct checkpoint *list;
 };
@@ -135,6 +137,11 @@ enum error_code checkpoints_make(struct checkpoints *self, const char *again,
     if (self->count >= CHECKPOINTS_MAX)
         return error_set(error, ERROR_BUSY, "%u checkpoints are being fetched already; retry later",
                          self->count);
+    const char *damage = state_condemned(self->state);
+    if (damage && now_of(self) < self->recheck_ms)
+        return error_set(error, ERROR_UNAVAILABLE, "this node's state is damaged: %.300s", damage);
+    if (damage)
+        self->recheck_ms = now_of(self) + RECHECK_MS;
     struct checkpoint *checkpoint = memory_zero(1, sizeof *checkpoint);
     checkpoint->owner = self;
     checkpoint->done = done;
@@ -143,7 +150,7 @@ enum error_code checkpoints_make(struct checkpoints *self, const char *again,
     snprintf(checkpoint->folder, sizeof checkpoint->folder, "%s/%s", self->folder, checkpoint->id);
     checkpoint->job = (struct worker_job){.work = make_work, .done = make_done};
     pthread_mutex_lock(&self->lock);
-    checkpoint->doubted = self->list != NULL;
+    checkpoint->doubted = damage != NULL || self->list != NULL;
     checkpoint->next = self->list;
     self->list = checkpoint;
     pthread_mutex_unlock(&self->lock);

@@ -24,7 +24,7 @@ struct checkpoints *checkpoints_open(const char *data_dir, struct state *state, 
                                      struct clock clock);
 /** @param again  the id of one that is given again if it is still there: its reader began anew
  * @param done    on the loop thread, perhaps within this call: the manifest (borrowed), or NULL with an error
- * @return ERROR_BUSY at CHECKPOINTS_MAX */
+ * @return ERROR_BUSY at CHECKPOINTS_MAX, ERROR_UNAVAILABLE for a store that is known to be damaged */
 enum error_code checkpoints_make(struct checkpoints *self, const char *again,
                                  void (*done)(void *context, const struct json_t *manifest,
                                               const struct error *error),

@@ -19,8 +19,9 @@
 /* Fuzzed by: record */
 
 #define COMMAND_ARENA_BYTES (1024u * 1024u)
-#define CORRUPT             ".corrupt-" /* in the name of a store that was set aside, before the time */
-#define CONDEMNED           "DAMAGED"   /* a file in the folder of a store that is to be set aside: why */
+#define CORRUPT             ".corrupt-"     /* in the name of a store that was set aside, before the time */
+#define CONDEMNED           KV_DAMAGED_FILE /* a file in the folder of a store that is to be replaced: why */
+#define DIVERGED            "diverged: "    /* how that reason begins if the store's contents are wrong */
 #define DAY_MS              86400000u
 #define REMOVED_MAX         1024u /* ids remembered between two looks; past it every look reads the store */
 #define REMOVED_REFRESH_MS  200u  /* handshakes ask often, members leave seldom */
@@ -33,6 +34,8 @@ struct state_hold { /* one store and how many hold it */
     uint32_t count; /* views, workers, and one for being current */
     bool replaced;  /* its folder goes with its last reader, */
     bool condemned; /* or is kept under another name */
+    bool opened_condemned;
+    struct error why; /* it is condemned */
 };
 
 struct open_view {
@@ -51,6 +54,8 @@ struct state {
     pthread_mutex_t lock; /* guards what follows */
     struct state_hold *current;
     struct open_view *views;
+
+    struct state_hold *staged; /* fetched, and catching up; changes only while nothing is being applied */
 
     /* is_removed(): the loop thread's */
     uint64_t removed[REMOVED_MAX];
@@ -113,10 +118,15 @@ static bool is_condemned(const char *folder, struct error *error)
     return true;
 }
 
-static void keep_condemned(const struct state *self, const char *folder)
+static bool is_diverged(const struct error *why)
 {
-    struct error error = {0};
-    if (is_condemned(folder, &error) && set_aside(self, folder, &error) != ERROR_OK)
+    return strncmp(why->message, DIVERGED, strlen(DIVERGED)) == 0;
+}
+
+static void keep_condemned(const struct state *self, const struct state_hold *hold)
+{
+    struct error error = hold->why;
+    if (set_aside(self, hold->folder, &error) != ERROR_OK)
         log_warn("state", "can't set the damaged store aside", "error=\"%s\"", error.message);
 }
 
@@ -131,7 +141,7 @@ void state_release(struct state *self, struct state_hold *hold)
         return;
     fsm_close(hold->fsm);
     if (hold->replaced && hold->condemned)
-        keep_condemned(self, hold->folder);
+        keep_condemned(self, hold);
     else if (hold->replaced && kv_destroy(hold->folder, &error) != ERROR_OK)
         log_warn("state", "can't remove the replaced store", "folder=%s error=\"%s\"", hold->folder,
                  error.message);
@@ -192,7 +202,8 @@ static enum error_code machine_apply(void *context, const struct entry *entries,
         heap_in_huge_pages();
     }
     uint64_t began_us = clock_monotonic_us();
-    enum error_code code = fsm_apply(self->current->fsm, entries, count, results, error);
+    struct fsm *fsm = self->staged ? self->staged->fsm : self->current->fsm;
+    enum error_code code = fsm_apply(fsm, entries, count, results, error);
     if (code == ERROR_INVALID)
         return error_prefix(error, STATE_NEEDS_NEWER_BUILD);
     if (code != ERROR_OK)
@@ -215,23 +226,42 @@ const struct histogram *state_apply_times(const struct state *self)
     return &self->apply_us;
 }
 
-static void machine_describe(void *context, struct machine_state *out)
+void state_to_machine(const struct fsm_state *now, struct machine_state *out)
 {
-    const struct state *self = context;
-    const struct fsm_state *now = &self->now;
     *out = (struct machine_state){.generation = now->generation,
                                   .index = now->index,
                                   .term = now->term,
                                   .configuration_index = now->configuration_index,
                                   .configuration_bytes = now->configuration.bytes,
-                                  .schema = now->schema,
-                                  .damaged = self->current->condemned};
+                                  .schema = now->schema};
     memcpy(out->cluster_id, now->cluster_id, sizeof out->cluster_id);
     CHECK(now->configuration.bytes <= sizeof out->configuration, "a configuration of %zu bytes",
           now->configuration.bytes);
     if (now->configuration.bytes > 0)
         memcpy(out->configuration, now->configuration.data, now->configuration.bytes);
     memcpy(out->digest, now->digest, sizeof out->digest);
+}
+
+static void machine_describe(void *context, struct machine_state *out)
+{
+    const struct state *self = context;
+    state_to_machine(&self->now, out);
+    out->damaged = self->current->opened_condemned;
+    out->diverged = is_diverged(&self->current->why);
+}
+
+static bool machine_find_stored(void *context, char folder[NAME_BYTES_MAX], struct machine_state *out)
+{
+    const struct state *self = context;
+    struct fsm *fsm = NULL;
+    struct fsm_state state;
+    struct error error = {0};
+    if (state_open_stored(self->data_dir, folder, &fsm, &error) != ERROR_OK)
+        return false;
+    fsm_describe(fsm, &state);
+    state_to_machine(&state, out);
+    fsm_close(fsm);
+    return true;
 }
 
 static enum error_code machine_flush(void *context, struct error *error)
@@ -295,11 +325,19 @@ static struct state_hold *hold_open(struct state *self, const char *folder, stru
     return hold;
 }
 
+static enum error_code machine_stage(void *context, const char *folder, struct error *error)
+{
+    struct state *self = context;
+    self->staged = hold_open(self, folder, error);
+    return self->staged ? ERROR_OK : error->code;
+}
+
 static enum error_code machine_install(void *context, const char *folder, struct error *error)
 {
     struct state *self = context;
     uint64_t began_us = clock_monotonic_us();
-    struct state_hold *next = hold_open(self, folder, error);
+    struct state_hold *next = self->staged ? self->staged : hold_open(self, folder, error);
+    self->staged = NULL;
     if (!next)
         return error->code;
     if (self->cluster_id[0] != 0 &&
@@ -384,6 +422,8 @@ struct machine state_machine(struct state *self)
                             .elected = machine_elected,
                             .clock = machine_clock,
                             .fetch = machine_fetch,
+                            .stage = machine_stage,
+                            .find_stored = machine_find_stored,
                             .install = machine_install,
                             .is_removed = machine_is_removed};
 }
@@ -455,17 +495,34 @@ void state_look_for_damage(struct state *self, enum error_code code)
     state_release(self, hold);
 }
 
-enum error_code state_condemn(struct state *self, const struct error *damage, struct error *error)
+bool state_replaced_lately(const struct state *self)
 {
-    char path[PATH_BYTES + sizeof "/" CONDEMNED];
     const uint64_t now_ms = clock_wall_ms(&self->options.clock);
     uint64_t last_ms = 0;
-    if (disk_list(self->data_dir, find_set_aside, &last_ms, error) != ERROR_OK)
-        return error->code;
-    if (now_ms < last_ms + DAY_MS && last_ms < now_ms + DAY_MS) /* not by a clock that was wrong then */
-        return error_set(error, ERROR_CONFLICT, "a damaged store was set aside within the last day already");
-    snprintf(path, sizeof path, "%s/" CONDEMNED, self->current->folder);
-    return disk_small_write(path, span_text(damage->message), error);
+    (void)!disk_list(self->data_dir, find_set_aside, &last_ms, NULL);
+    return now_ms < last_ms + DAY_MS && last_ms < now_ms + DAY_MS; /* not by a clock that was wrong then */
+}
+
+enum error_code state_condemn(struct state *self, const char *why, bool diverged, struct error *error)
+{
+    char path[PATH_BYTES + sizeof "/" CONDEMNED];
+    struct state_hold *hold = self->current;
+    if (!is_diverged(&hold->why) && (diverged || !hold->condemned))
+        error_set(&hold->why, ERROR_CORRUPT, "%s%s", diverged ? DIVERGED : "", why);
+    hold->condemned = true;
+    fsm_close_soon(hold->fsm);
+    snprintf(path, sizeof path, "%s/" CONDEMNED, hold->folder);
+    return disk_small_write(path, span_text(hold->why.message), error);
+}
+
+const char *state_condemned(const struct state *self)
+{
+    return self->current && self->current->condemned ? self->current->why.message : NULL;
+}
+
+bool state_opened_condemned(const struct state *self)
+{
+    return self->current && self->current->opened_condemned;
 }
 
 bool state_damage(const struct state *self, struct error *out)
@@ -481,28 +538,93 @@ bool state_abandon(struct state *self)
     return condemned;
 }
 
+/** Takes the verdict back if every block can be read after all. Once in a process, so that damage which only a merge
+ * meets can't restart the node again and again. */
+static bool acquit(const char *folder)
+{
+    static _Atomic bool acquitted;
+    char path[PATH_BYTES + sizeof "/" CONDEMNED];
+    struct fsm *fsm = NULL;
+    struct error error = {0};
+    const bool is_sound =
+        !acquitted && fsm_open_read(folder, &fsm, &error) == ERROR_OK && fsm_verify(fsm, &error) == ERROR_OK;
+    fsm_close(fsm);
+    snprintf(path, sizeof path, "%s/" CONDEMNED, folder);
+    if (!is_sound || disk_remove(path, &error) != ERROR_OK)
+        return false;
+    log_warn("state", "a read failed earlier, but the state is whole", "folder=%s", folder);
+    acquitted = true;
+    return true;
+}
+
 enum error_code state_open(struct state *self, const char *folder, bool whole_log, struct error *error)
 {
     char path[PATH_BYTES];
+    struct error why = {0};
     CHECK(self->current == NULL, "opened once");
     self->opening = folder;
     snprintf(path, sizeof path, "%s/%s", self->data_dir, folder);
-    enum error_code code = disk_list(self->data_dir, remove_if_stale, self, error);
-    const bool condemned = code == ERROR_OK && is_condemned(path, error);
-    if (condemned && whole_log)
-        code = ERROR_CORRUPT;
-    else
-        *error = (struct error){0};
-    if (code == ERROR_OK && !(self->current = hold_open(self, folder, error)))
-        code = error->code;
-    if (code == ERROR_OK)
-        self->current->condemned = condemned;
-    if (code == ERROR_CORRUPT && (code = set_aside(self, path, error)) == ERROR_OK &&
-        !(self->current = hold_open(self, folder, error)))
-        code = error->code;
-    if (code == ERROR_OK)
-        look(self);
-    return code;
+    if (disk_list(self->data_dir, remove_if_stale, self, error) != ERROR_OK)
+        return error->code;
+    const bool condemned = is_condemned(path, &why);
+    const bool is_refilled = condemned && whole_log && !is_diverged(&why) && !state_replaced_lately(self);
+    const bool stays_condemned = condemned && !is_refilled && (is_diverged(&why) || !acquit(path));
+    *error = is_refilled ? why : (struct error){0};
+    if (!is_refilled)
+        self->current = hold_open(self, folder, error);
+    if (self->current && stays_condemned) {
+        self->current->condemned = self->current->opened_condemned = true;
+        self->current->why = why;
+    }
+    if (!self->current && error->code == ERROR_CORRUPT && set_aside(self, path, error) == ERROR_OK)
+        self->current = hold_open(self, folder, error);
+    if (!self->current)
+        return error->code;
+    look(self);
+    return ERROR_OK;
+}
+
+struct newest_store {
+    const char *data_dir;
+    char name[NAME_BYTES_MAX];
+    uint64_t number;
+};
+
+static void find_newest_store(void *context, const char *name)
+{
+    struct newest_store *newest = context;
+    char mark[PATH_BYTES];
+    uint64_t number = 0;
+    snprintf(mark, sizeof mark, "%s/%s/" TRANSFER_MARK, newest->data_dir, name);
+    if (strncmp(name, "state.", 6) != 0 || !parse_u64(name + 6, UINT64_MAX, &number) || disk_exists(mark) ||
+        number < newest->number)
+        return;
+    newest->number = number;
+    snprintf(newest->name, sizeof newest->name, "%s", name);
+}
+
+enum error_code state_open_stored(const char *data_dir, char folder[NAME_BYTES_MAX], struct fsm **out,
+                                  struct error *error)
+{
+    struct newest_store newest = {.data_dir = data_dir};
+    char path[PATH_BYTES];
+    struct fsm *fsm = NULL;
+    struct fsm_state state;
+    if (disk_list(data_dir, find_newest_store, &newest, error) != ERROR_OK)
+        return error->code;
+    if (newest.name[0] == '\0')
+        return error_set(error, ERROR_NOT_FOUND, "there is no state folder in %s", data_dir);
+    snprintf(path, sizeof path, "%s/%s", data_dir, newest.name);
+    if (fsm_open_read(path, &fsm, error) != ERROR_OK)
+        return error->code;
+    fsm_describe(fsm, &state);
+    if (state.cluster_id[0] == '\0' || state.index == 0) {
+        fsm_close(fsm);
+        return error_set(error, ERROR_NOT_FOUND, "%s holds no state of a cluster", path);
+    }
+    memcpy(folder, newest.name, sizeof newest.name);
+    *out = fsm;
+    return ERROR_OK;
 }
 
 enum error_code state_identify(struct state *self, const char *cluster_id, uint64_t generation,
@@ -536,5 +658,7 @@ void state_close(struct state *self)
     if (fsm_flush(self->current->fsm, &error) != ERROR_OK)
         log_warn("state", "flush failed", "error=\"%s\"", error.message); /* the log has it all */
     state_release(self, self->current);
-    self->current = NULL;
+    if (self->staged)
+        state_release(self, self->staged);
+    self->current = self->staged = NULL;
 }

@@ -51,8 +51,8 @@ struct state_options {
 /** Nothing is open yet: consensus wants its machine before it can name the store's folder. */
 struct state *state_new(const struct state_options *options);
 /** Opens the store (made when missing: the log or another node fills it) and removes state folders that are
- * not current. One that can't be opened is kept under another name, and a new one is made. So is a condemned
- * one if the log has all that was in it; else it stays until another node's has taken its place.
+ * not current. One that can't be opened is kept under another name, and a new one is made. So is a damaged
+ * one if the log has all that was in it; otherwise it stays in use until another node's has taken its place.
  *
  * @param folder  "state.3": consensus_state_folder()
  * @param whole_log  it reaches back to the first entry
@@ -75,10 +75,23 @@ bool state_damage(const struct state *self, struct error *out);
 /** A copy of the store turned out damaged, if that is what `code` says: reads the whole store, so that
  * state_damage() knows whether it is damaged, too. Waits for the disk: on a worker. */
 void state_look_for_damage(struct state *self, enum error_code code);
-/** Says durably that the present store is damaged: from the next state_open() on it is to be replaced.
- * @return ERROR_CONFLICT when that was done within the last day already: the disk damages what is written to
- * it */
-enum error_code state_condemn(struct state *self, const struct error *damage, struct error *error) MUST_USE;
+/** Records that the present store is to be replaced, and stops its merges.
+ * @param diverged  its contents are wrong, not just partly unreadable
+ * @return an error if the record isn't durable; it holds for this run anyway */
+enum error_code state_condemn(struct state *self, const char *why, bool diverged,
+                              struct error *error) MUST_USE;
+/** Why the present store is to be replaced. @return NULL: it isn't. Loop thread; borrowed. */
+const char *state_condemned(const struct state *self);
+/** Was that known when the store was opened? Then opening it again changes nothing. */
+bool state_opened_condemned(const struct state *self);
+/** Was a store set aside within the last day? Then the disk probably damages what is written to it. */
+bool state_replaced_lately(const struct state *self);
+/** Opens the newest store in a data folder for reading, without the log that names it.
+ * @return ERROR_NOT_FOUND unless there is one that belongs to a cluster and has applied entries */
+enum error_code state_open_stored(const char *data_dir, char folder[NAME_BYTES_MAX], struct fsm **out,
+                                  struct error *error) MUST_USE;
+/** A store's description as consensus wants it. */
+void state_to_machine(const struct fsm_state *state, struct machine_state *out);
 /** A start failed on the present store's damage: if it is condemned, it is set aside when it closes.
  * @return false: it isn't */
 bool state_abandon(struct state *self);

@@ -471,7 +471,7 @@ static void tell_failure(struct transfer *self)
               self->request.source_count, logger_quote(self->error.message, quoted, sizeof quoted),
               self->error.code == ERROR_NO_SPACE
                   ? "free space on this node's disk"
-                  : "start another node that has the state, or name it in join:");
+                  : "start another node that has a sound state, or name it in join:");
 }
 
 static void finish(struct worker_job *job)

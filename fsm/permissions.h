@@ -26,3 +26,4 @@
 #define PERMISSION_APPROVE_RESETS    "killswitch:approve"
 #define PERMISSION_INCIDENTS         "incident:write"
 #define PERMISSION_INJECT_FAULTS     "ha:drill"
+#define PERMISSION_DOWNLOAD_BACKUPS  "backup:download"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fsm/access/issuer.h"
+#include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/fsm_internal.h"
@@ -89,6 +90,21 @@ static bool member_visit(void *context, struct span key, struct span value)
     return true;
 }
 
+/** A build that doesn't know a role can't read its holder's record. */
+static bool holder_visit(void *context, struct span key, struct span value)
+{
+    struct keeping *self = context;
+    struct role_holder holder;
+    struct arena one;
+    (void)key;
+    arena_init(&one, HOLDER_ARENA_BYTES);
+    const bool is_read = view_unpack(self->today, &role_holder_schema, value, &one, &holder);
+    if (is_read && holder.roles & ROLE_BIT(ROLE_BACKUP))
+        self->meta->level = LEVEL_5;
+    arena_done(&one);
+    return is_read && self->meta->level < LEVEL_5;
+}
+
 /** The state's time goes on from where it is now: what ends at some time of it ends at the same moment. */
 static void replace_access(struct keeping *self)
 {
@@ -106,6 +122,9 @@ static void replace_access(struct keeping *self)
             LEVEL_3; /* no earlier build reads these records, and no earlier level obeys them */
     if (self->meta->level < LEVEL_4 && today->level >= LEVEL_4 && issuers_exist(view_reader(self->today)))
         self->meta->level = LEVEL_4; /* likewise for accounts and the settings of issuers */
+    const struct store_key holders = store_key1('g', span_of(NULL, 0));
+    if (self->meta->level < LEVEL_5)
+        view_scan(self->today, &holders, false, holder_visit, self);
     self->meta->role_holder_count = today->role_holder_count;
     self->meta->break_glass_count = today->break_glass_count;
     memcpy(self->meta->authority, today->authority, DIGEST_BYTES);

@@ -72,7 +72,8 @@ bool break_glass_excludes_session(struct reader reader, const struct rights *rig
 }
 
 #define ROLES_OF_PROGRAMS                                                                                    \
-    (ROLE_BIT(ROLE_CLIENT) | ROLE_BIT(ROLE_AGENT) | ROLE_BIT(ROLE_ALERTMANAGER) | ROLE_BIT(ROLE_SCRAPER))
+    (ROLE_BIT(ROLE_CLIENT) | ROLE_BIT(ROLE_AGENT) | ROLE_BIT(ROLE_ALERTMANAGER) | ROLE_BIT(ROLE_SCRAPER) |   \
+     ROLE_BIT(ROLE_BACKUP))
 
 bool break_glass_excludes(const struct rights *rights)
 {

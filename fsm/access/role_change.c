@@ -170,9 +170,9 @@ static bool refuse_field(struct apply *apply, const char *path, const char *prob
 
 static bool check_request(struct apply *apply, const struct role_change *body, bool adds)
 {
-    if (body->role >= ROLE_RESPONDER && apply->level < LEVEL_3) {
+    if (apply->level < role_first_level(body->role)) {
         apply_refuse(apply, RESULT_LEVEL_NOT_REACHED, "the role %s needs level %u", role_names[body->role],
-                     LEVEL_3);
+                     role_first_level(body->role));
         return false;
     }
     if (body->only_count > 0 && !adds)

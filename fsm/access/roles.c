@@ -9,7 +9,12 @@
 
 const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approver", "auditor",
                                             "agent",        "admin",    "client",   "responder",
-                                            "alertmanager", "scraper",  "blocked"};
+                                            "alertmanager", "scraper",  "blocked",  "backup"};
+
+uint32_t role_first_level(uint32_t role)
+{
+    return role >= ROLE_BACKUP ? LEVEL_5 : role >= ROLE_RESPONDER ? LEVEL_3 : 0;
+}
 
 #define VIEWER       ROLE_BIT(ROLE_VIEWER)
 #define OPERATOR     ROLE_BIT(ROLE_OPERATOR)
@@ -53,6 +58,8 @@ static const struct permission {
      "an approver, operator or admin"},
     {PERMISSION_INCIDENTS, OPERATOR | APPROVER, true, "work on incidents", "an operator, approver or admin"},
     {PERMISSION_INJECT_FAULTS, 0, false, "inject faults in a drill", "an admin"},
+    {PERMISSION_DOWNLOAD_BACKUPS, ROLE_BIT(ROLE_BACKUP), false, "download a backup",
+     "an admin, or the role backup"},
 };
 
 const char *permission_at(uint32_t position)

@@ -38,9 +38,13 @@ enum role { /* stored by its place: a new one comes last */
             ROLE_ALERTMANAGER,
             ROLE_SCRAPER,
             ROLE_BLOCKED,
+            /* Since level 5: */
+            ROLE_BACKUP,
             ROLE_COUNT
 };
 extern const char *const role_names[ROLE_COUNT];
+/** The first level that has this role. */
+uint32_t role_first_level(uint32_t role);
 /** The roles that can have limits. */
 #define ROLES_OF_PARTS (ROLE_BIT(ROLE_OPERATOR) | ROLE_BIT(ROLE_APPROVER) | ROLE_BIT(ROLE_CLIENT))
 

@@ -215,3 +215,40 @@ const struct command_type backup_restored_command = {
     .handler = record_restored,
     .permission = PERMISSION_SYSTEM,
 };
+
+static const struct field downloaded_fields[] = {
+    ROW(backup_downloaded, backup_id, FIELD_NAME, .required = true),
+    ROW(backup_downloaded, node, FIELD_NAME, .required = true, .help = "the node that made it"),
+    ROW(backup_downloaded, checksum, FIELD_TEXT, .required = true, .max = 2 * DIGEST_BYTES),
+    ROW(backup_downloaded, index, FIELD_U64, .help = "the last log entry of the backup"),
+    ROW(backup_downloaded, bytes, FIELD_U64, .help = "of the whole file"),
+    ROW(backup_downloaded, archives, FIELD_U64, .help = "how many the file holds"),
+    ROW(backup_downloaded, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
+};
+static const struct schema downloaded_schema =
+    SCHEMA("backup.downloaded", struct backup_downloaded, downloaded_fields);
+
+/* Leaves no row: no node keeps this backup, so neither the schedule nor pruning may count on it. */
+static void record_downloaded(struct apply *apply, const void *data)
+{
+    const struct backup_downloaded *body = data;
+    struct field_pair fields[] = {
+        {"archives", apply_number(apply, body->archives)},
+        {"backup_index", apply_number(apply, body->index)},
+        {"bytes", apply_number(apply, body->bytes)},
+        {"checksum", body->checksum},
+        {"node", body->node},
+    };
+    backup_record(apply, EVENT_HA_BACKUP_DOWNLOADED, "download", body->backup_id, body->reason, fields,
+                  sizeof(fields) / sizeof(fields[0]));
+    backup_answer(apply, body->backup_id);
+}
+
+const struct command_type backup_downloaded_command = {
+    .number = 104,
+    .name = "backup.downloaded",
+    .level = LEVEL_5,
+    .schema = &downloaded_schema,
+    .handler = record_downloaded,
+    .permission = PERMISSION_SYSTEM,
+};

@@ -29,6 +29,10 @@ struct backup_checked { /* backup.checked */
     const char *backup_id, *detail;
     bool damaged;
 };
+struct backup_downloaded { /* backup.downloaded */
+    const char *backup_id, *node, *checksum, *reason;
+    uint64_t index, bytes, archives;
+};
 
 struct reader;
 /** The newest on record that is whole and of this cluster; false: there is none. */

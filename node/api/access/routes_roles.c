@@ -26,10 +26,10 @@ static enum error_code check_level(struct request *request, struct reader reader
                                    const struct role_change *change, struct error *error)
 {
     const uint32_t level = reader_meta(reader)->level;
-    if (change->role >= ROLE_RESPONDER && level < LEVEL_3)
+    if (level < role_first_level(change->role))
         return error_set(error, ERROR_CONFLICT,
                          "the role %s needs level %u, and the cluster is at %u: autonomy ha level",
-                         role_names[change->role], LEVEL_3, level);
+                         role_names[change->role], role_first_level(change->role), level);
     const char *spelling =
         role_change_respell(reader, &request->decoded, change, strcmp(request->route->method, "PUT") == 0);
     if (spelling != NULL)

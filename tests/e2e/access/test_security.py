@@ -334,7 +334,7 @@ def test_a_stream_ends_with_its_token():
         assert ask(node, None, f"/v1/events?ticket={ticket}")[0] == 403
 
 
-ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "blocked",
+ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "backup", "blocked",
          "limited", None, "responder")
 OPEN = {"get_health", "get_health_alias", "get_live", "get_joined", "get_read_ready", "get_write_ready", "get_current",
         "get_login", "log_in", "start_login", "log_in_by_code", "get_console", "get_console_file", "find_console"}
@@ -401,7 +401,7 @@ def test_each_role_may_do_what_its_permissions_say():
                 wanted, name = operation.get("x-permission"), operation["operationId"]
                 status, body = ask_over(connection, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
                 forbidden = status == 403 and '"code":"forbidden"' in body
-                no_person = role in ("agent", "client", "alertmanager", "scraper") and name == "begin_break_glass"
+                no_person = role in ("agent", "client", "alertmanager", "scraper", "backup") and name == "begin_break_glass"
                 barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and status == 403 and "a only, and" in body)
                 assert role != "limited" or status >= 400 or method == "GET" or wanted in ("flags:read", "audit:read"), (method, path, body)
                 assert forbidden == (barred or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)

@@ -62,7 +62,8 @@ static const struct flag with_role[] = {
      .type = FLAG_CHOICE,
      .required = true,
      .value = "ROLE",
-     .choices = "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked",
+     .choices =
+         "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked|backup",
      .help = "the role; docs/security.md says what each permits"},
     REASON_ROW(true),
     {0}};

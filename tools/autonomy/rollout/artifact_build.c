@@ -14,6 +14,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/archive_check.h"
+#include "tools/autonomy/rollout/upload.h"
 
 #define SHA256_TEXT_BYTES (2 * DIGEST_BYTES + 1)
 
@@ -346,4 +347,4 @@ static const struct command artifact_keygen_row = {
 };
 
 const struct command *const artifact_rows[] = {&artifact_build_row, &artifact_sign_row, &artifact_keygen_row,
-                                               NULL};
+                                               &artifact_upload_row, NULL};

@@ -8,11 +8,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/archive/artifact.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/file.h"
+#include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/transfer.h"
+#include "tools/autonomy/rollout/archive.h"
 
 #define REQUEST_MS   40000u /* a node checks the whole file after the last chunk */
 #define STALLED_MS   20000u /* without progress: the next node */
@@ -195,6 +198,44 @@ enum cli_exit upload_archive(struct cli *cli, const char *path, const json_t *ar
                ? CLI_DONE
                : cli_fail(cli, self.exit,
                           "%s wasn't uploaded, and nothing was released: %s\nRepeating the command continues "
-                          "the upload. With --url, hosts download it from a web server instead.",
-                          path, self.failure);
+                          "the upload.%s",
+                          path, self.failure,
+                          command_flag(cli->command, "url", 0)
+                              ? " With --url, hosts download it from a web server instead."
+                              : "");
 }
+
+static enum cli_exit run_artifact_upload(struct cli *cli)
+{
+    const char *path = cli->positional[0];
+    json_t *artifact = json_object(), *status = NULL;
+    struct error error = {0};
+    struct artifact about;
+    enum cli_exit exit =
+        archive_put_file(cli, path, artifact, &error) != ERROR_OK ||
+                archive_put_identity(cli, path, artifact, &about, &error) != ERROR_OK
+            ? cli_fail(cli, CLI_USAGE, "%s can't be read as an artifact: %s", path, error.message)
+            : cli_call(cli, "GET", "/v1/ha/status", NULL, &status); /* finds a node that answers */
+    json_decref(status);
+    if (exit == CLI_DONE)
+        exit = upload_archive(cli, path, artifact);
+    return answer_print(cli, exit, artifact);
+}
+
+static const struct flag with_artifact_upload[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("30s"), {0}};
+
+const struct command artifact_upload_row = {
+    .path = "artifact upload",
+    .summary = "Upload an archive that the nodes have lost",
+    .run = run_artifact_upload,
+    .says = "The nodes have this archive of {name} {version}.",
+    .sets = {with_artifact_upload, with_output_text},
+    .positional = "FILE",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail =
+        "It releases nothing. FILE must be the file that was released, because plans name an archive by its "
+        "digest. The nodes delete an archive that no plan needs.",
+    .example = "autonomy artifact upload checkout-2.4.1.tar.gz",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},
+};

@@ -1,5 +1,7 @@
+/* Finds the uploaded archives that plans need. */
 #include "fsm/rollout/view/uploads.h"
 
+#include <jansson.h>
 #include <string.h>
 
 #include "fsm/rollout/record/plan_table.h"
@@ -13,14 +15,19 @@
 struct search {
     struct reader reader;
     struct arena arena;
-    upload_visit_fn *visit;
-    void *context;
+    json_t *found; /* rows by "ARTIFACT/SHA256" */
 };
 
 static void visit_upload(const struct search *self, const struct plan_artifact *artifact)
 {
-    if (artifact->url != NULL && strncmp(artifact->url, UPLOADED_URL, strlen(UPLOADED_URL)) == 0)
-        self->visit(self->context, artifact->name, artifact->url + strlen(UPLOADED_URL));
+    char key[NAME_BYTES_MAX + 2 * DIGEST_BYTES + 3];
+    if (artifact->url == NULL || strncmp(artifact->url, UPLOADED_URL, strlen(UPLOADED_URL)) != 0)
+        return;
+    const char *sha256 = artifact->url + strlen(UPLOADED_URL);
+    (void)text_print(key, sizeof key, "%s/%s", artifact->name, sha256);
+    json_object_set_new(self->found, key,
+                        json_pack("{s:s, s:s, s:s}", "artifact", artifact->name, "version",
+                                  artifact->version != NULL ? artifact->version : "", "sha256", sha256));
 }
 
 static bool visit_unfinished(void *context, struct span key, struct span value)
@@ -51,9 +58,9 @@ static void visit_ended(struct search *self, const char *artifact)
     arena_clear(&self->arena);
 }
 
-void view_needed_uploads(struct view *view, upload_visit_fn *visit, void *context)
+json_t *view_needed_archives(struct view *view)
 {
-    struct search self = {.reader = view_reader(view), .visit = visit, .context = context};
+    struct search self = {.reader = view_reader(view), .found = json_object()};
     char artifact[NAME_BYTES_MAX + 1] = "";
     arena_init(&self.arena, PLAN_LINEUP_BYTES);
     for (enum plan_phase phase = 0; phase < PLAN_PHASE_COUNT; phase++) {
@@ -64,4 +71,18 @@ void view_needed_uploads(struct view *view, upload_visit_fn *visit, void *contex
     while (plan_artifact_after(self.reader, artifact, artifact))
         visit_ended(&self, artifact);
     arena_done(&self.arena);
+    json_t *rows = json_array();
+    for (void *at = json_object_iter(self.found); at != NULL; at = json_object_iter_next(self.found, at))
+        json_array_append(rows, json_object_iter_value(at));
+    json_decref(self.found);
+    return rows;
+}
+
+void view_needed_uploads(struct view *view, upload_visit_fn *visit, void *context)
+{
+    json_t *rows = view_needed_archives(view);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        visit(context, json_string_value(json_object_get(json_array_get(rows, i), "artifact")),
+              json_string_value(json_object_get(json_array_get(rows, i), "sha256")));
+    json_decref(rows);
 }

@@ -21,13 +21,11 @@
 
 /* Fuzzed by: answer */
 
-#define MANIFEST_NAME "manifest.json"
-#define FORM          (JSON_INDENT(2) | JSON_SORT_KEYS) /* the one way in which a manifest is written */
+#define FORM (JSON_INDENT(2) | JSON_SORT_KEYS) /* the one way in which a manifest is written */
 
 /* --- the manifest --- */
 
-/** As it stands in its file. */
-static char *manifest_text(const json_t *manifest)
+char *backup_manifest_text(const json_t *manifest)
 {
     char *text = json_dumps(manifest, FORM);
     CHECK(text != NULL, "a manifest prints");
@@ -39,7 +37,7 @@ static void manifest_seal(json_t *manifest)
     uint8_t digest[DIGEST_BYTES];
     char hex[2 * DIGEST_BYTES + 1];
     (void)json_object_del(manifest, "checksum");
-    char *text = manifest_text(manifest);
+    char *text = backup_manifest_text(manifest);
     hash_once(text, strlen(text), digest);
     free(text);
     hex_encode(digest, DIGEST_BYTES, hex);
@@ -48,7 +46,7 @@ static void manifest_seal(json_t *manifest)
 
 static enum error_code manifest_write(const char *path, const json_t *manifest, struct error *error)
 {
-    char *text = manifest_text(manifest);
+    char *text = backup_manifest_text(manifest);
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     bool good = file >= 0 && file_write(file, text, strlen(text)) && fsync(file) == 0;
     enum error_code code = good ? ERROR_OK : path_error(error, path);
@@ -65,35 +63,42 @@ static bool is_sealed(json_t *manifest, struct span text)
     const char *checksum = json_string_value(json_object_get(manifest, "checksum"));
     snprintf(said, sizeof said, "%s", checksum ? checksum : "");
     manifest_seal(manifest);
-    char *again = manifest_text(manifest);
+    char *again = backup_manifest_text(manifest);
     bool same = strcmp(said, json_string_value(json_object_get(manifest, "checksum"))) == 0 &&
                 strlen(again) == text.bytes && memcmp(again, text.data, text.bytes) == 0;
     free(again);
     return same;
 }
 
+enum error_code backup_manifest_parse(struct span text, const char *name, json_t **out, struct error *error)
+{
+    json_t *manifest = NULL;
+    const enum error_code code =
+        json_parse(text, &manifest, error) != ERROR_OK || !json_is_object(manifest) ||
+                !is_sealed(manifest, text)
+            ? error_set(error, ERROR_CORRUPT, "%s is damaged: its content has changed", name)
+            : manifest_check(manifest, error);
+    if (code == ERROR_OK)
+        *out = manifest;
+    else
+        json_decref(manifest);
+    return code;
+}
+
 enum error_code backup_read(const char *path, json_t **out, struct error *error)
 {
     char name[PATH_TEXT_BYTES];
     struct bytes text;
-    json_t *manifest = NULL;
     bytes_init(&text, 0);
-    path_join(name, path, MANIFEST_NAME);
+    path_join(name, path, BACKUP_MANIFEST);
     enum error_code code = file_read_up_to(name, MANIFEST_BYTES_MAX, &text, error);
     if (code == ERROR_NOT_FOUND)
         code = error_set(error, code, "%s is missing, so this isn't a backup", name);
     if (code == ERROR_TOO_BIG)
         code = error_set(error, ERROR_CORRUPT, "%s has more than %u bytes", name, MANIFEST_BYTES_MAX);
-    if (code == ERROR_OK && (json_parse(bytes_span(&text), &manifest, error) != ERROR_OK ||
-                             !json_is_object(manifest) || !is_sealed(manifest, bytes_span(&text))))
-        code = error_set(error, ERROR_CORRUPT, "%s is damaged: its content has changed", name);
     if (code == ERROR_OK)
-        code = manifest_check(manifest, error);
+        code = backup_manifest_parse(bytes_span(&text), name, out, error);
     bytes_done(&text);
-    if (code == ERROR_OK)
-        *out = manifest;
-    else
-        json_decref(manifest);
     return code;
 }
 
@@ -169,7 +174,8 @@ static void backup_name(char *out, size_t out_bytes, const struct backup_request
     CHECK(gmtime_r(&seconds, &utc) != NULL, "a clock that says a year");
     (void)strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &utc);
     for (unsigned again = 2;; again++) {
-        snprintf(out, out_bytes, "%s-%" PRIu64 "%s", text, index, more);
+        snprintf(out, out_bytes, "%s-%" PRIu64 "%s%s", text, index, request->suffix ? request->suffix : "",
+                 more);
         path_join(path, request->folder, out);
         if (!disk_exists(path))
             return;
@@ -190,6 +196,21 @@ static json_t *label(json_t *manifest, const struct backup_request *request)
     return manifest;
 }
 
+enum error_code backup_describe(const struct backup_request *request, json_t *more, json_t **out,
+                                struct error *error)
+{
+    json_t *manifest = NULL;
+    if (manifest_make(request->checkpoint, "backup", &manifest, error) != ERROR_OK)
+        return error->code;
+    (void)json_object_update(manifest, more);
+    const enum error_code code = store_verify(label(manifest, request), request->checkpoint, error);
+    if (code == ERROR_OK)
+        *out = manifest;
+    else
+        json_decref(manifest);
+    return code;
+}
+
 /** Everything but the name. */
 static enum error_code fill(const char *making, const struct backup_request *request, const json_t *manifest,
                             struct error *error)
@@ -200,7 +221,7 @@ static enum error_code fill(const char *making, const struct backup_request *req
         manifest_files_copy(manifest, request->checkpoint, path, request->stop, error) != ERROR_OK ||
         store_verify(manifest, path, error) != ERROR_OK)
         return error->code;
-    path_join(path, making, MANIFEST_NAME);
+    path_join(path, making, BACKUP_MANIFEST);
     if (manifest_write(path, manifest, error) != ERROR_OK)
         return error->code;
     return path_sync(making, error);
@@ -245,7 +266,7 @@ static void add_name(void *context, const char *name)
     struct names *names = context;
     char path[PATH_TEXT_BYTES], manifest[PATH_TEXT_BYTES];
     path_join(path, names->folder, name);
-    path_join(manifest, path, MANIFEST_NAME);
+    path_join(manifest, path, BACKUP_MANIFEST);
     if (!name_valid(name) || !disk_exists(manifest))
         return;
     if (names->count == names->capacity) {

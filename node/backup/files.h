@@ -15,16 +15,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes.h"
 #include "base/error.h"
 
 struct json_t;
 
-#define BACKUP_STATE "state" /* the store's folder in a backup's */
+#define BACKUP_MANIFEST "manifest.json"
+#define BACKUP_STATE    "state" /* the store's folder in a backup's */
 
 struct backup_request {
     const char *folder;     /* absolute; made when missing */
     const char *checkpoint; /* a store that nobody has open; stays as it is but for its manifest */
     const char *node;       /* who makes it */
+    const char *suffix;     /* of its id; may be NULL */
     bool scheduled;         /* nobody asked for it: it may be removed when newer ones are there */
     uint64_t wall_ms;
     uint64_t spare_bytes;     /* what must stay free beside it */
@@ -36,6 +39,14 @@ struct backup_request {
  * all the same, whole. No other error leaves one. */
 enum error_code backup_make(const struct backup_request *request, struct json_t **out,
                             struct error *error) MUST_USE;
+/** Verifies the checkpoint where it is, and makes the manifest of a backup of it. @param more  further members of that */
+enum error_code backup_describe(const struct backup_request *request, struct json_t *more,
+                                struct json_t **out, struct error *error) MUST_USE;
+/** As it stands in its file; the caller frees it. */
+char *backup_manifest_text(const struct json_t *manifest);
+/** @param name  of the text, for errors  @return ERROR_CORRUPT, or an error of manifest_check() */
+enum error_code backup_manifest_parse(struct span text, const char *name, struct json_t **out,
+                                      struct error *error) MUST_USE;
 /** The manifest of the backup in `path`, which must be as it was written.
  * @return ERROR_NOT_FOUND when there is none, ERROR_CORRUPT */
 enum error_code backup_read(const char *path, struct json_t **out, struct error *error) MUST_USE;

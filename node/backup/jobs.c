@@ -15,6 +15,7 @@
 #include "base/process/worker.h"
 #include "fsm/result.h"
 #include "node/backup/access_today.h"
+#include "node/backup/downloads.h"
 #include "node/backup/files.h"
 #include "node/backup/records.h"
 #include "node/backup/restore.h"
@@ -48,6 +49,7 @@ struct backup_jobs {
     bool looked;            /* the folder was compared with what is on record */
     uint64_t look_again_ms; /* when it is compared once more; 0: it needn't be */
     struct outbox *outbox;
+    struct downloads *downloads;
     uint64_t schedule_at_ms, failed_until_ms;
     uint64_t newest_ms;     /* wall time of the newest on record */
     struct operation *late; /* held; its time was over before its verdict was there */
@@ -308,6 +310,11 @@ void backup_create_run(struct operation *operation)
         operation_retry(operation, "the last backup isn't recorded yet");
     else
         job_start(jobs_of(operation), job_new(), operation, make_work, make_done);
+}
+
+void backup_download_run(struct operation *operation)
+{
+    downloads_run(jobs_of(operation)->downloads, operation);
 }
 
 /* --- verifying --- */
@@ -731,6 +738,7 @@ void backup_jobs_turn(struct backup_jobs *self)
     if (!service->joined || service->stopping || service->consensus_closed)
         return;
     outbox_turn(self->outbox);
+    downloads_turn(self->downloads);
     if (self->busy || !leader_is_ready(service))
         return;
     if (!self->looked || (self->look_again_ms > 0 && clock_now_ms(&service->clock) >= self->look_again_ms)) {
@@ -761,6 +769,7 @@ enum error_code backup_jobs_open(struct service *service, struct backup_jobs **o
         return error->code;
     }
     self->outbox = outbox_open(service);
+    self->downloads = downloads_open(service, self->worker, &self->stop);
     *out = self;
     return ERROR_OK;
 }
@@ -771,6 +780,7 @@ void backup_jobs_close(struct backup_jobs *self)
         return;
     atomic_store(&self->stop, true);
     worker_close(self->worker);
+    downloads_close(self->downloads);
     verdict_drop(self);
     outbox_close(self->outbox);
     free(self);

@@ -32,6 +32,8 @@ void backup_jobs_close(struct backup_jobs *self);
 void backup_create_run(struct operation *operation);
 void backup_verify_run(struct operation *operation);
 void backup_restore_run(struct operation *operation);
+/** On any node: see downloads.h. */
+void backup_download_run(struct operation *operation);
 /** The node that has the backup of this operation: its URL; NULL: this one, as far as anybody here knows. */
 const char *backup_holder(const struct operation *operation);
 /** The one that this request made before its answer was lost; NULL: none. A new reference. */

@@ -13,6 +13,7 @@
 #include "fsm/fsm.h"
 #include "node/backup/access_today.h"
 #include "node/backup/files.h"
+#include "node/backup/tar.h"
 #include "node/split_brain/rejoin.h"
 #include "node/state/manifest.h"
 
@@ -92,6 +93,10 @@ static enum error_code stage(const json_t *manifest, const char *making,
         manifest_files_copy(manifest, from, to, request->stop, error) != ERROR_OK ||
         store_free(to, manifest, error) != ERROR_OK || path_sync(to, error) != ERROR_OK ||
         note_make(making, manifest, request, error) != ERROR_OK)
+        return error->code;
+    /* An archive is named after its digest, so those that a failure leaves do the old state no harm. */
+    if (request->file && backup_tar_restore_archives(request->file, request->data_dir, request->spare_bytes,
+                                                     error) != ERROR_OK)
         return error->code;
     path_join(to, making, REPLACED);
     if (disk_folder_make(to, error) != ERROR_OK)
@@ -254,6 +259,9 @@ enum error_code restore_swap(const char *data_dir, uint64_t wall_ms, struct byte
     struct error ignored = {0};
     path_join(making, data_dir, MAKING);
     (void)!disk_remove(making, &ignored); /* cut off in the middle: a whole state's space. Or the next one */
+    path_join(making, data_dir, RESTORE_UNPACKED);
+    if (disk_exists(making))
+        (void)!disk_remove(making, &ignored);
     path_join(ready, data_dir, READY);
     path_join(moving, data_dir, MOVING);
     path_join(old, ready, REPLACED);

@@ -25,6 +25,7 @@ struct json_t;
 
 struct restore_request {
     const char *backup;   /* its folder */
+    const char *file;     /* the downloaded file that was unpacked there; NULL: none */
     const char *data_dir; /* absolute */
     uint64_t spare_bytes;
     const char *principal, *reason; /* who, why: for the record */
@@ -33,6 +34,8 @@ struct restore_request {
     struct fsm *today; /* of restore_beside(): the state of the cluster that runs; NULL: none does */
     bool is_copy;      /* see copy.h; restore_beside() always makes one */
 };
+#define RESTORE_UNPACKED                                                                                     \
+    ".restore-unpacked"     /* in a data folder: a downloaded file; restore_swap() removes it */
 #define RESTORE_COPY "copy" /* in the note: true for a copy that acts on nobody */
 
 /** @param out  the backup's manifest; a new reference

@@ -48,7 +48,7 @@ extern const uint16_t metrics_codes[METRICS_CODES - 2];
 /** @param status  0: aborted */
 uint32_t metrics_code(uint32_t status);
 
-#define METRICS_ROUTES_MAX 192u
+#define METRICS_ROUTES_MAX 224u
 
 struct metrics_http {
     struct {

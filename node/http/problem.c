@@ -45,6 +45,8 @@ static const struct problem_code own_codes[] = {
     {"failover_refused", 409},
     {"failover_failed", 409},
     {"backup_not_found", 404},
+    {"download_not_found", 404},
+    {"download_failed", 409},
     {"backup_damaged", 409},
     {"backup_dir_missing", 409},
     {"folder_not_writable", 409},

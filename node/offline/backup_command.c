@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <uv.h>
 
 #include "base/bytes.h"
@@ -18,6 +20,7 @@
 #include "node/backup/access_today.h"
 #include "node/backup/files.h"
 #include "node/backup/restore.h"
+#include "node/backup/tar.h"
 #include "node/config.h"
 #include "node/offline/defaults.h"
 #include "node/offline/peer_survey.h"
@@ -41,7 +44,9 @@ static const char usage[] =
     "                                           acts on nobody until autonomy ha backup activate\n"
     "\n"
     "  --reason TEXT    why, for the audit trail\n" DEFAULTS_OPERATOR_HELP DEFAULTS_CONFIG_HELP "\n"
-    "BACKUP is the folder that has manifest.json. Run it as the user that autonomyd runs as.\n"
+    "BACKUP is the folder that has manifest.json, or a file from `autonomy backup download`; to verify a "
+    "file,\n"
+    "its state is unpacked in $TMPDIR, or /var/tmp. Restore as the user that autonomyd runs as.\n"
     "Nodes of the old cluster can't take part in the new one: they join it with `autonomyd recover rejoin`.\n"
     "\n"
     "Example:\n"
@@ -94,7 +99,7 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
             *texts[option] = optarg;
     }
     if (optind + 2 != argc)
-        return wrong_usage("give one of list, verify and restore, and a folder");
+        return wrong_usage("give one of list, verify and restore, and a folder or file");
     out->verb = argv[optind];
     out->path = argv[optind + 1];
     if (strlen(out->path) > PATH_ARGUMENT_MAX ||
@@ -115,6 +120,59 @@ static int fail(const struct error *error)
                    error->code == ERROR_UNKNOWN
                ? EXIT_ENVIRONMENT
                : EXIT_REFUSED;
+}
+
+/* --- downloaded files --- */
+
+static bool is_file(const char *path)
+{
+    struct stat status;
+    return stat(path, &status) == 0 && S_ISREG(status.st_mode);
+}
+
+/** Unpacks the request's file, if it has one, into the folder that it names as its backup. */
+static enum error_code unpack_file(const struct restore_request *request, struct error *error)
+{
+    if (!request->file)
+        return ERROR_OK;
+    if (disk_remove(request->backup, error) != ERROR_OK)
+        return error->code;
+    return mkdir(request->backup, 0700) == 0 ? backup_tar_unpack(request->file, request->backup, error)
+                                             : path_error(error, request->backup);
+}
+
+static void remove_unpacked(const struct restore_request *request)
+{
+    struct error ignored = {0};
+    if (request->file)
+        (void)!disk_remove(request->backup, &ignored); /* or the next restore does */
+}
+
+static enum error_code verify_file(const char *file, json_t **manifest, struct error *error)
+{
+    char folder[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    const char *parent = getenv("TMPDIR");
+    path_join(folder, text_given(parent) && strlen(parent) <= PATH_ARGUMENT_MAX ? parent : "/var/tmp",
+              "autonomy-verify-XXXXXX");
+    if (!mkdtemp(folder))
+        return path_error(error, folder);
+    enum error_code code = backup_tar_unpack(file, folder, error);
+    if (code == ERROR_OK)
+        code = backup_verify(folder, NULL, manifest, error);
+    (void)!disk_remove(folder, &ignored);
+    return code;
+}
+
+static void print_archives(const json_t *manifest)
+{
+    const size_t lacking = json_array_size(json_object_get(manifest, "lacking_archives"));
+    printf("archives: %zu in the file", json_array_size(json_object_get(manifest, "archives")));
+    if (lacking > 0)
+        printf(", and it lacks %zu that hosts run or would return to; after a restore, autonomy status names "
+               "them",
+               lacking);
+    printf("\n");
 }
 
 /* --- list, verify --- */
@@ -152,12 +210,18 @@ static int verify(struct arguments *arguments)
 {
     struct error error = {0};
     json_t *manifest = NULL;
-    if (backup_verify(arguments->path, NULL, &manifest, &error) != ERROR_OK)
+    const bool downloaded = is_file(arguments->path);
+    if ((downloaded ? verify_file(arguments->path, &manifest, &error)
+                    : backup_verify(arguments->path, NULL, &manifest, &error)) != ERROR_OK)
         return fail(&error);
     printf("%s verified: %zu files, %" PRIu64 " bytes, up to index %" PRIu64 " of cluster %s, checksum %s\n",
            text_of(manifest, "backup_id"), json_array_size(json_object_get(manifest, "files")),
            manifest_bytes(manifest), manifest_u64(manifest, "index"), text_of(manifest, "cluster_id"),
            text_of(manifest, "checksum"));
+    if (downloaded)
+        print_archives(manifest);
+    if (json_is_true(json_object_get(manifest, "needs_authority_key")))
+        printf("It lacks the authority's key: to restore it on new machines, you also need authority.key.\n");
     json_decref(manifest);
     return EXIT_CLEAN;
 }
@@ -215,9 +279,12 @@ static enum error_code restore_here(const struct restore_request *request, const
     if (disk_folder_make(request->data_dir, error) != ERROR_OK ||
         disk_lock_take(path, &lock, error) != ERROR_OK)
         return error->code;
-    enum error_code code = refuse_living(config, request->backup, error);
+    enum error_code code = unpack_file(request, error);
+    if (code == ERROR_OK)
+        code = refuse_living(config, request->backup, error);
     if (code == ERROR_OK)
         code = restore_stage(request, manifest, error);
+    remove_unpacked(request);
     if (code == ERROR_OK && restore_swap(request->data_dir, wall_ms, replaced, &later) != ERROR_OK)
         fprintf(stderr,
                 "autonomyd backup: the restore is complete, but not in its place yet; the start of the node "
@@ -225,6 +292,26 @@ static enum error_code restore_here(const struct restore_request *request, const
                 later.message);
     disk_lock_release(lock);
     return code;
+}
+
+static enum error_code restore_copy(const struct restore_request *request, uint64_t wall_ms,
+                                    json_t **manifest, struct error *error)
+{
+    enum error_code code = unpack_file(request, error);
+    if (code == ERROR_OK)
+        code = restore_beside(request, wall_ms, manifest, error);
+    remove_unpacked(request);
+    return code;
+}
+
+/** Within a node's data folder, which is locked; next to a new one, which mustn't exist yet. */
+static void find_unpacked_path(char out[PATH_TEXT_BYTES], const char *data_dir, bool is_new)
+{
+    size_t length = strlen(data_dir);
+    while (length > 1 && data_dir[length - 1] == '/')
+        length--;
+    (void)text_print(out, PATH_TEXT_BYTES, "%.*s%s" RESTORE_UNPACKED, (int)length, data_dir,
+                     is_new ? "" : "/");
 }
 
 static void warn_of_tokens(const char *data_dir, uint64_t wall_ms)
@@ -242,7 +329,11 @@ static void warn_of_tokens(const char *data_dir, uint64_t wall_ms)
 static int restore_into(const struct arguments *arguments, const struct config *config)
 {
     const char *data_dir = config ? config->data_dir : arguments->new_cluster;
-    struct restore_request request = {.backup = arguments->path,
+    const bool downloaded = is_file(arguments->path);
+    char unpacked[PATH_TEXT_BYTES];
+    find_unpacked_path(unpacked, data_dir, !config);
+    struct restore_request request = {.backup = downloaded ? unpacked : arguments->path,
+                                      .file = downloaded ? arguments->path : NULL,
                                       .data_dir = data_dir,
                                       .spare_bytes = config ? config->reserve_bytes : 0,
                                       .principal = arguments->principal,
@@ -253,10 +344,12 @@ static int restore_into(const struct arguments *arguments, const struct config *
     uint64_t wall_ms = clock_utc_ms();
     bytes_init(&replaced, 0);
     enum error_code code = config ? restore_here(&request, config, wall_ms, &replaced, &manifest, &error)
-                                  : restore_beside(&request, wall_ms, &manifest, &error);
+                                  : restore_copy(&request, wall_ms, &manifest, &error);
     if (code == ERROR_OK)
         printf("%s restored into %s, up to index %" PRIu64 "\n", text_of(manifest, "backup_id"), data_dir,
                manifest_u64(manifest, "index"));
+    if (code == ERROR_OK && downloaded)
+        print_archives(manifest);
     if (code == ERROR_OK && replaced.length > 0)
         printf("the previous data: %.*s\n", (int)replaced.length, (const char *)replaced.data);
     if (code == ERROR_OK && config)

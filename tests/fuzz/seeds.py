@@ -18,6 +18,7 @@ import tempfile
 
 from corpus import pack, unpack
 from seeds_archive import ARCHIVES
+from seeds_backup import BACKUP_FILES
 from seeds_jwt import ISSUER_REPORT, JWT_INPUTS, login_routes
 
 PLAN = ('{"plan_id":"p1","artifact":{"name":"app","version":"2","previous_version":"1"},"stages":[{"stage_id":"s1","target":{"percent":5},'
@@ -130,6 +131,10 @@ ROUTES = [
 
 # The same for later routes, by name.
 NAMED_ROUTES = {
+    "download-begin": ("POST /v1/ha/downloads", OPERATOR, '{"archives":true,"reason":"r"}'),
+    "download-get": ("GET /v1/ha/downloads/d1", OPERATOR, ""),
+    "download-read": ("GET /v1/ha/downloads/d1/content?offset=5", OPERATOR, ""),
+    "download-end": ("DELETE /v1/ha/downloads/d1", OPERATOR, ""),
     "rollout-create": ("POST /v1/rollouts", OPERATOR, PLAN.replace('"p1"', '"p9"')),
     "rollout-delete": ("DELETE /v1/rollouts/p9", OPERATOR, '{"reason":"r"}'),
     "rollout-trial": ("POST /v1/rollouts?dry_run=true", OPERATOR, PLAN.replace('"p1"', '"p9"')),
@@ -509,6 +514,9 @@ def write_all(build, corpus):
             write(corpus / target, name, content)
     for name, content in ARCHIVES.items():
         write(corpus / "archive", name, content)
+    for name, content in BACKUP_FILES.items():
+        write(corpus / "backup", name, content)
+    write(corpus / "command", "backup.downloaded", bytes([104]) + b'{"backup_id":"b1","node":"n1","checksum":"aa","reason":"r"}')
     for name, content in JWT_INPUTS.items():
         write(corpus / "jwt", name, content)
     write(corpus / "command", "issuer.report", ISSUER_REPORT)

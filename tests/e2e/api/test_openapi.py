@@ -398,6 +398,11 @@ def use_backups(judge, folder):
     ask("POST", path + "/restore", {"reason": "r"}, 409)
     ask("POST", path + "/restore", {"reason": "r", "new_cluster": str(folder / "beside")}, 200)
     ask("POST", "/v1/ha/activate", {"reason": "it acts already"}, 200)
+    path = "/v1/ha/downloads/" + ask("POST", "/v1/ha/downloads", {"archives": True}, 201).json()["download_id"]
+    wait_for("the download", lambda: ask("GET", path, status=200).json()["ready"])
+    ask("GET", path + "/content?offset=512", status=200)
+    ask("DELETE", path, status=200)
+    ask("GET", path, status=404)
 
 
 def use_what_is_between_nodes(judge):

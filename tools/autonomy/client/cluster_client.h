@@ -89,6 +89,7 @@ struct cluster_answer {
     long status;         /* HTTP; 0: nobody answered */
     struct json_t *json; /* the body, owned; NULL unless it was JSON */
     char *text;          /* the body as it came, owned; NULL when there was none */
+    size_t text_bytes;   /* its length */
     const char *url;     /* who answered; NULL: nobody */
     uint64_t index;      /* X-Autonomy-Index; 0 without */
     char code[64];       /* problem+json's, "" without */
@@ -111,6 +112,8 @@ void cluster_client_send_to(struct cluster_client *self, const char *url, const 
                             const char *path, const char *body, uint64_t timeout_ms,
                             struct cluster_answer *out);
 void cluster_answer_done(struct cluster_answer *answer);
+/** Prints why a read failed, as cli_call() does. */
+void cluster_answer_explain(struct cli *cli, const struct cluster_answer *answer);
 
 /* --- members.c: the members last seen, in $XDG_CACHE_HOME/autonomy/members; best effort, keyed by the first
  * URL --- */

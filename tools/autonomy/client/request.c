@@ -151,6 +151,11 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
     }
 }
 
+void cluster_answer_explain(struct cli *cli, const struct cluster_answer *answer)
+{
+    explain(cli, cli->client, false, answer);
+}
+
 static enum error_code add_urls(struct cli *cli, struct cluster_client *client, struct error *error)
 {
     const char *list = cli->url ? cli->url : cli_value(cli, "orchestrator-url");

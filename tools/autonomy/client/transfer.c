@@ -145,8 +145,7 @@ static enum attempt read_answer(struct transfer *self)
     struct error error = {0};
     if (body.bytes > 0 && json_parse(body, &out->json, &error) != ERROR_OK)
         out->json = NULL;
-    size_t length = 0;
-    out->text = (char *)bytes_take(&self->response, &length);
+    out->text = (char *)bytes_take(&self->response, &out->text_bytes);
     if (out->status >= 200 && out->status < 300) {
         out->exit = CLI_DONE;
         return ATTEMPT_ANSWERED;

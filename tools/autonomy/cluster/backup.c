@@ -9,6 +9,7 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/cluster/backup_download.h"
 #include "tools/autonomy/commands.h"
 
 #define COUNT(rows)   (uint32_t)(sizeof(rows) / sizeof((rows)[0]))
@@ -249,6 +250,10 @@ static const struct command ha_backup_activate_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person decides which cluster acts"},
 };
 
-const struct command *const backup_rows[] = {&ha_backup_create_row,   &ha_backup_list_row,
-                                             &ha_backup_verify_row,   &ha_backup_restore_row,
-                                             &ha_backup_activate_row, NULL};
+const struct command *const backup_rows[] = {&ha_backup_create_row,
+                                             &ha_backup_list_row,
+                                             &backup_download_row,
+                                             &ha_backup_verify_row,
+                                             &ha_backup_restore_row,
+                                             &ha_backup_activate_row,
+                                             NULL};

@@ -200,8 +200,9 @@ def backup_restore(hosts: Hosts) -> None:
     shell = Shell(hosts["n1"])
     old_id = shell.run("autonomy ha status --output json | jq -r .cluster_id").strip()
     with Page("backup-restore") as page:
-        for section in "123":
+        for section in "1236":
             page.run(shell, section)
+        shell.run("sudo sh -c 'autonomyd backup verify /var/lib/autonomy-backup/???.tar'; sudo systemctl disable --now autonomy-backup.timer")
         page.run(shell, "4", 0)
         systemctl(hosts, "stop", *hosts)
         restored_url = re.findall(r"recover rejoin (\S+)", page.run(shell, "4", 1))[0]

@@ -620,4 +620,5 @@ def test_a_backup_that_somebody_deleted_leaves_the_list_and_the_record_says_so()
         assert [r["backup_id"] for r in node.ask("GET", "/v1/ha/backups").json()["items"]] == [kept["backup_id"]]
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

@@ -474,6 +474,7 @@ static void operations_start(struct node *self)
         [SERVICE_BACKUP_CREATE] = {backup_create_run, "POST", "/v1/ha/backups", .room = self->backups},
         [SERVICE_BACKUP_VERIFY] = {backup_verify_run, "POST", "/v1/ha/backups", "backup_id", "/verify",
                                    backup_holder, .room = self->backups},
+        [SERVICE_BACKUP_DOWNLOAD] = {backup_download_run, .here = true, .room = self->backups},
         [SERVICE_ACTIVATE] = {copy_activate_run, "POST", "/v1/ha/activate", .room = self->backups},
         [SERVICE_BACKUP_RESTORE] = {backup_restore_run, "POST", "/v1/ha/backups", "backup_id", "/restore",
                                     backup_holder, .room = self->backups},

@@ -50,6 +50,8 @@ struct attention_cluster {
     uint64_t drill_every_ms;               /* drills.every */
     const struct switch_local *local_acts; /* that hold at this node, and aren't on record */
     uint32_t local_act_count;
+    const char *missing_archives; /* at this node: "web 1, web 2" */
+    uint64_t missing_archive_count;
 };
 
 /* --- attention_view.c --- */

@@ -262,6 +262,18 @@ static void find_crowded_nodes(const struct attention_cluster *cluster, struct a
     }
 }
 
+static void find_missing_archives(const struct attention_cluster *cluster, struct arena *arena,
+                                  finding_fn *found, void *context)
+{
+    struct finding finding = node_finding(NODE_LACKS_ARCHIVES, cluster->name, arena);
+    finding.id = arena_printf(arena, "archives/%s", cluster->name);
+    finding.count = cluster->missing_archive_count;
+    finding.names = cluster->missing_archives;
+    finding.remedies[finding.remedy_count++] = "upload one again: autonomy artifact upload FILE";
+    if (finding.count > 0 && !cluster->is_copy)
+        found(context, &finding);
+}
+
 static void find_local_switches(const struct attention_cluster *cluster, struct arena *arena,
                                 finding_fn *found, void *context)
 {
@@ -296,6 +308,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
         find_nodes_away(cluster, &arena, found, context);
         find_sick_nodes(cluster, &arena, found, context);
         find_crowded_nodes(cluster, &arena, found, context);
+        find_missing_archives(cluster, &arena, found, context);
     }
     arena_done(&arena);
 }

@@ -79,6 +79,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "is running out of connections for hosts", "At the limit it refuses further hosts. Raise api.connections, and check its open-file limit."},
     [LEADER_IS_SLOW]        = {"leader_slow", RANK_WAITS, false,
         "slows down every change", "{why} If this lasts, it hands over leadership."},
+    [NODE_LACKS_ARCHIVES]   = {"archives_missing", RANK_WAITS, false,
+        "lacks {count} {archive|archives} that hosts run or would return to", "Missing: {names}. It copies those that another node has."},
     [CLUSTER_IS_COPY]       = {"copy", RANK_WAITS, false,
         "is a copy, restored from a backup", "It sends no alerts, runs no monitors and gives hosts nothing until it is activated."},
     [SWITCH_RESET_ASKED]    = {"reset_asked", RANK_WAITS, false,

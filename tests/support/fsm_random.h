@@ -520,6 +520,11 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
 FIXTURE_FN const char *random_backup(struct fsm_random *r, char *json, size_t bytes)
 {
     const struct draws a = random_draws(r);
+    if (r->level >= 5 && a.d[0] % 6 == 5) {
+        snprintf(json, bytes, "{\"backup_id\": \"b%u\", \"node\": \"n1\", \"checksum\": \"aa\"}",
+                 a.d[1] % 40);
+        return "backup.downloaded";
+    }
     switch (a.d[0] % 6) {
     case 0:
         snprintf(json, bytes, "{\"backup_id\": \"b%u\", \"reason\": \"r\"}", a.d[1] % 40);

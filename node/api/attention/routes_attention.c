@@ -10,17 +10,21 @@
 #include "base/clock.h"
 #include "fsm/attention/attention.h"
 #include "fsm/attention/charts.h"
+#include "fsm/rollout/view/uploads.h"
+#include "node/api/rollout/archives.h"
 #include "node/api/routes.h"
 #include "node/flags/local_switches.h"
 #include "node/http/argument.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/router.h"
+#include "node/http/server_internal.h"
 #include "node/http/status.h"
 
 /* Not fuzzed. Input: a time that the node has written itself */
 
 #define PAGES_KEPT     16u /* people look for different things */
+#define ARCHIVES_NAMED 20u
 #define SWITCHES_BYTES (LOCAL_ACTS_MAX * 1024u * 1024u)
 
 /* Which state a walk has seen, and when. */
@@ -40,6 +44,7 @@ struct surveys {
     uint64_t stale_after_ms;
     struct stamp stamp;
     struct attention_survey *survey;
+    json_t *needed_archives; /* of the same walk */
     struct kept_page pages[PAGES_KEPT];
     uint32_t next_page;
 };
@@ -67,6 +72,7 @@ void surveys_free(struct surveys *self)
     if (self == NULL)
         return;
     attention_survey_free(self->survey);
+    json_decref(self->needed_archives);
     for (size_t i = 0; i < PAGES_KEPT; i++)
         forget_page(&self->pages[i]);
     free(self);
@@ -166,6 +172,23 @@ struct attention_cluster attention_see_cluster(struct service *service, struct a
     return cluster;
 }
 
+static void see_archives(struct request *request, struct attention_cluster *out)
+{
+    json_t *missing = archives_find_missing(server_files(request->server),
+                                            server_surveys(request->server)->needed_archives);
+    const size_t count = json_array_size(missing);
+    const char *names = "";
+    for (size_t i = 0; i < count && i < ARCHIVES_NAMED; i++)
+        names = arena_printf(&request->arena, "%s%s%s %s", names, i > 0 ? ", " : "",
+                             json_string_value(json_object_get(json_array_get(missing, i), "artifact")),
+                             json_string_value(json_object_get(json_array_get(missing, i), "version")));
+    if (count > ARCHIVES_NAMED)
+        names = arena_printf(&request->arena, "%s and %zu more", names, count - ARCHIVES_NAMED);
+    out->missing_archives = names;
+    out->missing_archive_count = count;
+    json_decref(missing);
+}
+
 static struct attention_cluster see_cluster(struct request *request, struct view *view, struct arena *arena)
 {
     struct switch_local *acts = arena_new(arena, LOCAL_ACTS_MAX * sizeof *acts);
@@ -175,6 +198,7 @@ static struct attention_cluster see_cluster(struct request *request, struct view
     cluster.local_acts = acts;
     cluster.local_act_count =
         local_switches_holding(server_local_switches(request->server), view_reader(view), arena, acts);
+    see_archives(request, &cluster);
     return cluster;
 }
 
@@ -199,6 +223,8 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
             return code;
         attention_survey_free(self->survey);
         self->survey = survey;
+        json_decref(self->needed_archives);
+        self->needed_archives = view_needed_archives(view);
         self->stamp = now;
     }
     arena_init(&arena, SWITCHES_BYTES);

@@ -505,6 +505,10 @@ static void cluster_says_what_stops_it(void **state)
     struct fixture *self = *state;
     assert_string_equal(answer_at(self, "basis"),
                         "3 of 3 nodes answer. No host has enrolled yet. No release is under way.");
+    cluster.missing_archives = "web 1, web 2";
+    cluster.missing_archive_count = 2;
+    assert_row("archives/n1", "waits: Node n1 lacks 2 archives that hosts run or would return to | Missing: "
+                              "web 1, web 2. It copies those that another node has.");
     cluster.is_copy = true;
     assert_row("cluster", "waits: The cluster is a copy, restored from a backup | It sends no alerts, runs "
                           "no monitors and gives "

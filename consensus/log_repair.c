@@ -1,4 +1,4 @@
-/* Saves what a node needs of a damaged log: its identity, term and vote, and the entries behind its state.
+/* Saves what a node needs of a damaged log: its identity, term and vote, and the entries after its state.
  *
  * RocksDB can't drop a damaged block, so a repair writes a new store, `log.making`. Once that is whole it becomes
  * `log.ready`, the old one becomes `log.corrupt`, and the new one takes its name. After a crash the old log holds if it
@@ -24,7 +24,7 @@ bool log_can_repair(const struct log *self)
 bool log_is_damaged(const struct log *self)
 {
     struct error ignored;
-    return self->damaged || (self->kv != NULL && kv_damage(self->kv, &ignored));
+    return self->damaged || (log_can_repair(self) && self->kv != NULL && kv_damage(self->kv, &ignored));
 }
 
 uint64_t log_repairs(const struct log *self)
@@ -201,7 +201,7 @@ static enum error_code seek_entry(struct kv *kv, uint64_t index, uint64_t *found
 }
 
 /* Is the last entry that could be read the log's last? A damaged block may seem to hold the next one. But if a walk to
- * the last one meets that block while its lookup didn't, the last one was written later, which deleted all behind it.
+ * the last one meets that block while its lookup didn't, the last one was written later, which deleted all after it.
  * @param missing  how the lookup of the next entry failed */
 static enum error_code prove_end(struct log *self, const struct error *missing, struct error *error)
 {
@@ -220,7 +220,7 @@ static enum error_code prove_end(struct log *self, const struct error *missing, 
                  strcmp(walk.message, missing->message) == 0;
     return is_end
                ? ERROR_OK
-               : error_set(error, ERROR_CORRUPT, "entries behind %" PRIu64 " may be lost", self->last_index);
+               : error_set(error, ERROR_CORRUPT, "entries after %" PRIu64 " may be lost", self->last_index);
 }
 
 static enum error_code save_entries(struct log *self, struct kv_batch *batch, struct error *error)
@@ -253,7 +253,7 @@ static enum error_code switch_to_tail(struct log *self, struct kv *tail, uint64_
     kv_close(self->kv);
     self->kv = tail;
     if (seek_entry(tail, 0, &first, error) != ERROR_OK || first == 0 || first > state_index + 1)
-        return error_set(error, ERROR_CORRUPT, "entries behind %" PRIu64 " may be lost", state_index);
+        return error_set(error, ERROR_CORRUPT, "entries after %" PRIu64 " may be lost", state_index);
     if (log_get_meta(self, error) == ERROR_OK)
         return ERROR_OK;
     arena_init(&arena, 4 * DISK_SMALL_BYTES_MAX);

@@ -338,6 +338,8 @@ static void damage_table(struct fake_table *table, const struct fake_blob *key, 
         fake_table_put(table, fake_blob_span(key), fake_blob_keep(damaged));
 }
 
+static bool was_damaged; /* anything, ever: nodes ask often, and an answer takes a walk through the store */
+
 bool fake_disk_damage(const char *path, uint64_t draw)
 {
     struct fake_store *store = fake_store_get(path, false);
@@ -349,7 +351,7 @@ bool fake_disk_damage(const char *path, uint64_t draw)
     struct fake_blob *damaged = fake_blob_new(fake_blob_span(value));
     if (damaged->bytes > 0)
         damaged->data[draw / count % damaged->bytes] ^= (uint8_t)(1u << (draw >> 40) % 8);
-    damaged->damaged = true;
+    damaged->damaged = was_damaged = true;
     damage_table(&store->durable, key, value, damaged);
     damage_table(&store->live, key, value, damaged);
     for (size_t i = 0; i < store->unsynced_count; i++)
@@ -385,7 +387,7 @@ bool fake_disk_put_back(const char *path)
 bool fake_disk_is_damaged(const char *path)
 {
     struct fake_store *store = fake_store_get(path, false);
-    return store && fake_table_is_damaged(&store->live);
+    return was_damaged && store && fake_table_is_damaged(&store->live);
 }
 
 /* --- base/disk/disk.h

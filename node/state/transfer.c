@@ -469,9 +469,9 @@ static void tell_failure(struct transfer *self)
     self->told_ms = now;
     log_error("transfer", "the state can't be fetched from any node", "sources=%u last_error=%s go_on=\"%s\"",
               self->request.source_count, logger_quote(self->error.message, quoted, sizeof quoted),
-              self->error.code == ERROR_NO_SPACE
-                  ? "free space on this node's disk"
-                  : "start another node that has a sound state, or name it in join:");
+              self->error.code == ERROR_NO_SPACE ? "free space on this node's disk"
+                                                 : "start another node that has a sound state, or name it in "
+                                                   "join:; if there is none, restore the last backup");
 }
 
 static void finish(struct worker_job *job)

@@ -158,7 +158,7 @@ def flip_a_byte(path, needle):
     at = data.find(needle)
     if at < 0:
         return False
-    data[at] ^= 1
+    data[at] ^= 3  # the log corrects a single bit
     path.write_bytes(data)
     return True
 
@@ -181,6 +181,8 @@ def test_damaged_log_refuses_to_start_and_says_how_to_go_on():
         victim = next(n for n in cluster.nodes if n is not leader)
         await_mark(victim, leader)
         victim.kill()
+        for table in victim.data.glob("state.*/*.sst"):
+            table.unlink()  # the state doesn't have the entry, however slow this machine is
         hit = [p for p in sorted((victim.data / "log").iterdir()) if p.is_file() and flip_a_byte(p, b"precious-key")]
         assert hit, "the entry is in the log's files"
         code, said = refused_start(victim)

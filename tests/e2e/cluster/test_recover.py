@@ -83,6 +83,47 @@ def test_quorum_is_forced_only_when_nobody_else_lives():
         assert first.ask("GET", "/v1/audit/verify").status == 200
 
 
+def test_sound_state_is_enough_when_every_log_is_lost():
+    with Cluster(3) as cluster:
+        first, second, third = cluster.nodes
+        define(cluster.wait_leader(), "kept")
+        cluster.wait_equal()
+        cluster_id = first.status()["cluster_id"]
+        assert [node.stop() for node in cluster.nodes] == [0] * 3
+        assert "log is sound" in recover(first, "--from-state", "--dry-run", code=1).stderr
+        for manifest in (first.data / "log").glob("MANIFEST-*"):
+            manifest.write_bytes(b"\xff" * manifest.stat().st_size)
+        shutil.rmtree(second.data / "log")
+        shutil.rmtree(third.data / "log")
+        (third.data / "mark").unlink()
+        (third.data / "state.0").rename(third.data / "state.3")  # as after three transfers
+        for node in cluster.nodes:
+            node.start()
+            assert node.process.wait(60) == 1
+            assert node.log().splitlines()[-1].endswith("autonomyd recover force-quorum --from-state"), node.log()[-1500:]
+            assert "--from-state" in recover(node, "--dry-run", code=1).stderr
+            assert "in generation 2 (now 1)" in recover(node, "--from-state", "--dry-run").stdout
+
+        for table in (second.data / "state.0").glob("*.sst"):
+            table.write_bytes(table.read_bytes().replace(b"kept", b"lost"))
+        recover(second, "--from-state", "--cluster-id", cluster_id, *REASON, code=1)
+
+        assert "Done" in recover(first, "--from-state", "--cluster-id", cluster_id, *REASON).stdout
+        first.start()
+        assert cluster.wait_leader() is first
+        status = first.status()
+        assert status["cluster_id"] == cluster_id and status["generation"] == 2, status
+        records = first.ask("GET", "/v1/audit?event_type=ha.split_brain.recovered").json()["items"]
+        assert len(records) == 1 and records[0]["fields"]["lost"] == "n2, n3", records
+        for node in (second, third):
+            node.data.rename(node.folder / "aside")
+            node.start()
+        cluster.wait_ready()
+        define(first, "new")
+        cluster.wait_equal()
+        assert third.ask("GET", "/v1/flags/kept").status == 200
+
+
 def force_first(cluster):
     """All three are killed, n1 goes on alone; what the others have stays on their disks."""
     first = cluster.nodes[0]

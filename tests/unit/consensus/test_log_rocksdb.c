@@ -36,6 +36,7 @@ struct node {
     uint64_t term;
     int report; /* where the durable index is told; -1: nowhere */
     bool stop_when_synced;
+    const struct machine *machine;
 };
 
 /* Any reader can tell what entry `index` of term `term` must hold. */
@@ -87,6 +88,7 @@ static enum error_code node_open(struct node *node, const char *folder, uint64_t
                                   .worker = node->worker,
                                   .clock = clock_system(),
                                   .reserve_bytes = reserve_bytes,
+                                  .machine = node->machine,
                                   .on_synced = on_synced,
                                   .on_failed = on_failed,
                                   .context = node};
@@ -374,6 +376,172 @@ static void torn_end_under_the_mark_refuses(void **state)
     node_close(&node);
 }
 
+/* --- repairs --- */
+
+#define HISTORY_LAST (6 * GROUP)
+
+/* The term of an entry that write_history() leaves. */
+static uint64_t history_term(uint64_t index)
+{
+    return index <= 3 * GROUP ? 1 : 2;
+}
+
+/* @param context  the index that the state has applied */
+static bool find_stored(void *context, char folder[NAME_BYTES_MAX], struct machine_state *out)
+{
+    const uint64_t index = *(const uint64_t *)context;
+    snprintf(folder, NAME_BYTES_MAX, "state.0");
+    *out = (struct machine_state){
+        .cluster_id = "c", .generation = 1, .index = index, .term = history_term(index)};
+    return true;
+}
+
+static void append_and_sync(struct node *node, uint64_t term, uint64_t first)
+{
+    struct entry entries[GROUP];
+    uint8_t data[GROUP][ENTRY_BYTES];
+    for (uint32_t i = 0; i < GROUP; i++) {
+        fill(data[i], first + i, term);
+        entries[i] = (struct entry){
+            .index = first + i, .term = term, .type = ENTRY_COMMAND, .data = span_of(data[i], ENTRY_BYTES)};
+    }
+    log_append(node->log, entries, GROUP);
+    worker_drain(node->worker);
+}
+
+/* Six groups, each a write of its own. A second leader, for which this node voted, has replaced the fourth. */
+static void write_history(const char *root, unsigned number, char folder[128])
+{
+    struct node node = {.report = -1};
+    snprintf(folder, 128, "%s/%u", root, number);
+    assert_int_equal(disk_folder_make(folder, &node.error), ERROR_OK);
+    snprintf(folder, 128, "%s/%u/log", root, number);
+    assert_int_equal(node_open(&node, folder, 0), ERROR_OK);
+    assert_int_equal(log_adopt(node.log, "c", 1, &node.error), ERROR_OK);
+    assert_int_equal(log_vote_write(node.log, 1, 1, &node.error), ERROR_OK);
+    for (uint64_t first = 1; first <= 4 * GROUP; first += GROUP)
+        append_and_sync(&node, 1, first);
+    assert_int_equal(log_vote_write(node.log, 2, 7, &node.error), ERROR_OK);
+    for (uint64_t first = 3 * GROUP + 1; first <= HISTORY_LAST; first += GROUP)
+        append_and_sync(&node, 2, first);
+    log_mark(node.log, HISTORY_LAST, 2);
+    node_close(&node);
+}
+
+/* @return false: the log refuses to open. Otherwise it has its vote, and every entry that the state lacks */
+static bool opens_complete(const char *folder, uint64_t state_index)
+{
+    const struct machine machine = {.context = &state_index, .find_stored = find_stored};
+    struct node node = {.report = -1, .machine = &machine};
+    uint64_t terms[HISTORY_LAST + 1];
+    const enum error_code code = node_open(&node, folder, 0);
+    if (code == ERROR_OK) {
+        for (uint64_t index = 0; index <= HISTORY_LAST; index++)
+            terms[index] = history_term(index);
+        assert_int_equal(log_term(node.log), 2);
+        assert_int_equal(log_vote(node.log), 7);
+        assert_true(log_first_index(node.log) <= state_index + 1);
+        assert_int_equal(log_last_index(node.log), HISTORY_LAST);
+        assert_entries(node.log, terms);
+    } else {
+        assert_int_equal(code, ERROR_CORRUPT);
+        assert_non_null(strstr(node.error.message, "--from-state"));
+    }
+    node_close(&node);
+    return code == ERROR_OK;
+}
+
+/* Goal: one flipped bit in the write-ahead log costs nothing, even if the state has nothing.
+ * Method: each byte of the first record's head, then places all over the file. */
+static void flipped_bit_is_corrected(void **state)
+{
+    char folder[128];
+    off_t bytes;
+    for (unsigned i = 0; i < 12; i++) {
+        write_history(*state, i, folder);
+        const int fd = open_wal(folder, &bytes);
+        flip(fd, i < 7 ? i : (bytes - 1) * (i - 6) / 5);
+        close(fd);
+        assert_true(opens_complete(folder, 1));
+    }
+}
+
+/* Goal: a lost write is made up for only if no vote and no entry after the state's is lost with it.
+ * Method: blank the end of each of the seven appends, and so the beginning of what follows, which is once the vote.
+ * The state has four groups. The first four cases lose nothing after it, and the fourth loses the vote's record. */
+static void lost_write_is_dropped_only_if_the_state_has_it(void **state)
+{
+    static const uint8_t zeros[40];
+    char folder[128];
+    uint8_t last[ENTRY_BYTES], wal[32768];
+    off_t bytes;
+    for (unsigned i = 0; i < 7; i++) {
+        write_history(*state, i, folder);
+        const int fd = open_wal(folder, &bytes);
+        assert_int_equal(read(fd, wal, sizeof(wal)), bytes);
+        fill(last, (i < 4 ? i + 1 : i) * (uint64_t)GROUP, i < 4 ? 1 : 2);
+        const uint8_t *found = memmem(wal, (size_t)bytes, last, sizeof(last));
+        assert_non_null(found);
+        assert_int_equal(pwrite(fd, zeros, sizeof(zeros), found - wal + ENTRY_BYTES - 20), sizeof(zeros));
+        close(fd);
+        assert_int_equal(opens_complete(folder, 4 * GROUP), i < 4);
+    }
+}
+
+static void damage_table(void *context, const char *name)
+{
+    char path[512];
+    snprintf(path, sizeof(path), "%s/%s", (const char *)context, name);
+    const int fd = strstr(name, ".sst") ? open(path, O_RDWR | O_CLOEXEC) : -1;
+    if (fd < 0)
+        return;
+    flip(fd, 1000);
+    close(fd);
+}
+
+/* Goal: a damaged table isn't dropped if the log may go on in it, even though the state has all that can be read.
+ * Method: a start moves the whole history into one block of a table. */
+static void damaged_table_with_the_end_of_the_log_refuses(void **state)
+{
+    char folder[128];
+    write_history(*state, 0, folder);
+    assert_true(opens_complete(folder, 1));
+    assert_int_equal(disk_list(folder, damage_table, folder, NULL), ERROR_OK);
+    assert_false(opens_complete(folder, HISTORY_LAST));
+}
+
+/* Goal: a running log is read through in steps, and keeps all its entries when it is written again.
+ * Method: two passes, each followed by a rewrite while an append is queued. */
+static void running_log_is_verified_and_rewritten(void **state)
+{
+    char folder[128];
+    struct node node = {.report = -1, .term = 1};
+    snprintf(folder, sizeof(folder), "%s/log", (char *)*state);
+    assert_int_equal(node_open(&node, folder, 0), ERROR_OK);
+    assert_int_equal(log_vote_write(node.log, 1, 1, &node.error), ERROR_OK);
+    for (int i = 0; i < 20; i++)
+        append_group(&node);
+    worker_drain(node.worker);
+    for (int round = 0; round < 2; round++) {
+        uint64_t next = 0, steps = 0;
+        do {
+            uint64_t bytes = GROUP * ENTRY_BYTES;
+            assert_int_equal(log_verify(node.log, &next, &bytes, &node.error), ERROR_OK);
+            steps++;
+        } while (next != 0);
+        assert_int_equal(steps, 21 + round);
+        assert_false(log_is_damaged(node.log));
+        append_group(&node); /* still queued */
+        assert_int_equal(log_rewrite(node.log, &node.error), ERROR_OK);
+    }
+    node_close(&node);
+    assert_int_equal(node_open(&node, folder, 0), ERROR_OK);
+    assert_int_equal(log_last_index(node.log), 22 * GROUP);
+    assert_int_equal(log_vote(node.log), 1);
+    assert_entries(node.log, NULL);
+    node_close(&node);
+}
+
 /* Goal: truncations, snapshots and installs are the same on the real store as in memory.
  * Method: one of each, reopened after each. */
 static void all_operations_survive_reopening(void **state)
@@ -510,9 +678,16 @@ int main(int count, char **arguments)
         return full_disk_main(arguments[2]);
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(killed_writer_loses_nothing_it_reported), TEST(damage_within_the_write_ahead_log_refuses),
-        TEST(torn_end_costs_the_last_write_only),      TEST(torn_end_under_the_mark_refuses),
-        TEST(all_operations_survive_reopening),        TEST(full_disk_is_survived),
+        TEST(killed_writer_loses_nothing_it_reported),
+        TEST(damage_within_the_write_ahead_log_refuses),
+        TEST(torn_end_costs_the_last_write_only),
+        TEST(torn_end_under_the_mark_refuses),
+        TEST(all_operations_survive_reopening),
+        TEST(full_disk_is_survived),
+        TEST(flipped_bit_is_corrected),
+        TEST(lost_write_is_dropped_only_if_the_state_has_it),
+        TEST(damaged_table_with_the_end_of_the_log_refuses),
+        TEST(running_log_is_verified_and_rewritten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

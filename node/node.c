@@ -533,8 +533,7 @@ int node_run(struct node *self, struct error *error)
         code = self->code;
         if (self->error.code != ERROR_OK)
             *error = self->error;
-    } else if (damage_condemn(&self->service, error) ||
-               (error->code == ERROR_CORRUPT && state_abandon(self->service.state))) {
+    } else if (damage_condemn(&self->service, error)) {
         code = EXIT_AGAIN;
     }
     if (atomic_load(&self->service.failed) && code != EXIT_AGAIN)

@@ -530,14 +530,6 @@ bool state_damage(const struct state *self, struct error *out)
     return self->current && !self->current->condemned && fsm_damage(self->current->fsm, out);
 }
 
-bool state_abandon(struct state *self)
-{
-    const bool condemned = self && self->current && self->current->condemned;
-    if (condemned)
-        self->current->replaced = true;
-    return condemned;
-}
-
 /** Takes the verdict back if every block can be read after all. Once in a process, so that damage which only a merge
  * meets can't restart the node again and again. */
 static bool acquit(const char *folder)

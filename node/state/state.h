@@ -92,9 +92,6 @@ enum error_code state_open_stored(const char *data_dir, char folder[NAME_BYTES_M
                                   struct error *error) MUST_USE;
 /** A store's description as consensus wants it. */
 void state_to_machine(const struct fsm_state *state, struct machine_state *out);
-/** A start failed on the present store's damage: if it is condemned, it is set aside when it closes.
- * @return false: it isn't */
-bool state_abandon(struct state *self);
 /** Absolute path of the present store. Loop thread; borrowed until the next transfer is installed. */
 const char *state_folder(const struct state *self);
 /** Before workers are waited for at a stop: none of them waits for a merge of tables any more. */

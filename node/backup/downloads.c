@@ -476,6 +476,8 @@ void downloads_run(struct downloads *self, struct operation *operation)
     struct download *download = find_download(self, id);
     if (!self->service->joined || self->service->stopping) {
         operation_refuse(operation, 503, "unavailable", "this node is starting or stopping");
+    } else if (has_verb(operation, "begin") && state_condemned(self->service->state)) {
+        operation_refuse(operation, 503, "unavailable", "this node's state is damaged; ask another node");
     } else if (has_verb(operation, "begin")) {
         begin_download(self, operation);
     } else if (holder) {

@@ -9,6 +9,7 @@ import os
 import pathlib
 import random
 import re
+import select
 import shlex
 import shutil
 import signal
@@ -141,8 +142,8 @@ def is_later_chunk(path: str) -> bool:
 
 
 @contextlib.contextmanager
-def stalled_download(env: dict[str, str], file: pathlib.Path, meddle: list[Meddler]) -> Iterator["subprocess.Popen[str]"]:
-    """Its second chunk is held back until the block ends."""
+def stalled_download(env: dict[str, str], file: pathlib.Path, meddle: list[Meddler]) -> Iterator["subprocess.Popen[bytes]"]:
+    """Its second chunk is held back until the block ends. Its terminal shows how far it is."""
     reached, freed = threading.Event(), threading.Event()
 
     def hold(path: str, answer: Answer) -> Answer:
@@ -152,8 +153,22 @@ def stalled_download(env: dict[str, str], file: pathlib.Path, meddle: list[Meddl
         return answer
 
     meddle[0] = hold
-    with subprocess.Popen([BIN / "autonomy", "backup", "download", file, "--archives"], env=env, stderr=subprocess.PIPE, text=True) as job:
+    screen, terminal = os.openpty()
+    shown = bytearray()
+
+    def shows_progress() -> bool:
+        shown.extend(os.read(screen, 4096) if select.select([screen], [], [], 0)[0] else b"")
+        return bool(re.search(rb"downloading [\d.]+ MiB: [1-9]\d%", shown))
+
+    def drain_screen() -> None:
+        with contextlib.suppress(OSError), open(screen, "rb") as rest:
+            rest.read()
+
+    with subprocess.Popen([BIN / "autonomy", "backup", "download", file, "--archives"], env={**env, "TERM": "xterm"}, stderr=terminal) as job:
+        os.close(terminal)
         try:
+            wait_for("its progress", shows_progress)
+            threading.Thread(target=drain_screen, daemon=True).start()
             assert reached.wait(PATIENCE_S)
             yield job
         finally:

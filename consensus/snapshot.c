@@ -57,8 +57,8 @@ uint64_t snapshot_deadline_ms(const struct consensus *self)
 
     if (snapshots->fetching || snapshots->fetched)
         return CONSENSUS_NEVER;
-    if (snapshots
-            ->replacing) /* a snapshot that is under way would move the index that the log continues from */
+    /* A snapshot that is under way would move the index that the log continues from. */
+    if (snapshots->replacing)
         return snapshots->flushing ? CONSENSUS_NEVER : snapshots->replace_ms;
     return snapshots->state_lost ? snapshots->retry_ms : CONSENSUS_NEVER;
 }
@@ -187,7 +187,7 @@ static void fetch_done(void *context, const struct machine_state *state, const s
         const uint32_t doublings = snapshots->replace_failures < 5 ? snapshots->replace_failures : 5;
         const uint32_t wait_ms = RETRY_MS << doublings;
         snapshots->replace_ms = consensus_now(self) + (wait_ms < REPLACE_MS_MAX ? wait_ms : REPLACE_MS_MAX);
-        snapshots->replace_failures += error != NULL;
+        snapshots->replace_failures++; /* until it is installed */
     }
     if (error != NULL && error->code == ERROR_INVALID && !self->closing) {
         consensus_fatal(self, error);

@@ -84,7 +84,8 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
                                      .state_diverged = self->snapshots.diverged,
                                      .state_replacing = self->snapshots.replacing,
                                      .state_halted = self->halted,
-                                     .replace_failures = self->snapshots.replace_failures,
+                                     .replace_failures =
+                                         self->snapshots.fetched ? 0 : self->snapshots.replace_failures,
                                      .election_timeout_ms = self->timing.timeout_ms,
                                      .clock_jump_ms = self->wall.jump_ms};
     memcpy(out->cluster_id, self->identity.cluster_id, sizeof out->cluster_id);

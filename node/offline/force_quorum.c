@@ -204,6 +204,11 @@ static enum error_code force_quorum(struct service *service, void *context, stru
     node.node_id = status.node_id;
     node.time_ms = consensus_time_ms(service->consensus);
     node.view = state_view(service->state);
+    if (state_condemned(service->state))
+        printf("WARNING: this node's state is damaged, and a forced quorum leaves no node to repair it from. "
+               "Prefer "
+               "another node. (%s)\n",
+               state_condemned(service->state));
     bytes_init(&record, 0);
     enum error_code code = prepare(self, &node, &record, error);
     state_view_close(service->state, node.view);

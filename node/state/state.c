@@ -226,20 +226,20 @@ const struct histogram *state_apply_times(const struct state *self)
     return &self->apply_us;
 }
 
-void state_to_machine(const struct fsm_state *now, struct machine_state *out)
+void state_to_machine(const struct fsm_state *state, struct machine_state *out)
 {
-    *out = (struct machine_state){.generation = now->generation,
-                                  .index = now->index,
-                                  .term = now->term,
-                                  .configuration_index = now->configuration_index,
-                                  .configuration_bytes = now->configuration.bytes,
-                                  .schema = now->schema};
-    memcpy(out->cluster_id, now->cluster_id, sizeof out->cluster_id);
-    CHECK(now->configuration.bytes <= sizeof out->configuration, "a configuration of %zu bytes",
-          now->configuration.bytes);
-    if (now->configuration.bytes > 0)
-        memcpy(out->configuration, now->configuration.data, now->configuration.bytes);
-    memcpy(out->digest, now->digest, sizeof out->digest);
+    *out = (struct machine_state){.generation = state->generation,
+                                  .index = state->index,
+                                  .term = state->term,
+                                  .configuration_index = state->configuration_index,
+                                  .configuration_bytes = state->configuration.bytes,
+                                  .schema = state->schema};
+    memcpy(out->cluster_id, state->cluster_id, sizeof out->cluster_id);
+    CHECK(state->configuration.bytes <= sizeof out->configuration, "a configuration of %zu bytes",
+          state->configuration.bytes);
+    if (state->configuration.bytes > 0)
+        memcpy(out->configuration, state->configuration.data, state->configuration.bytes);
+    memcpy(out->digest, state->digest, sizeof out->digest);
 }
 
 static void machine_describe(void *context, struct machine_state *out)

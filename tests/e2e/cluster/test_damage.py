@@ -86,6 +86,12 @@ def follower_of(cluster: Cluster) -> Node:
     return next(n for n in cluster.nodes if n is not leader)
 
 
+def make_leader(cluster: Cluster, node: Node) -> None:
+    failover = {"reason": "test", "target_node": node.name}
+    wait_for("its office", lambda: cluster.wait_leader().ask("POST", "/v1/ha/failover", failover).status == 200)
+    cluster.wait_ready()
+
+
 def comes_back(cluster: Cluster, node: Node, victim: str) -> None:
     wait_for("the damaged store to be set aside", lambda: set_aside(node))
     cluster.wait_ready()  # fails when a process has ended
@@ -111,8 +117,7 @@ def test_reader_that_meets_damage_is_enough() -> None:
         define_many(cluster.wait_leader())
         node = follower_of(cluster)
         victim = restart_damaged(node)
-        wait_for("its office", lambda: cluster.wait_leader().ask("POST", "/v1/ha/failover", {"reason": "test", "target_node": node.name}).status == 200)
-        cluster.wait_ready()
+        make_leader(cluster, node)
         answer = node.ask("GET", f"/v1/flags/{victim}?consistency=stale")
         assert answer.status == 500 or "damaged" in node.log(), answer  # something else may have met it before it led
         comes_back(cluster, node, victim)
@@ -249,8 +254,7 @@ def test_leader_replaces_its_state_while_it_serves() -> None:
         define_many(cluster.wait_leader())
         node = follower_of(cluster)
         victim = restart_damaged(node)
-        wait_for("its office", lambda: cluster.wait_leader().ask("POST", "/v1/ha/failover", {"reason": "test", "target_node": node.name}).status == 200)
-        cluster.wait_ready()
+        make_leader(cluster, node)
         node.ask("GET", f"/v1/flags/{victim}?consistency=stale")
         written = []
 

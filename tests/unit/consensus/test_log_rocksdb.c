@@ -249,7 +249,7 @@ static void find_wal(void *context, const char *name)
 /* The newest write-ahead log, opened, and its size. */
 static int open_wal(const char *folder, off_t *bytes)
 {
-    struct stat status;
+    struct stat status = {0};
     struct error error;
     wal_path[0] = '\0';
     assert_int_equal(disk_list(folder, find_wal, (void *)(uintptr_t)folder, &error), ERROR_OK);

@@ -14,7 +14,8 @@
  *   'H' artifact \0 node_id              the plan whose version the node runs
  *   'D' time(8) plan_id                  - (when a plan wants a tick)
  *   'u' recorded(1) time(8) plan_id      - (when a published or active plan last moved; is its stall recorded)
- *   'J' cluster_id                       - (clusters whose hosts this one has adopted)
+ *   'J' history_id                       a lost history whose hosts this cluster has adopted: fleet/adoption.h
+ *   'm' "restored"                       struct restored
  *   'h' host_id                          a host of the fleet: what it has, and what it should have
  *   'Z' artifact                         its newest restart on all hosts
  *   'Q' artifact                         - (restarts that have a turn to give)

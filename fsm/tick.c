@@ -4,6 +4,7 @@
 #include "fsm/cluster/migration.h"
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/request.h"
 #include "fsm/rollout/commands/commands.h"
@@ -50,6 +51,8 @@ static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
 
 uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
 {
+    if (adoption_is_due(view_reader(self)))
+        return 0;
     if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 ||
         restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;

@@ -177,6 +177,21 @@ struct json_t *edge_flags_report_local(struct edge_flags *self)
     return local;
 }
 
+void edge_flags_note_reference(struct edge_flags *self, struct span text, bool is_ahead)
+{
+    pthread_mutex_lock(&self->changing);
+    flags_state_note_reference(&self->state, text, is_ahead);
+    pthread_mutex_unlock(&self->changing);
+}
+
+struct json_t *edge_flags_compare(struct edge_flags *self)
+{
+    pthread_mutex_lock(&self->changing);
+    json_t *memory = flags_state_compare(&self->state);
+    pthread_mutex_unlock(&self->changing);
+    return memory;
+}
+
 /* --- staged changes --- */
 
 size_t edge_flags_count_staged(struct edge_flags *self)

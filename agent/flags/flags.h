@@ -40,6 +40,9 @@ bool edge_flags_take(struct edge_flags *self, struct span text, bool killed_only
                      const struct json_t *order);
 /** See switch_order_report(). */
 struct json_t *edge_flags_report_local(struct edge_flags *self);
+/** See flags_state_note_reference() and flags_state_compare(). */
+void edge_flags_note_reference(struct edge_flags *self, struct span text, bool is_ahead);
+struct json_t *edge_flags_compare(struct edge_flags *self);
 size_t edge_flags_count_staged(struct edge_flags *self);
 /** Appends the staged changes, as a report has them among its artifacts. */
 void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t *artifacts);

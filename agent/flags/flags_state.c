@@ -2,6 +2,7 @@
 
 #include <jansson.h>
 
+#include "agent/flags/flags_compare.h"
 #include "base/check.h"
 #include "base/evaluation/flag_file.h"
 #include "base/schema/json_text.h"
@@ -117,6 +118,27 @@ enum flags_change flags_state_take(struct flags_state *self, const struct flags_
     if (carry == CARRY_NEWER)
         renew_tag(self);
     return carry == CARRY_NOTHING ? FLAGS_REPLACED : FLAGS_KILLED;
+}
+
+/* --- a cluster that went back in time --- */
+
+void flags_state_note_reference(struct flags_state *self, struct span text, bool is_ahead)
+{
+    struct error ignored = {0}; /* the node sends it again */
+    if (is_ahead && text.bytes == 0)
+        return;
+    json_decref(self->reference);
+    self->reference = is_ahead ? flags_file_parse(text, &ignored) : NULL;
+    if (self->reference != NULL)
+        tag_of(text, self->reference_tag);
+}
+
+json_t *flags_state_compare(const struct flags_state *self)
+{
+    json_t *memory = json_pack("{s:s}", "compared", self->reference != NULL ? self->reference_tag : "");
+    if (self->reference != NULL)
+        flags_compare(self->file, self->reference, memory);
+    return memory;
 }
 
 /* --- versions --- */
@@ -240,6 +262,7 @@ void flags_state_done(struct flags_state *self)
     json_decref(self->file);
     json_decref(self->host.staged);
     json_decref(self->host.versions);
+    json_decref(self->reference);
     json_decref(self->unconfirmed);
     json_decref(self->outdated);
     switch_order_done(&self->order);

@@ -20,6 +20,8 @@ struct flags_state {
         *file; /* the shared one, with kill switches and a lost lease applied; NULL: there is none */
     struct host_flags host;
     struct switch_order order;
+    struct json_t *reference; /* the file of a cluster that this host is ahead of; NULL: none has come */
+    char reference_tag[EDGE_FLAGS_TAG_BYTES];
     int64_t test_switch;        /* the newest that has come */
     struct json_t *unconfirmed; /* artifacts, as keys, that are known only from the last run */
     struct json_t *outdated;    /* those that switched while the disk failed */
@@ -73,6 +75,11 @@ enum flags_change flags_state_note_versions(struct flags_state *self, const char
 enum flags_change flags_state_forget_last_run(struct flags_state *self) MUST_USE;
 void flags_state_heard(struct flags_state *self, bool is_current, uint64_t now_ms);
 void flags_state_unheard(struct flags_state *self, uint64_t now_ms);
+
+/** Keeps the cluster's file for flags_state_compare(). @param text  empty: as before @param is_ahead  false: forgets it */
+void flags_state_note_reference(struct flags_state *self, struct span text, bool is_ahead);
+/** The member `memory` of a sync, without `returns`. @return a new reference */
+struct json_t *flags_state_compare(const struct flags_state *self);
 
 /** Does one thing that is due. Call it until nothing changes. */
 enum flags_change flags_state_turn(struct flags_state *self, uint64_t now_ms) MUST_USE;

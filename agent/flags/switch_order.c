@@ -27,7 +27,15 @@ static bool is_before(const json_t *one, const json_t *other)
     return has_same(one, other, "cluster_id") && number_of(one, by) < number_of(other, by);
 }
 
-/* After a restore or reverted disks, a new activation may have a low index. Its time tells it from an old one. */
+/* After reverted disks, a later state may have a lower index. */
+static bool is_earlier(const json_t *one, const json_t *other)
+{
+    const bool is_later_in_time =
+        number_of(other, "at_ms") != 0 && number_of(one, "at_ms") > number_of(other, "at_ms");
+    return is_before(one, other) && !is_later_in_time;
+}
+
+/* Likewise, its time tells a new activation from an old one. */
 bool switch_order_is_outdated(const struct switch_order *self, const json_t *order)
 {
     return is_before(order, self->file_at) && has_same(order, self->file_at, "generation") &&
@@ -144,7 +152,7 @@ bool switch_order_take_killed(struct switch_order *self, json_t *file, const jso
     bool has_changed = take_acts(self, order);
     has_changed |= is_outdated ? kill_covered(self, file, news) : flag_file_kill_too(file, news);
     if (!is_outdated && json_object_size(json_object_get(news, "flags")) > 0 &&
-        !is_before(order, self->killed_at))
+        !is_earlier(order, self->killed_at))
         set_position(&self->killed_at, order);
     if (has_changed)
         note_in_file(self, file);
@@ -158,7 +166,7 @@ enum switch_carry switch_order_take_file(struct switch_order *self, json_t *file
     (void)take_acts(self, order);
     (void)kill_covered(self, file, before);
     set_position(&self->file_at, order);
-    if (!is_before(order, self->killed_at))
+    if (!is_earlier(order, self->killed_at))
         set_position(&self->killed_at, NULL);
     const bool lacks_newer = self->killed_at != NULL && flag_file_kill_too(file, before);
     if (!lacks_newer && json_object_size(self->local) == 0)

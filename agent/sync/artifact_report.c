@@ -96,6 +96,18 @@ static json_t *facts_json(const struct unit_report *report, bool flags_are_outda
     return facts;
 }
 
+void artifact_report_returns(const struct unit_report *report, json_t *returns)
+{
+    json_t *versions = json_array();
+    for (size_t i = 1; i < JOURNAL_KEPT_MAX && report->kept[i].version[0]; i++)
+        if (!report->kept[i].was_rolled_back)
+            (void)json_array_append_new(versions, json_string(report->kept[i].version));
+    if (json_array_size(versions) > 0)
+        (void)json_array_append_new(returns,
+                                    json_pack("{s:s, s:O}", "name", report->name, "versions", versions));
+    json_decref(versions);
+}
+
 json_t *artifact_report(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated,
                         uint64_t now_ms)
 {

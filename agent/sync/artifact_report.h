@@ -9,3 +9,5 @@ struct json_t;
  * @return a new reference; NULL: there is nothing to report */
 struct json_t *artifact_report(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated,
                                uint64_t now_ms);
+/** Appends to `memory.returns` the earlier versions that neither a rollback nor no_rollback has closed. */
+void artifact_report_returns(const struct unit_report *report, struct json_t *returns);

@@ -275,8 +275,8 @@ json_t *second_request(const struct second_state *self, const struct sync_state 
                        const char *incarnation, bool is_written)
 {
     const struct second_notice *notice = &self->notice;
-    json_t *request = json_pack("{s:s, s:I, s:s*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
-                                (json_int_t)sync->seq, "cluster_id", sync->seen.cluster_id, "switch_tag",
+    json_t *request = json_pack("{s:s, s:I, s:o*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
+                                (json_int_t)sync->seq, "seen", sync_describe_seen(sync, true), "switch_tag",
                                 notice->switch_tag, "notice_tag", notice->notice_tag, "file_tag",
                                 notice->file_tag, "flags_unwritten", is_written ? NULL : json_true());
     if (sync->unoffered.name[0])
@@ -320,8 +320,8 @@ static bool keep_notice(struct second_notice *self, const struct sync_answer *an
     return is_news;
 }
 
-void second_note_answer(struct second_state *self, const struct sync_state *sync,
-                        const struct sync_answer *answer, bool has_killed, uint64_t now_ms)
+void second_note_answer(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                        bool has_killed, uint64_t now_ms)
 {
     const bool is_news = keep_notice(&self->notice, answer),
                is_home_fine = sync->in_touch && sync->lost_ms == 0;
@@ -329,8 +329,10 @@ void second_note_answer(struct second_state *self, const struct sync_state *sync
         is_home_fine && (answer->stale || (answer->zone[0] && strcmp(answer->zone, sync->zone) == 0));
     self->is_asking = false;
     self->answered_ms = now_ms;
-    if (has_killed) /* the home node may believe that the host has its file */
-        outdate_report(self, sync, now_ms);
+    if (has_killed) {
+        outdate_report(self, sync, now_ms); /* the home node may believe that the host has its file */
+        sync_note_kill(sync, answer);
+    }
     if (self->is_open) {
         const bool may_search = !is_news && (++self->heartbeats % SEARCH_BEATS == 0 || answer->stale);
         if (may_search && is_home_fine && (is_poor || choose_place(self, sync, now_ms) != self->place))

@@ -67,8 +67,8 @@ struct json_t *second_request(const struct second_state *self, const struct sync
                               const char *incarnation, bool is_written);
 struct sync_timing second_timing(const struct second_state *self, const struct sync_state *sync);
 /** @param has_killed  the answer has changed the host's flags */
-void second_note_answer(struct second_state *self, const struct sync_state *sync,
-                        const struct sync_answer *answer, bool has_killed, uint64_t now_ms);
+void second_note_answer(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                        bool has_killed, uint64_t now_ms);
 /** @param status  of HTTP; 0: there was no answer */
 void second_note_failure(struct second_state *self, const struct sync_state *sync, unsigned status,
                          uint32_t random, uint64_t now_ms);

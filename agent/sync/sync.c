@@ -37,7 +37,8 @@ struct sync {
     const struct edge_settings *settings;
     CURLM *multi;
     struct arena arena; /* of one turn */
-    char seen_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES], incarnation[17];
+    char seen_path[PATH_TEXT_BYTES], history_path[PATH_TEXT_BYTES], authority_path[PATH_TEXT_BYTES],
+        incarnation[17];
     struct second *second;
     curl_off_t received_bytes; /* of the answer under way */
     bool must_ask;             /* the second stream has ended the request, or the pause */
@@ -72,6 +73,44 @@ static void set_trust(const struct sync *self, struct pinned *pinned, struct htt
     pinned->pin = self->token.configured.pin;
     pinned->path = self->authority_path;
     pinned_set_trust(pinned, call);
+}
+
+/* --- what was seen --- */
+
+/* The history has a file of its own, because earlier releases refuse a longer record. */
+static void keep_seen(struct sync *self)
+{
+    struct error error = {0};
+    struct bytes packed;
+    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    self->state.is_history_unsaved = false;
+    seen_pack(&self->state.seen, &packed);
+    if (disk_small_write(self->history_path, span_text(self->state.history), &error) != ERROR_OK ||
+        disk_small_write(self->seen_path, bytes_span(&packed), &error) != ERROR_OK)
+        log_error("sync", "what was seen can't be kept", "why=\"%s\"", error.message);
+    bytes_done(&packed);
+}
+
+static void recall_seen(struct sync *self)
+{
+    struct error error = {0};
+    struct bytes packed;
+    struct seen seen;
+    bytes_init(&packed, 0);
+    if (disk_exists(self->seen_path)) {
+        if (disk_small_read(self->seen_path, &packed, &error) == ERROR_OK &&
+            seen_unpack(bytes_span(&packed), &self->arena, &seen, &error) == ERROR_OK) {
+            (void)sync_note_seen(&self->state, &seen);
+        } else {
+            log_error("sync", "what was seen is lost", "why=\"%s\"", error.message);
+        }
+    }
+    bytes_clear(&packed);
+    if (disk_exists(self->history_path) && disk_small_read(self->history_path, &packed, &error) == ERROR_OK &&
+        packed.length > 0)
+        (void)text_print(self->state.history, sizeof self->state.history, "%.*s", (int)packed.length,
+                         (const char *)packed.data);
+    bytes_done(&packed);
 }
 
 /* --- one request --- */
@@ -128,6 +167,8 @@ static bool advance_requests(struct sync *self, CURL *curl, CURLcode *result)
         } else if (!second_finish(self->second, message->easy_handle, message->data.result)) {
             token_renewal_finish(&self->renewal, message->data.result);
         }
+    if (self->state.is_history_unsaved)
+        keep_seen(self);
     note_progress(self, curl);
     self->must_ask = !over && second_turn(self->second);
     return over;
@@ -272,34 +313,6 @@ static enum outcome ask_with_each_token(struct sync *self, struct bytes *answer,
 
 /* --- what comes of it --- */
 
-static void keep_seen(const struct sync *self)
-{
-    struct error error = {0};
-    struct bytes packed;
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
-    seen_pack(&self->state.seen, &packed);
-    if (disk_small_write(self->seen_path, bytes_span(&packed), &error) != ERROR_OK)
-        log_error("sync", "what was seen can't be kept", "why=\"%s\"", error.message);
-    bytes_done(&packed);
-}
-
-static void recall_seen(struct sync *self)
-{
-    struct error error = {0};
-    struct bytes packed;
-    struct seen seen;
-    bytes_init(&packed, 0);
-    if (disk_exists(self->seen_path)) {
-        if (disk_small_read(self->seen_path, &packed, &error) == ERROR_OK &&
-            seen_unpack(bytes_span(&packed), &self->arena, &seen, &error) == ERROR_OK) {
-            (void)sync_note_seen(&self->state, &seen);
-        } else {
-            log_error("sync", "what was seen is lost", "why=\"%s\"", error.message);
-        }
-    }
-    bytes_done(&packed);
-}
-
 /** Between two requests; what changes here ends it. */
 static void pause_for(struct sync *self, uint64_t ms, uint64_t changes)
 {
@@ -331,6 +344,7 @@ static void take_flags(struct sync *self, const struct sync_verdict *verdict)
     struct edge_flags *flags = agent_flags(self->agent);
     if (!verdict->is_foreign) /* which can't turn anything off here, either */
         edge_flags_heard(flags, !answer->stale);
+    edge_flags_note_reference(flags, answer->reference, answer->is_ahead);
     json_t *staged = sync_staged(answer), *order = sync_order(answer, false);
     (void)edge_flags_take(flags, answer->flags, verdict->killed_only, staged, order);
     json_decref(order);
@@ -468,6 +482,7 @@ void sync_run(struct agent *agent)
     node_file_recall(self->settings, &self->state);
     hex_encode(raw, sizeof raw, self->incarnation);
     path_join(self->seen_path, self->settings->state_dir, "seen");
+    path_join(self->history_path, self->settings->state_dir, "history");
     path_join(self->authority_path, self->settings->state_dir, PINNED_FILE);
     arena_init(&self->arena, MEMORY);
     recall_seen(self);

@@ -33,6 +33,8 @@ struct relay_order_record {
     bool every_peer;
 };
 struct answer_record {
+    const char *history, *ahead;
+    bool flags_to_compare;
     struct seen seen;
     const char *hold;
     uint64_t sync_after_ms;
@@ -137,6 +139,9 @@ static const struct field answer_fields[] = {
     ROW(answer_record, withdrawn, FIELD_TEXTS,
         .count_offset = offsetof(struct answer_record, withdrawn_count), .max = 2 * OFFERS_MAX),
     ROW(answer_record, staged_count, FIELD_U64),
+    ROW(answer_record, history, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
+    ROW(answer_record, ahead, FIELD_TEXT, .max = NAME_BYTES_MAX),
+    ROW(answer_record, flags_to_compare, FIELD_BOOL),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -263,7 +268,10 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;
     out->sync_after_ms = record.sync_after_ms;
-    out->flags = span_text(record.flags ? record.flags : "");
+    out->flags = span_text(record.flags && !record.flags_to_compare ? record.flags : "");
+    out->reference = span_text(record.flags && record.flags_to_compare ? record.flags : "");
+    out->history = record.history ? record.history : "";
+    out->is_ahead = record.ahead != NULL;
     out->flags_killed_only = record.flags_killed_only;
     out->offer_count = 0;
     for (size_t i = 0; i < record.offer_count; i++)

@@ -25,8 +25,11 @@ struct seen {
 
 struct sync_answer {
     struct seen seen;
-    bool stale, stay; /* see struct node_answer */
-    const char *hold; /* why nothing new may be activated now; NULL: it may */
+    const char *history;   /* names the answer's state; "": its node is older */
+    bool is_ahead;         /* this host has seen what the cluster has lost */
+    struct span reference; /* then the cluster's flags, only to be compared; bytes 0: as before */
+    bool stale, stay;      /* see struct node_answer */
+    const char *hold;      /* why nothing new may be activated now; NULL: it may */
     uint64_t sync_after_ms;
     struct offer offers[OFFERS_MAX];
     uint32_t offer_count;

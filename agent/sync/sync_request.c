@@ -60,10 +60,22 @@ static void add_flags(struct agent *agent, json_t *json)
     put(json, "flags_unwritten", json_boolean(!written));
 }
 
+static void add_returns(void *returns, const struct unit_report *report)
+{
+    artifact_report_returns(report, returns);
+}
+
+static json_t *describe_memory(struct agent *agent)
+{
+    json_t *memory = edge_flags_compare(agent_flags(agent)), *returns = json_array();
+    (void)agent_each(agent, add_returns, returns);
+    put(memory, "returns", returns);
+    return memory;
+}
+
 bool sync_write(struct agent *agent, const struct sync_answer *last, const struct sync_state *state,
                 const char *incarnation, struct bytes *out)
 {
-    const struct seen *seen = &state->seen;
     json_t *json = json_object(), *artifacts = json_array();
     edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
     if (last->node_level >= LEVEL_4)
@@ -74,10 +86,10 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     put(json, "seq", json_integer((json_int_t)state->seq));
     put(json, "agent_version", json_string(AUTONOMY_VERSION));
     put(json, "labels", labels_json(agent_settings(agent)));
-    if (seen->cluster_id)
-        put(json, "seen",
-            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
-                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    if (state->seen.cluster_id)
+        put(json, "seen", sync_describe_seen(state, !state->omits_history));
+    if (last->is_ahead)
+        put(json, "memory", describe_memory(agent));
     put(json, "artifacts", artifacts);
     add_flags(agent, json);
     sync_add_bearings(state, last, edge_flags_report_local(agent_flags(agent)), json);

@@ -73,6 +73,15 @@ bool sync_is_refused(const struct sync_state *self)
 
 /* --- a request --- */
 
+json_t *sync_describe_seen(const struct sync_state *self, bool with_history)
+{
+    if (self->seen.cluster_id == NULL)
+        return NULL;
+    return json_pack("{s:s, s:I, s:I, s:s*}", "cluster_id", self->seen.cluster_id, "generation",
+                     (json_int_t)self->seen.generation, "index", (json_int_t)self->seen.index, "history",
+                     with_history && self->history[0] ? self->history : NULL);
+}
+
 void sync_add_bearings(const struct sync_state *self, const struct sync_answer *last, json_t *local,
                        json_t *request)
 {
@@ -161,8 +170,11 @@ void sync_end_request(struct sync_state *self, unsigned status, struct sync_answ
     self->due_ms = 0;
     if (status == 401) /* the next token is tried without a wait */
         self->in_touch = false;
-    if (status == 422)
+    if (status == 422) {
         last->node_level = 0;
+        last->is_ahead = false;
+        self->omits_history = true;
+    }
 }
 
 /* --- what comes of it --- */
@@ -175,6 +187,26 @@ bool sync_note_seen(struct sync_state *self, const struct seen *seen)
     snprintf(self->cluster_id, sizeof self->cluster_id, "%s", seen->cluster_id);
     self->seen = (struct seen){self->cluster_id, seen->generation, seen->index};
     return true;
+}
+
+void sync_note_kill(struct sync_state *self, const struct sync_answer *answer)
+{
+    if (!answer->history[0] || self->seen.cluster_id == NULL || answer->seen.index <= self->seen.index)
+        return;
+    (void)text_print(self->history, sizeof self->history, "%s", answer->history);
+    self->history_seq = self->seq;
+    self->is_history_unsaved = true;
+}
+
+static bool take_history(struct sync_state *self, const struct sync_answer *answer)
+{
+    const bool is_other_cluster =
+        self->seen.cluster_id && strcmp(answer->seen.cluster_id, self->cluster_id) != 0;
+    const bool has_changed = self->seq != self->history_seq && (answer->history[0] || is_other_cluster) &&
+                             strcmp(self->history, answer->history) != 0;
+    if (has_changed)
+        (void)text_print(self->history, sizeof self->history, "%s", answer->history);
+    return sync_note_seen(self, &answer->seen) || has_changed;
 }
 
 struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_answer *answer,
@@ -192,6 +224,7 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
                                      .index = answer->seen.index};
     if (!node_choice_note_answer(&self->choice, &node))
         return (struct sync_verdict){.is_foreign = is_foreign, .killed_only = true};
+    self->omits_history = answer->node_level < LEVEL_5;
     self->failures = 0;
     self->moves = 0;
     self->answered_ms = now_ms;
@@ -209,7 +242,7 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
         .has_moved = is_visit,
         .takes_offers = !has_changed,                    /* else they are about what was here before */
         .takes_restarts = !has_changed && !answer->hold, /* a restart that waits goes on waiting */
-        .has_seen_more = !answer->hold && sync_note_seen(self, &answer->seen),
+        .has_seen_more = !answer->hold && take_history(self, answer),
         .has_learned = take_members(self, answer),
     };
 }

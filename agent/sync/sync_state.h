@@ -33,13 +33,17 @@ struct sync_state {
     struct patience patience;
     struct seen seen;
     char cluster_id[65];
-    bool in_touch;          /* the last request was answered: the next one may wait */
-    uint64_t failures;      /* in a row, visits aside */
-    uint64_t lost_ms;       /* since when no current node answers; 0: one does */
-    uint64_t pause_ms;      /* that the home node asked for last */
-    uint64_t paused_ms;     /* when a pause began that is to be spent at the node; 0: this one isn't */
-    uint64_t pause_ends_ms; /* until then, the node holds the next request unless a kill switch comes */
-    uint64_t paced_ms;      /* when the next request would start if there were no bursts */
+    char history[SYNC_TAG_BYTES]; /* of the same answer, or of the last that had one */
+    uint64_t history_seq;    /* the request that was under way when the second stream brought a newer one */
+    bool is_history_unsaved; /* the driver must store that */
+    bool omits_history;      /* a node of 0.4.0 would refuse it */
+    bool in_touch;           /* the last request was answered: the next one may wait */
+    uint64_t failures;       /* in a row, visits aside */
+    uint64_t lost_ms;        /* since when no current node answers; 0: one does */
+    uint64_t pause_ms;       /* that the home node asked for last */
+    uint64_t paused_ms;      /* when a pause began that is to be spent at the node; 0: this one isn't */
+    uint64_t pause_ends_ms;  /* until then, the node holds the next request unless a kill switch comes */
+    uint64_t paced_ms;       /* when the next request would start if there were no bursts */
 
     /* Shared with second_state.h: */
     uint64_t seq;            /* of the newest request */
@@ -67,7 +71,7 @@ struct sync_verdict {
     bool has_moved;   /* to a new home node */
     bool takes_offers;
     bool takes_restarts; /* and the list of canaries */
-    bool has_seen_more;  /* `seen` must be stored */
+    bool has_seen_more;  /* `seen` and `history` must be stored */
     bool has_learned;    /* the members must be stored */
 };
 
@@ -79,6 +83,10 @@ void sync_learn_members(struct sync_state *self, const char *const *members, siz
 void sync_move(struct sync_state *self, size_t place, uint32_t route, uint64_t now_ms);
 /** Has a node refused the host's name or token? Another node would do the same. */
 bool sync_is_refused(const struct sync_state *self);
+/** The member `seen` of a request. @return a new reference; NULL: the host has followed no answer yet */
+struct json_t *sync_describe_seen(const struct sync_state *self, bool with_history);
+/** The second stream has killed a flag. A cluster that loses that must find this host ahead. */
+void sync_note_kill(struct sync_state *self, const struct sync_answer *answer);
 /** Adds the members that only nodes of level 5 take. @param local  of switch_order_report(), taken over */
 void sync_add_bearings(const struct sync_state *self, const struct sync_answer *last, struct json_t *local,
                        struct json_t *request);

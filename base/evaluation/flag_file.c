@@ -86,8 +86,7 @@ uint32_t flag_depth(const struct json_t *json)
 
 /* --- what an agent does by itself --- */
 
-/* @return the kill switch that it is under; NULL: none */
-static const char *switch_of(const json_t *flag)
+const char *host_flag_switch(const struct json_t *flag)
 {
     const char *name = json_string_value(json_object_get(json_object_get(flag, "metadata"), KILL_SWITCH));
     return name != NULL && name_valid(name) ? name : NULL;
@@ -100,7 +99,7 @@ static bool has_lost(const json_t *flag)
 
 bool host_flag_is_held(const struct json_t *flag)
 {
-    return switch_of(flag) != NULL || has_lost(flag);
+    return host_flag_switch(flag) != NULL || has_lost(flag);
 }
 
 void host_flag_await_needs(struct json_t *flag)
@@ -131,7 +130,7 @@ bool flag_file_lose_lease(struct json_t *file)
     json_object_foreach(json_object_get(file, "flags"), key, flag)
     {
         const char *wanted = json_string_value(json_object_get(flag, HOST_FLAG_ON_LEASE_LOSS));
-        if (wanted == NULL || strcmp(wanted, "safe") != 0 || switch_of(flag) != NULL || has_lost(flag))
+        if (wanted == NULL || strcmp(wanted, "safe") != 0 || host_flag_switch(flag) != NULL || has_lost(flag))
             continue;
         json_object_del(flag, "targeting");
         json_t *safe = json_object_get(flag, "safe");
@@ -150,7 +149,7 @@ static json_t *killed_here(json_t *flag, const json_t *own)
     if (value == NULL || json_is_string(json_object_get(flag, "defaultVariant")))
         return json_incref(flag);
     json_t *killed = json_copy((json_t *)(uintptr_t)own);
-    host_flag_kill(killed, value, switch_of(flag));
+    host_flag_kill(killed, value, host_flag_switch(flag));
     return killed;
 }
 
@@ -161,7 +160,7 @@ bool flag_file_kill_too(struct json_t *file, const struct json_t *news)
     bool changed = false;
     json_object_foreach(json_object_get(news, "flags"), key, flag)
     {
-        if (switch_of(flag) == NULL || switch_of(json_object_get(flags, key)) != NULL)
+        if (host_flag_switch(flag) == NULL || host_flag_switch(json_object_get(flags, key)) != NULL)
             continue;
         json_object_set_new(flags, key, killed_here(flag, json_object_get(flags, key)));
         changed = true;
@@ -187,7 +186,7 @@ static void add(struct flag_snapshot *self, const char *key, const json_t *flag,
                                      .fallback = value,
                                      .safe = value,
                                      .definition = definition,
-                                     .switch_name = switch_of(flag)};
+                                     .switch_name = host_flag_switch(flag)};
     flag_snapshot_add(self, &terms, (struct span){0});
     json_decref(definition);
 }

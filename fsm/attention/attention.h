@@ -52,6 +52,8 @@ struct attention_cluster {
     uint32_t local_act_count;
     const char *missing_archives; /* at this node: "web 1, web 2" */
     uint64_t missing_archive_count;
+    const char **strangers; /* hosts that this node refuses, and that the cluster has never known */
+    uint32_t stranger_count;
 };
 
 /* --- attention_view.c --- */

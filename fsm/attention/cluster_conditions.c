@@ -7,6 +7,7 @@
 #include "fsm/cluster/split_brain.h"
 #include "fsm/drill/drill.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/adoption.h"
 
 #define SCRATCH_BYTES    (4u * 1024u * 1024u)
 #define RESET_WAITS_MS   (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
@@ -155,6 +156,10 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
                                          .id = "cluster/split-brain",
                                          .subject = "The cluster",
                                          .why = words_line(split.findings[0].detail, &arena)});
+    if (adoption_is_due(view_reader(view)))
+        found(context, &(struct finding){.condition = CLUSTER_IS_RESTORED,
+                                         .id = "cluster/restored",
+                                         .subject = "The cluster"});
     find_drill(view_reader(view), &arena, found, context);
     if (break_glass > 0)
         found(context, &(struct finding){.condition = BREAK_GLASS_OPEN,
@@ -293,6 +298,14 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
     struct arena arena;
     arena_init(&arena, SCRATCH_BYTES);
     find_local_switches(cluster, &arena, found, context);
+    if (cluster->stranger_count > 0)
+        found(context,
+              &(struct finding){.condition = HOSTS_REFUSED,
+                                .id = "hosts/refused",
+                                .subject = words_count(cluster->stranger_count, "host", &arena),
+                                .count = cluster->stranger_count,
+                                .names = words_names(cluster->strangers, cluster->stranger_count, &arena),
+                                .by = cluster->strangers[0]});
     if (cluster->outside != NULL) {
         finding = node_finding(NODE_IS_OUTSIDE, cluster->name, &arena);
         finding.why = words_sentence(cluster->outside, &arena);

@@ -5,6 +5,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan.h"
@@ -75,14 +76,15 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
-    struct trouble one_node, flags_unwritten;
+    struct trouble one_node, flags_unwritten, ahead, adopted;
     struct service {
         bool is_served;
         const char *host_id, *why; /* the first host that is down in a long switch */
         uint64_t since_ms;
     } services[SERVICES_MAX];
     uint64_t total;
-    uint32_t vain_lookups; /* in plans, for hosts that rightly have no version */
+    uint32_t vain_lookups;    /* in plans, for hosts that rightly have no version */
+    uint32_t adopted_lookups; /* likewise, for adopted hosts */
 };
 
 /* @return whether it is the first host with this trouble */
@@ -226,6 +228,45 @@ static void survey_relay(struct fleet_survey *self, const struct host *host)
                                             : "little room left for files of other hosts");
 }
 
+static void survey_ahead(struct fleet_survey *self, const struct host *host)
+{
+    const bool is_foreign =
+        !adoption_is_lost_history(host->followed) && !adoption_read(self->reader, host->followed).is_adopted;
+    struct trouble *trouble = is_foreign ? &self->foreign : &self->ahead;
+    if (count_host(self, trouble, host, 0))
+        trouble->finding.by = arena_printf(&self->arena, "%s", host->followed);
+}
+
+static const char *say_adopted(const struct host *host, const struct version_difference *difference,
+                               struct arena *arena)
+{
+    const char *way =
+        difference->may_return     ? arena_printf(arena, "run autonomy rollout retry %s", difference->plan_id)
+        : difference->is_withdrawn ? arena_printf(arena, "run autonomy rollout undo %s", difference->artifact)
+                                   : "release that version again, if no no_rollback is in the way";
+    return arena_printf(
+        arena, "%s has %s %s, and the plans have %s. To keep it, release it again. To follow the plans, %s.",
+        host->host_id, difference->artifact, difference->has, difference->planned, way);
+}
+
+static void survey_adopted(struct fleet_survey *self, const struct host *host, struct arena *arena)
+{
+    for (size_t i = 0; i < host->artifact_count && self->adopted_lookups < SAMPLE_HOSTS; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const char *version = host_version_on(row);
+        struct version_difference difference;
+        if (!host_text_same(row->adopted.version, version != NULL ? version : HOST_NO_VERSION))
+            continue;
+        self->adopted_lookups++;
+        if (!plan_find_difference(self->reader, host->host_id, row->told.name, arena, &difference) ||
+            difference.is_ordered)
+            continue;
+        if (count_host(self, &self->adopted, host, 0))
+            self->adopted.finding.why = say_adopted(host, &difference, &self->arena);
+        return;
+    }
+}
+
 /* What a silent host said last is no news. */
 static void survey_host(void *context, const struct host *host, struct arena *arena)
 {
@@ -257,8 +298,10 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
                 self->pinned.finding.why = quote_row(self, host, &host->artifacts[i], host->artifacts[i].pin);
             break;
         }
-    if (host_awaits_adoption(self->reader, host) != NULL && count_host(self, &self->foreign, host, 0))
-        self->foreign.finding.by = arena_printf(&self->arena, "%s", host->followed);
+    if (host->followed != NULL)
+        survey_ahead(self, host);
+    else
+        survey_adopted(self, host, arena);
 }
 
 static void report_trouble(struct fleet_survey *self, struct trouble *trouble, enum condition condition,
@@ -321,6 +364,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.one_node, HOSTS_ONE_NODE, found, context);
     report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
+    report_trouble(&self, &self.ahead, HOSTS_AHEAD, found, context);
+    report_trouble(&self, &self.adopted, HOSTS_ADOPTED, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
     report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
     report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);

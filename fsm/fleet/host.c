@@ -17,6 +17,7 @@ const char *const host_health_names[HEALTH_COUNT] = {"well", "unwell", "silent"}
 
 #define HOST_ARENA_BYTES                 (16u * 1024u * 1024u)
 #define VERSION_BYTES_MAX                128u
+#define RETURNS_MAX                      4u /* an agent keeps five versions at most */
 #define ARTIFACT_TEXT(type, member, ...) ROW(type, member, FIELD_TEXT, __VA_ARGS__)
 
 static const char *const restart_outcome_names[HOST_RESTART_OUTCOME_COUNT] = {"restarted", "failed",
@@ -96,6 +97,31 @@ static const struct field told_fields[] = {
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
+static const struct field return_fields[] = {
+    ROW(host_return, name, FIELD_NAME, .required = true, .help = "the artifact"),
+    ROW(host_return, versions, FIELD_TEXTS, .count_offset = offsetof(struct host_return, version_count),
+        .max = RETURNS_MAX),
+};
+static const struct schema return_schema = SCHEMA("host return", struct host_return, return_fields);
+
+#define DIFFERENCES(member, count, ...)                                                                      \
+    ROW(host_memory, member, FIELD_MAP, .count_offset = offsetof(struct host_memory, count),                 \
+        .max = HOST_DIFFERENCES_MAX, __VA_ARGS__)
+static const struct field memory_fields[] = {
+    DIFFERENCES(flags, flag_count, .help = "by key: the host's value as JSON, `absent` or `other`"),
+    DIFFERENCES(switches, switch_count, .help = "kill switches that only the host has, with their flags"),
+    DIFFERENCES(lacks, lack_count, .help = "likewise, those that only the cluster has"),
+    ROW(host_memory, difference_count, FIELD_U64, .help = "also those for which these three have no room"),
+    ROW(host_memory, returns, FIELD_LIST, .count_offset = offsetof(struct host_memory, return_count),
+        .schema = &return_schema, .max = HOST_ARTIFACTS_MAX,
+        .help = "earlier versions that no no_rollback keeps the host from"),
+    ARTIFACT_TEXT(host_memory, compared, .max = 2 * DIGEST_BYTES,
+                  .help = "SHA-256 of the cluster's file that the agent has compared with its own"),
+    ROW(host_memory, flags_differ, FIELD_BOOL, .hidden = true),
+    ROW(host_memory, is_complete, FIELD_BOOL, .hidden = true),
+};
+const struct schema host_memory_schema = SCHEMA("host memory", struct host_memory, memory_fields);
+
 static const struct field report_fields[] = {
     ROW(host_report, host_id, FIELD_NAME, .required = true),
     ARTIFACT_TEXT(host_report, agent_version, .max = HOST_AGENT_BYTES - 1),
@@ -111,6 +137,9 @@ static const struct field report_fields[] = {
     ROW(host_report, is_twin, FIELD_BOOL, .omit_empty = true, .level = LEVEL_4),
     ROW(host_report, lacks_second, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
     ROW(host_report, flags_unwritten, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
+    ROW(host_report, ahead_ms, FIELD_U64, .omit_empty = true, .level = LEVEL_5),
+    ROW(host_report, memory, FIELD_STRUCT, .schema = &host_memory_schema, .omit_empty = true,
+        .level = LEVEL_5),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -119,6 +148,14 @@ static const struct field reports_fields[] = {
         .schema = &host_report_schema, .required = true, .min = 1, .max = HOST_REPORTS_MAX),
 };
 const struct schema host_reports_schema = SCHEMA("host reports", struct host_reports, reports_fields);
+
+static const struct field adopted_fields[] = {
+    ARTIFACT_TEXT(host_adopted, version, .max = VERSION_BYTES_MAX),
+    ROW(host_adopted, since_ms, FIELD_U64),
+    ROW(host_adopted, returns_to, FIELD_TEXTS, .count_offset = offsetof(struct host_adopted, return_count),
+        .max = RETURNS_MAX),
+};
+static const struct schema adopted_schema = SCHEMA("host adopted", struct host_adopted, adopted_fields);
 
 static const struct field artifact_fields[] = {
     ROW(host_artifact, told, FIELD_STRUCT, .schema = &host_told_schema, .required = true),
@@ -135,6 +172,7 @@ static const struct field artifact_fields[] = {
     ARTIFACT_TEXT(host_artifact, pin, .max = HOST_PIN_BYTES_MAX, .level = LEVEL_4),
     ROW(host_artifact, holds_offer, FIELD_BOOL, .level = LEVEL_5),
     ROW(host_artifact, holds_restart, FIELD_BOOL, .level = LEVEL_5),
+    ROW(host_artifact, adopted, FIELD_STRUCT, .schema = &adopted_schema, .level = LEVEL_5),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -161,6 +199,9 @@ static const struct field host_fields[] = {
     ROW(host, machine_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(host, lacks_second, FIELD_BOOL, .level = LEVEL_5),
     ROW(host, flags_unwritten, FIELD_BOOL, .level = LEVEL_5),
+    ROW(host, ahead_ms, FIELD_U64, .level = LEVEL_5),
+    ROW(host, memory, FIELD_STRUCT, .schema = &host_memory_schema, .level = LEVEL_5),
+    ROW(host, shown_index, FIELD_U64, .level = LEVEL_5),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

@@ -38,6 +38,7 @@ struct apply;
 #define HOST_FORMER_MAX               8u /* incarnations that are remembered */
 #define HOST_WAITS_BYTES_MAX          200u
 #define HOST_RESTART_DETAIL_BYTES_MAX 400u
+#define HOST_HISTORY_BYTES            65u /* of the text that names a state, with its NUL */
 #define HOST_AGENT_BYTES              65u /* of an agent's incarnation or version, with its NUL */
 
 enum host_action { HOST_ACTIVATE, HOST_REVERT, HOST_ACTION_COUNT };
@@ -128,6 +129,28 @@ struct host_relay {
     uint64_t figures_ms; /* by the host's clock */
 };
 
+#define HOST_DIFFERENCES_MAX 16u /* in each list of a struct host_memory */
+
+/** The earlier versions that a host may return to: it has them on disk, and has crossed no no_rollback since. */
+struct host_return {
+    const char *name;
+    const char **versions;
+    size_t version_count;
+};
+/** How a host that is ahead (adoption.h) differs from this cluster. Since level 5 */
+struct host_memory {
+    struct field_pair *flags;            /* a key, and what the host has */
+    struct field_pair *switches, *lacks; /* active only there, and only here: a name, and its flags */
+    size_t flag_count, switch_count, lack_count;
+    uint64_t difference_count; /* also those for which the lists have no room */
+    struct host_return *returns;
+    size_t return_count;
+    const char *compared; /* the SHA-256 of the cluster's file; never in the log */
+    /* Set by the node: */
+    bool flags_differ;
+    bool is_complete; /* the agent has said all that it can */
+};
+
 struct host_report {
     const char *host_id, *agent_version;
     const char *incarnation; /* of the agent: new at each of its starts. In the log since level 4 */
@@ -136,11 +159,13 @@ struct host_report {
     struct host_told *artifacts; /* all that it has: what is missing is gone */
     size_t artifact_count;
     struct host_relay relay;
-    const char *followed; /* another cluster, which it has followed until now; NULL: none. Since level 3 */
+    const char *followed; /* the lost history that it is ahead by (adoption.h); NULL: none. Since level 3 */
     uint64_t seen;        /* index of the newest answer that it has from this generation. Since level 4 */
     bool is_twin;         /* set by the node: a replaced incarnation has asked again. Since level 4 */
     bool lacks_second;    /* its agent finds no second node. Since level 5 */
     bool flags_unwritten; /* it can't write flags.json. Since level 5 */
+    uint64_t ahead_ms; /* what was ordered later is no part of the lost history; 0: unknown. Since level 5 */
+    struct host_memory memory;
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -175,6 +200,14 @@ struct evidence {
     size_t ran_count;
 };
 
+/** What a host had of an artifact while it was ahead. */
+struct host_adopted {
+    const char *version; /* or HOST_NO_VERSION; NULL: it follows the plans like any other */
+    uint64_t since_ms;   /* as `ahead_ms` of its report */
+    const char **returns_to;
+    size_t return_count;
+};
+
 struct host_artifact {
     struct host_told told;
     uint64_t since_ms;   /* it has said so */
@@ -191,6 +224,7 @@ struct host_artifact {
     const char *pin;          /* who has pinned it, and why; NULL: nobody. Since level 4 */
     /* The host has no slot for this order, so it gets the order only while it waits with it. Since level 5 */
     bool holds_offer, holds_restart;
+    struct host_adopted adopted; /* since level 5 */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {
@@ -229,6 +263,9 @@ struct host {
     uint64_t twin_ms;                   /* when one of those was last seen polling; 0: not lately */
     uint64_t machine_ms;                /* the moment since which this machine has the name */
     bool lacks_second, flags_unwritten; /* as in its report. Since level 5 */
+    uint64_t ahead_ms;                  /* likewise, but never 0 while it is ahead */
+    struct host_memory memory;          /* likewise */
+    uint64_t shown_index;               /* from which on previews have shown how it differs */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;
@@ -236,7 +273,8 @@ struct host {
 };
 extern const struct schema host_relay_schema; /* as a host says it */
 extern const struct schema host_relay_preview_shape, host_relay_ordered_shape;
-extern const struct schema host_schema, host_told_schema, host_report_schema, host_reports_schema;
+extern const struct schema host_schema, host_told_schema, host_report_schema, host_reports_schema,
+    host_memory_schema;
 
 /** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
 uint64_t host_moment(const struct apply *apply);
@@ -329,17 +367,11 @@ bool host_relay_order(struct apply *apply, const char *resource, const char *str
 /** Has the node that it is connected to look at its offers again. */
 void host_wake(struct apply *apply, const char *host_id);
 
-/** May hosts that have followed that cluster follow this one? */
-bool host_adopted(struct reader reader, const char *cluster_id);
-/** @return the cluster whose hosts have to be adopted before this one gets anything; NULL: none */
-const char *host_awaits_adoption(struct reader reader, const struct host *host);
-
 /* --- for the node that a host asks --- */
 
 /** Visits hosts behind `after`, in the order of their names. @return how many, at most count_max */
 uint32_t view_host_ids(struct view *self, const char *after, uint32_t count_max,
                        void (*visit)(void *context, const char *host_id), void *context);
-bool view_host_adopted(struct view *self, const char *cluster_id);
 
 /** What there is for a host, given what it says of itself. */
 struct host_orders {

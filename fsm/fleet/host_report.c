@@ -6,6 +6,7 @@
 #include "base/host_facts.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/machine.h"
@@ -124,7 +125,7 @@ static void drop_empty_rows(struct host *host, const struct host_report *report)
     size_t kept = 0;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        if (!host_row_is_empty(row) || row->evidence.asked_ms != 0 ||
+        if (!host_row_is_empty(row) || row->evidence.asked_ms != 0 || row->adopted.version != NULL ||
             host_told_of(report, row->told.name) != NULL)
             host->artifacts[kept++] = *row;
     }
@@ -282,14 +283,12 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         return;
     const bool is_other_machine = machine_take_report(apply, &host, report);
     const bool is_back = apply->level >= LEVEL_3 && host.silent_ms != 0; /* who was away had no turn */
-    const bool is_other = !host_labels_same(&host, report),
-               moved = !known || is_back || is_other || is_other_machine;
+    const bool is_other = !host_labels_same(&host, report);
     if (known && is_other)
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
     host.agent_version = report->agent_version;
-    host.followed = report->followed;
     host.lacks_second = report->lacks_second;
     host.flags_unwritten = report->flags_unwritten;
     host.labels = report->labels;
@@ -323,6 +322,8 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
     restart_hear(apply, &host, report, was_pending);
+    const bool moved =
+        adoption_take_report(apply, &host, report) || !known || is_back || is_other || is_other_machine;
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */
     if (!known)
@@ -490,59 +491,4 @@ const struct command_type host_silent_command = {
     .handler = note_silent,
     .permission = PERMISSION_SYSTEM,
     .by_node = true,
-};
-
-/* --- hosts of another cluster --- */
-
-struct fleet_adopt { /* fleet.adopt */
-    const char *cluster_id, *reason;
-};
-static const struct field adopt_fields[] = {
-    ROW(fleet_adopt, cluster_id, FIELD_NAME, .required = true, .max = CLUSTER_ID_BYTES - 1,
-        .help = "that the hosts have followed until now"),
-    ROW(fleet_adopt, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
-};
-static const struct schema adopt_schema = SCHEMA("fleet.adopt", struct fleet_adopt, adopt_fields);
-
-static struct store_key adopted_key(const char *cluster_id)
-{
-    return store_key1('J', span_text(cluster_id));
-}
-
-bool host_adopted(struct reader reader, const char *cluster_id)
-{
-    const struct store_key key = adopted_key(cluster_id);
-    return reader_has(reader, &key);
-}
-
-const char *host_awaits_adoption(struct reader reader, const struct host *host)
-{
-    return host->followed != NULL && !host_adopted(reader, host->followed) ? host->followed : NULL;
-}
-
-static void adopt_fleet(struct apply *apply, const void *body)
-{
-    const struct fleet_adopt *request = body;
-    const struct store_key key = adopted_key(request->cluster_id);
-    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_FLEET_ADOPTED, "adopt", "cluster", request->cluster_id,
-                  request->reason);
-    if (!apply_named(apply, "adopting the hosts of another cluster"))
-        return;
-    store_put(apply->store, &key, span_of(NULL, 0));
-    apply_record_attempt(apply, NULL, 0);
-    struct bytes *answer = apply_answer(apply);
-    value_map(answer, 1);
-    value_text(answer, "cluster_id", request->cluster_id);
-}
-
-const struct command_type fleet_adopt_command = {
-    .number = 152,
-    .name = "fleet.adopt",
-    .level = LEVEL_2,
-    .schema = &adopt_schema,
-    .handler = adopt_fleet,
-    .answer = &fleet_adopted_shape,
-    .permission = PERMISSION_WRITE_PLANS,
-    .touches = TOUCHES_CLUSTER,
-    .safety = COMMAND_TERMINAL,
 };

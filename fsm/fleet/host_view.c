@@ -8,6 +8,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
@@ -43,7 +44,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         host_relay_has_ended(host, &report->relay) ||
         (level >= LEVEL_5 &&
          (host->lacks_second != report->lacks_second || host->flags_unwritten != report->flags_unwritten)) ||
-        (level >= LEVEL_3 && !host_text_same(host->followed, report->followed)))
+        !adoption_is_recorded(host, report, level))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_told *now = host_told_of(report, host->artifacts[i].told.name);
@@ -327,11 +328,6 @@ uint32_t view_host_ids(struct view *self, const char *after, uint32_t count_max,
     return ids.count;
 }
 
-bool view_host_adopted(struct view *self, const char *cluster_id)
-{
-    return host_adopted(view_reader(self), cluster_id);
-}
-
 /* --- for people --- */
 
 /* One word for the status and the offer together. */
@@ -602,7 +598,8 @@ static const struct field host_fields[] = {
     SHAPE_STRUCT("relay", relay_shape, .help = "files that it brings elsewhere; null: nothing to tell",
                  OR_NULL),
     SHAPE_TEXT("follows_cluster",
-               .help = "the id of another cluster; the host gets nothing until POST /v1/fleet/adopt names it",
+               .help =
+                   "another cluster or a lost history; the host keeps what it has until POST /v1/fleet/adopt",
                OR_LEFT_OUT),
 };
 const struct schema host_shape = SHAPE("host", host_fields);
@@ -665,6 +662,10 @@ static const struct field orders_fields[] = {
     SHAPE_COUNT("generation"),
     SHAPE_COUNT("index"),
     SHAPE_TEXT("hold", .help = "why nothing new may be activated now; null: it may", OR_NULL),
+    SHAPE_TEXT("history", .help = "names this state; the agent returns it in `seen`", OR_LEFT_OUT),
+    SHAPE_TEXT("ahead", .help = "the lost history that the host is ahead by; the agent then sends `memory`",
+               OR_LEFT_OUT),
+    SHAPE_YES_NO("flags_to_compare", .help = "`flags` must not be applied, only compared", OR_LEFT_OUT),
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),

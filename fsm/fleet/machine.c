@@ -86,7 +86,9 @@ bool machine_take_report(struct apply *apply, struct host *host, const struct ho
         note_restart(apply, host);
     host->twin_ms = was_twin ? 0 : host->twin_ms;
     host->machine_ms = is_new ? host_moment(apply) : host->machine_ms;
-    for (size_t i = 0; is_new && i < host->artifact_count; i++)
+    for (size_t i = 0; is_new && i < host->artifact_count; i++) {
         host->artifacts[i].evidence.ran_count = 0;
+        host->artifacts[i].adopted = (struct host_adopted){0};
+    }
     return (has_restarted && doubt_versions(host, report)) || is_new || was_twin;
 }

@@ -31,6 +31,8 @@ struct evaluator {
     struct local_switches *local;
     uint64_t local_version;
     struct flag_text *killed; /* of `set` */
+    struct flag_text *recent; /* by evaluator_killed_since(), for `recent_ms`; NULL: none */
+    uint64_t recent_ms;
 
     pthread_mutex_t file_lock;      /* making one takes longer: evaluations don't wait for it */
     struct flag_text *file;         /* NULL: nobody has asked yet */
@@ -73,6 +75,7 @@ struct gathering {
     struct flag_snapshot *set;
     struct switch_local acts[LOCAL_ACTS_MAX]; /* that hold at this node alone */
     uint32_t act_count;
+    uint64_t since_ms; /* only committed switches that were activated later count; 0: all do */
 };
 
 static bool holds_here(const struct gathering *gathering, const char *switch_name)
@@ -152,6 +155,28 @@ static void cover_by_definition(void *snapshot, const struct switch_define *defi
     flag_snapshot_cover(snapshot, definition->name, is_covered_by_definition, definition);
 }
 
+static bool find_activation(void *context, const struct audit_record *record)
+{
+    bool *is_found = context;
+    *is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
+                strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
+    return !*is_found;
+}
+
+/* Only the trail knows that the operator has activated a switch that was active already. */
+static bool was_activated_since(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena)
+{
+    struct error ignored = {0}; /* the view keeps it */
+    struct kill_switch found;
+    if (wall_ms == UINT64_MAX || !kill_switch_read(view_reader(view), name, arena, &found))
+        return false;
+    bool is_found = found.activated_ms > wall_ms;
+    if (!is_found)
+        (void)!view_audit(view, &(struct audit_filter){.resource = name, .start_ms = wall_ms + 1}, false, 0,
+                          find_activation, &is_found, &ignored);
+    return is_found;
+}
+
 /* By the switches that are active for all, those that hold at this node alone, and those that it has adopted. */
 static void cover_all(const struct gathering *gathering)
 {
@@ -160,7 +185,9 @@ static void cover_all(const struct gathering *gathering)
     arena_init(&arena, ACTIVE_SWITCHES_BYTES_MAX);
     active_switches_read(gathering->view, &arena, &active);
     for (size_t i = 0; i < active.switch_count; i++)
-        cover_by_definition(gathering->set, &active.switches[i]);
+        if (gathering->since_ms == 0 ||
+            was_activated_since(gathering->view, active.switches[i].name, gathering->since_ms, &arena))
+            cover_by_definition(gathering->set, &active.switches[i]);
     arena_done(&arena);
     for (uint32_t i = 0; i < gathering->act_count; i++)
         cover(gathering->set, gathering->view, gathering->acts[i].name);
@@ -168,9 +195,10 @@ static void cover_all(const struct gathering *gathering)
 }
 
 static struct flag_snapshot *gather(struct view *view, const struct flag_snapshot *before,
-                                    struct local_switches *local)
+                                    struct local_switches *local, uint64_t since_ms)
 {
-    struct gathering gathering = {.view = view, .local = local, .before = before, .set = flag_snapshot_new()};
+    struct gathering gathering = {
+        .view = view, .local = local, .before = before, .set = flag_snapshot_new(), .since_ms = since_ms};
     const struct store_key all = store_key1('f', span_of(NULL, 0));
     struct arena arena;
     arena_init(&arena, FLAG_ARENA_BYTES);
@@ -228,7 +256,7 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
     if (code != ERROR_OK)
         return code;
     if (self->set == NULL || !same_local || memcmp(stamp, self->stamp, sizeof stamp) != 0) {
-        struct flag_snapshot *fresh = gather(view, self->set, self->local);
+        struct flag_snapshot *fresh = gather(view, self->set, self->local, 0);
         code = view_result(view, error);
         if (code != ERROR_OK) {
             flag_snapshot_release(fresh);
@@ -236,6 +264,8 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
         }
         flag_snapshot_release(self->set);
         flag_text_release(self->killed);
+        flag_text_release(self->recent);
+        self->recent = NULL;
         self->set = fresh;
         self->killed =
             flag_text_killed(fresh, local_switches_test(self->local), hash_acts(self->local, view));
@@ -269,6 +299,31 @@ enum error_code evaluator_killed(struct evaluator *self, struct view *view, stru
     if (code == ERROR_OK) {
         flag_text_hold(self->killed);
         *out = self->killed;
+    }
+    pthread_mutex_unlock(&self->lock);
+    return code;
+}
+
+enum error_code evaluator_killed_since(struct evaluator *self, struct view *view, uint64_t wall_ms,
+                                       struct flag_text **out, struct error *error)
+{
+    if (wall_ms == 0 || reader_meta(view_reader(view))->active_switch_count == 0)
+        return evaluator_killed(self, view, out, error);
+    pthread_mutex_lock(&self->lock);
+    enum error_code code = bring_up_to_date(self, view, error);
+    if (code == ERROR_OK && (self->recent == NULL || self->recent_ms != wall_ms)) {
+        struct flag_snapshot *set = gather(view, self->set, self->local, wall_ms);
+        code = view_result(view, error);
+        flag_text_release(self->recent);
+        self->recent = code != ERROR_OK
+                           ? NULL
+                           : flag_text_killed(set, self->killed->test_switch, hash_acts(self->local, view));
+        self->recent_ms = wall_ms;
+        flag_snapshot_release(set);
+    }
+    if (code == ERROR_OK) {
+        flag_text_hold(self->recent);
+        *out = self->recent;
     }
     pthread_mutex_unlock(&self->lock);
     return code;
@@ -331,6 +386,7 @@ void evaluator_free(struct evaluator *self)
         return;
     flag_text_release(self->file);
     flag_text_release(self->killed);
+    flag_text_release(self->recent);
     flag_snapshot_release(self->file_set);
     flag_snapshot_release(self->set);
     pthread_mutex_destroy(&self->file_lock);

@@ -2,6 +2,8 @@
  * hosts. */
 #pragma once
 
+#include <stdint.h>
+
 #include "base/error.h"
 
 struct evaluator;
@@ -23,6 +25,9 @@ enum error_code evaluator_take(struct evaluator *self, struct view *view, struct
 /** Those under a kill switch, for hosts: this never waits for the others. @param out  until flag_text_release() */
 enum error_code evaluator_killed(struct evaluator *self, struct view *view, struct flag_text **out,
                                  struct error *error) MUST_USE;
+/** The same without the committed switches that were last activated by then: a host that knows more has had those. */
+enum error_code evaluator_killed_since(struct evaluator *self, struct view *view, uint64_t wall_ms,
+                                       struct flag_text **out, struct error *error) MUST_USE;
 /** All of them for hosts, made once for each change. @param out  until flag_text_release() */
 enum error_code evaluator_file(struct evaluator *self, struct view *view, struct flag_text **out,
                                struct error *error) MUST_USE;

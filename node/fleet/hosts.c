@@ -355,8 +355,11 @@ static void keep_lasting(struct host_report *report, uint32_t level)
         report->artifact_count =
             report->artifact_count < HOST_ARTIFACTS_MAX ? report->artifact_count : HOST_ARTIFACTS_MAX;
     }
-    if (level < LEVEL_5)
+    if (level < LEVEL_5) {
         report->lacks_second = report->flags_unwritten = false;
+        report->ahead_ms = 0;
+        report->memory = (struct host_memory){0};
+    }
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);

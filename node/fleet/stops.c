@@ -15,13 +15,15 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/standing.h"
 
 #define ARENA_BYTES   (16u * 1024u * 1024u)
 #define FILE_AFTER_MS 1000u /* however often flags change, a stream hears of it no more often */
 #define FIRST_FILE_MS 250u  /* after a kill switch, which other hosts must get first */
 
 struct host_stops {
-    const char *host_id, *incarnation, *cluster_id;
+    const char *host_id, *incarnation;
+    struct host_seen seen;
     uint64_t number;
     const char *switch_tag, *notice_tag, *file_tag;
     bool flags_unwritten;
@@ -37,7 +39,7 @@ static const struct field request_fields[] = {
     ROW(host_stops, incarnation, FIELD_TEXT, .max = HOST_AGENT_BYTES - 1, .help = "as in the agent's sync"),
     ROW_AS(host_stops, number, "seq", FIELD_U64,
            .help = "of its newest sync. The node at which that one waits answers 409 `home_node`"),
-    ROW(host_stops, cluster_id, FIELD_TEXT, .max = CLUSTER_ID_BYTES - 1, .help = "that the host follows"),
+    ROW(host_stops, seen, FIELD_STRUCT, .schema = &host_seen_schema, .help = "as in the agent's sync"),
     ROW(host_stops, switch_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the last answer"),
     ROW(host_stops, notice_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
     ROW(host_stops, file_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "likewise"),
@@ -59,6 +61,7 @@ static const struct field answer_fields[] = {
     SHAPE_TEXTS("rollbacks", .help = "ids of the rollback offers that a sync would bring"),
     SHAPE_TEXTS("withdrawn", .help = "artifacts whose last offer was withdrawn"),
     SHAPE_COUNT("staged_count", .help = "how many staged flag changes the host may have"),
+    SHAPE_TEXT("history", .help = "with `flags`, as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_ANY("order", .help = "as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_TEXT("flags", .help = "the killed flags, if `switch_tag` has changed", OR_LEFT_OUT),
 };
@@ -69,7 +72,8 @@ struct stops_news {
     struct flag_text *killed, *file; /* `file` is NULL while the host lacks `killed` */
     json_t *rollbacks, *withdrawn;
     size_t staged_count;
-    bool is_stale;
+    bool is_stale, is_ahead;
+    uint64_t since_ms; /* for evaluator_killed_since() */
     uint64_t switches_version;
     char switch_tag[BEARINGS_TAG_BYTES], notice_tag[BEARINGS_TAG_BYTES];
 };
@@ -176,7 +180,7 @@ static enum error_code read_news(const struct host_stops *self, struct view *vie
 {
     news->switches_version = local_switches_version(self->desk.switches);
     const uint64_t hash = bearings_hash_switches(view, self->desk.switches);
-    if (evaluator_killed(self->desk.evaluator, view, &news->killed, error) != ERROR_OK)
+    if (evaluator_killed_since(self->desk.evaluator, view, news->since_ms, &news->killed, error) != ERROR_OK)
         return error->code;
     (void)text_print(news->switch_tag, sizeof news->switch_tag, "%" PRIx64,
                      hash + span_hash(span_text(news->killed->tag)));
@@ -220,6 +224,10 @@ static void write_answer(const struct host_stops *self, struct view *view, const
     json_object_set(out->json, "withdrawn", news->withdrawn);
     if (news->file != NULL)
         return;
+    char history[HOST_HISTORY_BYTES];
+    standing_name_history(view, history);
+    if (!news->is_ahead)
+        json_object_set_new(out->json, "history", json_string(history));
     json_object_set_new(out->json, "order",
                         bearings_order(view, reader_meta(view_reader(view))->time_ms, self->desk.switches));
     out->flags = news->killed;
@@ -231,15 +239,16 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
 {
     struct service_status node;
     service_status(self->desk.service, &node);
-    if (node.copy ||
-        (text_given(self->cluster_id) && strcmp(self->cluster_id, node.consensus.cluster_id) != 0 &&
-         !(name_valid(self->cluster_id) && view_host_adopted(view, self->cluster_id)))) {
+    const struct standing standing = standing_find(view, &node.consensus, self->host_id, &self->seen, false);
+    if (node.copy || standing.is_refused) {
         (void)error_set(&out->error, ERROR_UNAVAILABLE, "%s",
                         node.copy ? SERVICE_COPY : "the host follows another cluster");
         return HOST_SYNC_REFUSE;
     }
     struct stops_news news = {
         .rollbacks = json_array(), .withdrawn = json_array(), .is_stale = node.freshness != NODE_CURRENT};
+    news.is_ahead = standing.lost[0] != '\0' || standing.is_newer;
+    news.since_ms = standing.since_ms;
     enum host_sync_step step = HOST_SYNC_REFUSE;
     out->index = view_index(view);
     if (read_news(self, view, &news, &out->error) == ERROR_OK) {

@@ -15,6 +15,7 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/standing.h"
 
 #define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
 #define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
@@ -25,10 +26,6 @@
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
 
-struct host_seen {
-    const char *cluster_id;
-    uint64_t generation, index;
-};
 struct host_sync {
     struct host_report report;
     uint64_t number;
@@ -42,11 +39,17 @@ struct host_sync {
     struct host_sync_desk desk;
     const struct service_status *node; /* only during a look: it is too large to keep for each waiting host */
     uint64_t began_ms, until_ms, pause_ends_ms;
-    uint64_t rollbacks_hash;  /* of those in the last look */
-    bool is_adopted;          /* this cluster has taken over the hosts of the one that it has seen */
-    enum host_sync_step step; /* whose outcome comes next */
-    bool is_heard, is_asked;  /* the leader, since it last waited */
-    const char *unconfirmed;  /* why nothing may be activated; NULL: it may */
+    uint64_t rollbacks_hash;   /* of those in the last look */
+    struct host_memory memory; /* as the agent has sent it */
+    enum host_sync_step step;  /* whose outcome comes next */
+    bool is_heard, is_asked;   /* the leader, since it last waited */
+    const char *unconfirmed;   /* why nothing may be activated; NULL: it may */
+    struct standing standing;
+    const char *obstacle; /* why the host keeps what it has; NULL: it follows this cluster */
+    bool must_compare;    /* its agent has yet to compare its flags with `file` */
+    bool is_current;      /* the leader has confirmed this node's state since the host asked */
+    bool is_freed;        /* the host is ahead only by its record, and may follow again */
+    char history[HOST_HISTORY_BYTES];
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
     json_t *staged, *order;
@@ -57,13 +60,6 @@ struct host_sync {
     bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
 };
 
-static const struct field seen_fields[] = {
-    ROW(host_seen, cluster_id, FIELD_TEXT, .max = CLUSTER_ID_BYTES - 1),
-    ROW(host_seen, generation, FIELD_U64),
-    ROW(host_seen, index, FIELD_U64),
-};
-static const struct schema seen_schema = SCHEMA("host seen", struct host_seen, seen_fields);
-
 static const struct field sync_fields[] = {
     ROW_AS(host_sync, report.host_id, "host_id", FIELD_NAME, .required = true),
     ROW_AS(host_sync, report.incarnation, "incarnation", FIELD_TEXT, .max = HOST_AGENT_BYTES - 1,
@@ -73,8 +69,8 @@ static const struct field sync_fields[] = {
     ROW_AS(host_sync, report.labels, "labels", FIELD_MAP,
            .count_offset = offsetof(struct host_sync, report.label_count), .max = 2 * PLAN_LABELS_MAX,
            .help = "what the targets of plans match; the first 32 are kept"),
-    ROW_AS(host_sync, seen, "seen", FIELD_STRUCT, .schema = &seen_schema,
-           .help = "cluster_id, generation and index of the newest answer that the agent has"),
+    ROW_AS(host_sync, seen, "seen", FIELD_STRUCT, .schema = &host_seen_schema,
+           .help = "of the newest answer that the agent has followed"),
     ROW_AS(host_sync, report.artifacts, "artifacts", FIELD_LIST,
            .count_offset = offsetof(struct host_sync, report.artifact_count), .schema = &host_told_schema,
            .help = "all that the host has; 64 are kept"),
@@ -96,6 +92,8 @@ static const struct field sync_fields[] = {
     ROW_AS(host_sync, acts, "local", FIELD_LIST, .count_offset = offsetof(struct host_sync, act_count),
            .schema = &held_act_schema, .max = LOCAL_ACTS_MAX,
            .help = "local activations of kill switches that it obeys"),
+    ROW_AS(host_sync, report.memory, "memory", FIELD_STRUCT, .schema = &host_memory_schema,
+           .help = "after an answer with `ahead`: how the host differs from the cluster"),
 };
 const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, sync_fields);
 
@@ -176,22 +174,15 @@ static const char *named_twice(const struct host_report *report)
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,
                                 uint64_t pause_ms, struct error *error)
 {
-    struct service_status node;
     fit_report(&self->report, desk->arena);
     const char *twice = named_twice(&self->report);
     if (twice != NULL)
         return error_set(error, ERROR_INVALID, "artifacts: \"%s\" is there twice", twice);
     self->desk = *desk;
-    service_status(desk->service, &node);
-    const char *own = node.consensus.cluster_id, *seen = self->seen.cluster_id;
-    if (own[0] != '\0' && name_valid(seen) && strcmp(seen, own) != 0)
-        self->report.followed = seen;
-    else if (name_valid(seen) && self->seen.generation == node.consensus.generation)
-        self->report.seen = self->seen.index;
+    self->memory = self->report.memory;
     self->began_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
     self->pause_ends_ms = self->began_ms + pause_ms;
-    schema_pack(&host_report_schema, &self->report, desk->packed);
     return ERROR_OK;
 }
 
@@ -201,6 +192,8 @@ enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_d
  * newest state turns flags off on hosts, and never on. */
 static enum sync_flags flags_next(const struct sync_facts *facts)
 {
+    if (facts->must_compare && !(facts->follows && facts->lacks_killed))
+        return SYNC_FLAGS_ALL;
     return !facts->wants_flags                       ? SYNC_FLAGS_UNWANTED
            : !facts->follows                         ? SYNC_FLAGS_LACKING
            : !facts->all_flags_known                 ? SYNC_FLAGS_KILLED
@@ -226,7 +219,7 @@ struct sync_next sync_next(const struct sync_facts *facts)
     } else if ((facts->is_held || facts->has_news) && !facts->is_asked && !facts->is_left_behind) {
         next.step = HOST_SYNC_CONFIRM;
     } else if (facts->is_held) {
-        next.orders = SYNC_ORDERS_NONE;
+        next.orders = facts->is_ahead ? SYNC_ORDERS_REVERTS : SYNC_ORDERS_NONE;
     } else if (facts->is_left_behind ? is_due || facts->time_is_up
                                      : facts->has_news && !facts->is_confirmed) {
         next.orders = SYNC_ORDERS_REVERTS;
@@ -239,25 +232,12 @@ struct sync_next sync_next(const struct sync_facts *facts)
 
 /* --- what there is for the host --- */
 
-/* Why this node can't tell the host anything; NULL: it can. @param follows  whether the host is this cluster's */
-static const char *out_of_step(const struct host_sync *self, uint64_t index, bool *follows)
+/* Why this node can't tell the host anything new; NULL: it can. */
+static const char *find_hold(const struct host_sync *self)
 {
-    const struct host_seen *seen = &self->seen;
-    const struct consensus_status *now = &self->node->consensus;
-    const bool is_new = seen->cluster_id == NULL || seen->cluster_id[0] == '\0',
-               is_ours = !is_new && strcmp(seen->cluster_id, now->cluster_id) == 0;
-    *follows = !self->node->copy && (is_new || is_ours || self->is_adopted);
-    if (self->node->copy)
-        return SERVICE_COPY;
-    if (!*follows)
-        return arena_printf(self->desk.arena,
-                            "the host has followed cluster %s, and this is another one. If it takes that "
-                            "one's place: look at its plans, then autonomy fleet adopt %s",
-                            seen->cluster_id, seen->cluster_id);
-    return is_ours && (seen->generation > now->generation ||
-                       (seen->generation == now->generation && seen->index > index))
-               ? "the host has seen a newer state than this node has"
-               : NULL;
+    return self->node->copy          ? SERVICE_COPY
+           : self->standing.is_newer ? "the host has seen a newer state than this node has"
+                                     : self->obstacle;
 }
 
 /* The end of the last kill switch is to be seen, too: else a host would count as having the next one, if that is the same. */
@@ -298,36 +278,121 @@ static bool lacks_facts(const struct host_sync *self, uint32_t level)
     return false;
 }
 
-static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
-                                  struct error *error)
+static enum error_code read_flags(struct host_sync *self, struct view *view, struct error *error)
 {
     struct evaluator *evaluator = self->desk.evaluator;
-    enum error_code code = view_host_orders(view, &self->report, orders, error);
-    if (code == ERROR_OK && orders->differs && !orders->is_twin &&
-        lacks_facts(self, reader_meta(view_reader(view))->level)) {
-        orders->differs = false;
-        orders->is_asked = true;
-    }
-    self->is_adopted = name_valid(self->seen.cluster_id) && view_host_adopted(view, self->seen.cluster_id);
     self->switches = local_switches_version(self->desk.switches);
     self->has_local_switch = local_switches_any_holds(self->desk.switches, view_reader(view));
     self->file = self->killed = NULL;
-    if (code != ERROR_OK || self->flags == NULL)
-        return code;
-    code = evaluator_killed(evaluator, view, &self->killed, error);
+    if (self->flags == NULL)
+        return ERROR_OK;
+    const uint64_t since_ms = self->flags[0] != '\0' ? self->standing.since_ms : 0;
+    enum error_code code = evaluator_killed_since(evaluator, view, since_ms, &self->killed, error);
     /* All flags may take a while. An agent that doesn't say what it has seen would get nothing else for ever. */
-    if (code == ERROR_OK && (self->flags_seen == NULL || !lacks_killed(self)))
+    if (code == ERROR_OK &&
+        (self->flags_seen == NULL || !lacks_killed(self) || self->standing.lost[0] != '\0'))
         code = evaluator_file(evaluator, view, &self->file, error);
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
-    if (code != ERROR_OK) {
-        flag_text_release(self->killed);
-        host_orders_done(orders);
-    } else if (self->takes_staged && self->file != NULL) {
+    if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->standing.lost[0] != '\0')) {
         const char *had[STAGED_CHANGES_MAX];
         self->staged_count = find_staged(&self->report, had);
         self->staged = host_flags_list_staged(view, self->report.host_id, had, self->staged_count);
     }
     return code;
+}
+
+static bool is_new_change(const json_t *change)
+{
+    return json_object_get(change, "flags") != NULL;
+}
+
+static bool has_other_staged(const struct host_sync *self)
+{
+    for (size_t i = 0; i < json_array_size(self->staged); i++)
+        if (is_new_change(json_array_get(self->staged, i)))
+            return true;
+    return json_array_size(self->staged) != self->staged_count;
+}
+
+/* An agent that returns a history also compares flags, once it knows that it is ahead. */
+static void note_memory(struct host_sync *self)
+{
+    struct host_memory *memory = &self->report.memory;
+    const char *compared = self->memory.compared;
+    const bool has_file =
+        self->file == NULL || self->flags[0] == '\0' || strcmp(self->file->tag, self->flags) == 0;
+    const bool has_compared = !has_file && compared != NULL && strcmp(compared, self->file->tag) == 0;
+    *memory = self->memory;
+    if (has_file)
+        memory->difference_count = memory->flag_count = memory->switch_count = memory->lack_count = 0;
+    memory->compared = NULL;
+    memory->flags_differ =
+        !(has_file || (has_compared && memory->difference_count == 0)) || has_other_staged(self);
+    memory->is_complete = compared != NULL ? has_file || has_compared : !text_given(self->seen.history);
+    self->must_compare = compared != NULL && !memory->is_complete;
+}
+
+/* Adds what this node has found out to the host's report. The loop must hear a changed one again. */
+static void complete_report(struct host_sync *self)
+{
+    struct host_report *report = &self->report;
+    const bool is_ahead = self->standing.lost[0] != '\0';
+    self->is_heard &= is_ahead == (report->followed != NULL);
+    if (self->is_heard && !is_ahead)
+        return; /* as it was packed */
+    report->followed = is_ahead ? self->standing.lost : NULL;
+    report->ahead_ms = self->standing.ahead_ms;
+    report->seen = !is_ahead && name_valid(self->seen.cluster_id) &&
+                           self->seen.generation == self->node->consensus.generation
+                       ? self->seen.index
+                       : 0;
+    report->memory = (struct host_memory){0};
+    self->must_compare = false;
+    if (is_ahead)
+        note_memory(self);
+    bytes_clear(self->desk.packed);
+    schema_pack(&host_report_schema, report, self->desk.packed);
+}
+
+/* An agent without a history can't show that it has followed since, so its record is cleared once it may follow. */
+static void judge_ahead(struct host_sync *self, struct view *view, struct host_orders *orders)
+{
+    self->obstacle =
+        standing_find_obstacle(view, &self->standing, &self->report, !orders->differs, self->desk.arena);
+    if (self->obstacle != NULL)
+        standing_limit_orders(view, &self->standing, self->report.host_id, orders);
+    self->must_compare &= self->obstacle != NULL;
+    orders->is_asked = self->obstacle == NULL;
+    if (self->obstacle != NULL || !self->standing.is_remembered)
+        return;
+    self->is_freed = orders->differs = true;
+    self->standing = (struct standing){0};
+    complete_report(self);
+}
+
+static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
+                                  struct error *error)
+{
+    self->standing =
+        standing_find(view, &self->node->consensus, self->report.host_id, &self->seen, self->is_current);
+    if (self->is_freed)
+        self->standing = (struct standing){0};
+    self->obstacle = NULL;
+    if (read_flags(self, view, error) != ERROR_OK)
+        return error->code;
+    complete_report(self);
+    if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
+        return error->code;
+    if (orders->differs && !orders->is_twin && self->report.followed == NULL &&
+        lacks_facts(self, reader_meta(view_reader(view))->level)) {
+        orders->differs = false;
+        orders->is_asked = true;
+    }
+    if (self->report.followed != NULL && !orders->is_twin)
+        judge_ahead(self, view, orders);
+    else if (!text_given(self->seen.cluster_id) && adoption_is_due(view_reader(view)))
+        self->obstacle = "the cluster was restored, and gives new hosts nothing until: autonomy fleet adopt";
+    return ERROR_OK;
 }
 
 static bool has_all_flags(const struct host_sync *self)
@@ -373,17 +438,13 @@ static void release_flags(struct host_sync *self)
     json_decref(self->staged);
     flag_text_release(self->killed);
     self->staged = NULL;
-}
-
-static bool is_new_change(const json_t *change)
-{
-    return json_object_get(change, "flags") != NULL;
+    self->file = self->killed = NULL;
 }
 
 /* The list goes only with the file of the same state, or to a host that has that file. */
 static void weigh_staged(struct host_sync *self, struct sync_facts *facts)
 {
-    if (self->staged == NULL || facts->is_held || !facts->node_is_fresh) {
+    if (self->staged == NULL || !self->takes_staged || facts->is_held || !facts->node_is_fresh) {
         json_decref(self->staged);
         self->staged = NULL;
         return;
@@ -409,7 +470,7 @@ static uint64_t wait_ends_ms(const struct host_sync *self)
 }
 
 static struct sync_facts facts_of(const struct host_sync *self, const struct host_orders *orders,
-                                  uint64_t index, const char **hold)
+                                  const char **hold)
 {
     struct service *service = self->desk.service;
     struct sync_facts facts = {.is_heard = self->is_heard,
@@ -429,7 +490,10 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
                                .node_is_fresh = self->node->cluster_write_ready &&
                                                 self->node->freshness == NODE_CURRENT &&
                                                 service_caught_up(service)};
-    *hold = out_of_step(self, index, &facts.follows);
+    *hold = find_hold(self);
+    facts.follows = !self->node->copy && !self->standing.is_refused;
+    facts.is_ahead = *hold != NULL && *hold == self->obstacle && self->report.followed != NULL;
+    facts.must_compare = self->must_compare && !self->node->copy;
     facts.is_held = *hold != NULL;
     facts.has_orders |= self->members_tag != NULL && facts.node_is_fresh && lacks_members(self);
     return facts;
@@ -493,6 +557,16 @@ static void add_staged(json_t *staged, bool is_confirmed, json_t *answer)
     json_object_set(answer, "staged", staged);
 }
 
+/* A host that has yet to say how it differs doesn't get the long pause of a hold. */
+static void add_ahead(const struct host_sync *self, const struct sync_next *next, json_t *answer)
+{
+    json_object_set_new(answer, "ahead", json_string(self->report.followed));
+    if (!self->report.memory.is_complete)
+        json_object_set_new(answer, "sync_after_ms", json_integer(FLAGS_AFTER_MS));
+    if (next->flags == SYNC_FLAGS_ALL)
+        json_object_set_new(answer, "flags_to_compare", json_true());
+}
+
 /* @param orders  taken over */
 static void answer(const struct host_sync *self, const struct sync_next *next, const char *hold,
                    const struct host_orders *orders, struct host_sync_result *out)
@@ -503,7 +577,7 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     if (next->orders == SYNC_ORDERS_NONE) {
         json_array_clear(orders->offers);
         json_array_clear(relay_orders);
-    } else if (next->orders == SYNC_ORDERS_REVERTS) {
+    } else if (next->orders == SYNC_ORDERS_REVERTS && hold == NULL) {
         hold = is_left_behind ? self->node->stale_reason
                               : self->unconfirmed; /* older agents move when they are held */
         drop_new(orders->offers, 0);
@@ -520,6 +594,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                           sync_after_ms(is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
                                         has_offers, next->flags));
     add_staged(self->staged, next->orders == SYNC_ORDERS_ALL, out->json);
+    json_object_set_new(out->json, "history", json_string(self->history));
+    if (self->obstacle != NULL && self->report.followed != NULL)
+        add_ahead(self, next, out->json);
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);
     if (self->node->freshness != NODE_CURRENT)
@@ -588,12 +665,14 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         return HOST_SYNC_REFUSE;
     out->index = view_index(view);
     const uint64_t time_ms = reader_meta(view_reader(view))->time_ms;
+    standing_name_history(view, self->history);
     view_pass_time(view, service_state_time_ms(service));
     const enum error_code code = read_state(self, view, &orders, &out->error);
     if (code == ERROR_OK)
         read_order(self, view, time_ms);
     service_view_close(service, view);
     if (code != ERROR_OK) {
+        release_flags(self);
         out->code = code == ERROR_CONFLICT ? result_name(RESULT_LEVEL_NOT_REACHED) : NULL;
         return HOST_SYNC_REFUSE;
     }
@@ -612,7 +691,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         return HOST_SYNC_HEAR;
     }
     shorten_wait(self, &orders);
-    struct sync_facts facts = facts_of(self, &orders, out->index, &hold);
+    struct sync_facts facts = facts_of(self, &orders, &hold);
     weigh_staged(self, &facts);
     const struct sync_next next = sync_next(&facts);
     const bool is_repeat = self->is_heard;
@@ -645,6 +724,7 @@ enum host_sync_step host_sync_advance(struct host_sync *self, const struct outco
 {
     *out = (struct host_sync_result){0};
     if (self->step == HOST_SYNC_CONFIRM) {
+        self->is_current |= outcome->error == ERROR_OK;
         self->unconfirmed =
             outcome->error == ERROR_OK
                 ? NULL

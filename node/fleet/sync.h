@@ -23,6 +23,7 @@ struct sync_facts {
     bool is_asked;       /* the leader, whether this node is up to date, since the request last waited */
     bool is_confirmed;   /* it is */
     bool is_held;        /* this node can't tell the host anything */
+    bool is_ahead;       /* because the host is; it still gets the rollbacks that are left in its orders */
     bool is_left_behind; /* this node is, so no leader would confirm it */
     bool has_orders, has_news; /* there is something to do; and it needs the leader's word */
     bool differs;              /* the record has yet to say what the host says: then its orders may be old */
@@ -32,6 +33,7 @@ struct sync_facts {
     bool wants_flags, has_all_flags, lacks_killed; /* the host */
     bool follows;                                  /* it is this cluster's */
     bool all_flags_known;                          /* else what is killed goes ahead */
+    bool must_compare; /* it is ahead, and needs all flags only to say how its own differ */
     bool node_is_fresh;
 };
 

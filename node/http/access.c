@@ -17,6 +17,7 @@
 #include "node/http/request.h"
 #include "node/http/router.h"
 #include "node/http/seldom.h"
+#include "node/http/strangers.h"
 
 /* Fuzzed by: tls, route */
 
@@ -171,8 +172,12 @@ static bool take_credential(struct request *request, struct view *view, const ui
     struct error error = {0};
     struct proof proof;
     if (!view_proves(view, digest, &proof, &error)) {
-        if (is_sure(request, &error))
-            unproven(request, error.message);
+        if (!is_sure(request, &error))
+            return false;
+        if (request->route->for_hosts)
+            strangers_note(server_strangers(request->server), request_parameter(request, "host_id"),
+                           service_now_ms(request->service));
+        unproven(request, error.message);
         return false;
     }
     const bool judged_before = request->prover[0] != '\0';

@@ -129,6 +129,11 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_YES_NO,
      .otherwise = "false",
      .help = "publish the plan in the same command"},
+    {.name = "despite_differences",
+     .type = ARGUMENT_YES_NO,
+     .otherwise = "false",
+     .help =
+         "the hosts follow this cluster, even if that changes their flags, or their versions below level 5"},
     {.name = "dry_run",
      .type = ARGUMENT_YES_NO,
      .otherwise = "false",

@@ -39,6 +39,7 @@
 #include "node/http/request.h"
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
+#include "node/http/strangers.h"
 #include "node/http/stream.h"
 #include "node/http/target.h"
 
@@ -82,6 +83,7 @@ struct http_server {
     struct stream_hub *streams;
     struct evaluator *evaluator;
     struct surveys *surveys;
+    struct strangers *strangers;
     uint16_t port;
     atomic_bool quiesced;
     _Atomic uint32_t busy;  /* requests between their headers and the end of their answer */
@@ -112,6 +114,11 @@ bool server_quiesced(const struct http_server *self)
 uint64_t server_write_timeout_ms(const struct http_server *self)
 {
     return self->options.write_timeout_ms;
+}
+
+struct strangers *server_strangers(struct http_server *self)
+{
+    return self->strangers;
 }
 
 struct surveys *server_surveys(struct http_server *self)
@@ -700,6 +707,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
                                     options->proxies);
     self->count = http_count_new();
     self->evaluator = evaluator_new(options->local_switches);
+    self->strangers = strangers_new();
     self->surveys = surveys_new(options->stale_after_ms);
     for (size_t i = 0; i < LANE_COUNT; i++)
         self->lanes[i] = lane_new();
@@ -760,6 +768,7 @@ void http_server_close(struct http_server *self)
     http_count_free(self->count);
     evaluator_free(self->evaluator);
     surveys_free(self->surveys);
+    strangers_free(self->strangers);
     bytes_done(&self->openapi);
     server_free(self);
 }

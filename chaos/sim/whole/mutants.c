@@ -149,7 +149,7 @@ const struct mutant sim_mutants[] = {
     HOOK("agent-dozes", "an agent sleeps for seconds after each answer",
          .caught_by = "stop/switch|stop/rollback", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("seen-forgotten", "an agent takes the position of a node that is behind it",
-         .caught_by = "recovery/behind", .seeds = 400, .scenario = "bad-day", .nodes = 1),
+         .caught_by = "recovery/moves", .seeds = 100, .scenario = "recovery", .nodes = 1),
     HOOK("sickness-untold", "an agent reports any installed version as healthy",
          .caught_by = "green/status|green/release|green/own-return", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("one-stream", "an agent holds no second stream",

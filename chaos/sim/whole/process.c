@@ -99,6 +99,29 @@ void process_crash(struct process *self)
     self->drill_sync_ms = 0;
 }
 
+static enum error_code force_quorum(struct service *service, void *context, struct error *error)
+{
+    const struct process *node = context;
+    struct bytes record;
+    bytes_init(&record, 0);
+    sim_command("quorum.force", "force-quorum/2", "olga", clock_utc_ms(),
+                text_of("{\"node_id\": %" PRIu64
+                        ", \"generation\": 2, \"term\": 1, \"lost\": \"the others\", \"reason\": \"r\"}",
+                        node->node_id),
+                &record);
+    const enum error_code code = consensus_force_quorum(service->consensus, bytes_span(&record), error);
+    bytes_done(&record);
+    return code;
+}
+
+void process_force_quorum(struct process *self)
+{
+    struct error error = {0};
+    world.starting = self;
+    REQUIRE(node_visit(&self->config, force_quorum, self, &error) == EXIT_CLEAN, "recovery", "%s",
+            error.message);
+}
+
 void process_turn(struct process *self)
 {
     struct node *node = self->node;

@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "chaos/sim/fake_disk.h"
 #include "chaos/sim/whole/world.h"
 #include "chaos/sim/whole/wrap.h"
 #include "fsm/fsm.h"
 #include "fsm/view.h"
+#include "node/node_internal.h"
 
 #define PAST_MAX 65536u
 
@@ -61,6 +63,13 @@ void reference_open(void)
     remember_state();
 }
 
+void reference_save(const char *folder)
+{
+    struct error error = {0};
+    CHECK(fsm_flush(reference.fsm, &error) == ERROR_OK, "%s", error.message);
+    fake_disk_copy("/reference/state", folder);
+}
+
 void reference_stop(void)
 {
     reference.is_stopped = true;
@@ -80,5 +89,6 @@ struct view *reference_view_at(uint64_t index)
 
 struct view *reference_view(void)
 {
-    return reference_view_at(reference.index);
+    const struct process *leader = reference.is_stopped ? world_leader() : NULL;
+    return leader != NULL ? state_view(leader->node->service.state) : reference_view_at(reference.index);
 }

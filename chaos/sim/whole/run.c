@@ -42,6 +42,7 @@ static const struct scenario {
     {"second-failure", play_second_failure, 1},
     {"switch-race", play_switch_race, 2},
     {"bad-day", play_bad_day, 0}, /* only by name */
+    {"recovery", play_recovery, 0},
     {"tight-spot", play_tight_spot, 0},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])

@@ -74,21 +74,6 @@ void play_deaf_leader(void)
     await_all_clear();
 }
 
-static enum error_code force_quorum(struct service *service, void *context, struct error *error)
-{
-    const struct process *node = context;
-    struct bytes record;
-    bytes_init(&record, 0);
-    sim_command("quorum.force", "force-quorum/2", "olga", clock_utc_ms(),
-                text_of("{\"node_id\": %" PRIu64
-                        ", \"generation\": 2, \"term\": 1, \"lost\": \"the others\", \"reason\": \"r\"}",
-                        node->node_id),
-                &record);
-    const enum error_code code = consensus_force_quorum(service->consensus, bytes_span(&record), error);
-    bytes_done(&record);
-    return code;
-}
-
 static void define_flag_at(const struct process *node, const char *path)
 {
     const struct question define = {
@@ -100,15 +85,12 @@ static void define_flag_at(const struct process *node, const char *path)
 /* One node is forced to continue alone, although the majority lives. Both sides take changes, and the forced side wins. */
 void play_forced_fork(void)
 {
-    struct error error = {0};
     world_form(3);
-    struct process *forced = world.starting =
-        &world.processes[world_draw(1, 2)]; /* it finds the others by its `join` */
+    struct process *forced = &world.processes[world_draw(1, 2)]; /* it finds the others by its `join` */
     reference_stop();
     process_crash(forced);
     world_isolate(forced->number, true);
-    REQUIRE(node_visit(&forced->config, force_quorum, forced, &error) == EXIT_CLEAN, "recovery", "%s",
-            error.message);
+    process_force_quorum(forced);
     process_start(forced);
     define_flag_at(forced, "/v1/flags/kept/definition");
     define_flag_at(&world.processes[(forced->number + 1) % world.count], "/v1/flags/lost/definition");

@@ -41,5 +41,6 @@ void play_second_failure(void);
 
 /* bad_day/scenario.c */
 void play_bad_day(void);
+void play_recovery(void);
 void play_tight_spot(void);
 void play_switch_race(void);

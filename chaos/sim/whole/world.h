@@ -104,6 +104,8 @@ struct process *process_add(const char *settings);
 void process_start(struct process *self);
 /** A power cut: nothing is closed or answered, and unsynced writes are lost. */
 void process_crash(struct process *self);
+/** Makes a node that is down the only voter. */
+void process_force_quorum(struct process *self);
 /** Runs one turn of its loop, and restarts the node if it asks for that. */
 void process_turn(struct process *self);
 bool process_is_awake(const struct process *self);
@@ -122,8 +124,10 @@ void world_apply_faults(void);
 void reference_open(void);
 /** For a scenario that forks the history on purpose. */
 void reference_stop(void);
+/** Copies its store, as a backup does. */
+void reference_save(const char *folder);
 uint64_t reference_index(void);
-/** These views stay open. */
+/** These views stay open. Once the reference has stopped, the first is the leader's. */
 struct view *reference_view(void);
 struct view *reference_view_at(uint64_t index);
 

@@ -159,6 +159,36 @@ static void stay(struct party *self)
                  "the host has stayed on what it ran; a retry or a newer plan moves it");
 }
 
+/* --- since it was adopted --- */
+
+/* The host follows the plans like any other once they agree with it anyway, or its adopted version is long gone. */
+static void forget_adoption(struct party *self)
+{
+    struct seats *seats = &self->seats;
+    const char *kept = seats->is.adopted.version;
+    if (kept == NULL || seats->host.followed != NULL)
+        return;
+    const char *on = seats->is.on != NULL ? seats->is.on : HOST_NO_VERSION;
+    const struct wanted planned = seats_find_planned(seats, self->apply->arena);
+    size_t later_versions = 0;
+    for (size_t i = 0; i < seats->is.ran_count; i++) {
+        const struct wanted_plan *plan = decider(self, seats->is.ran[i]);
+        later_versions +=
+            plan != NULL && plan->ordered_ms > seats->is.adopted.since_ms && plan->phase == PLAN_COMPLETED;
+    }
+    const bool agrees = planned.why == WANTED_NO_PLAN
+                            ? version_same(kept, HOST_NO_VERSION)
+                            : planned.why == WANTED_RUNS_IT && planned.by->phase == PLAN_COMPLETED &&
+                                  planned.by->ordered_ms <= seats->is.adopted.since_ms;
+    if (later_versions < EVIDENCE_RAN_MAX && (!agrees || !version_same(on, kept)))
+        return;
+    seats->row->adopted = (struct host_adopted){0};
+    seats->is.adopted.version = NULL;
+    for (size_t i = 0; i < seats->count; i++)
+        seats->plans[i].is_suspended = false;
+    host_write(self->apply, &seats->host);
+}
+
 /* --- its turn --- */
 
 static bool is_guarded(const struct seat *seat)
@@ -173,7 +203,10 @@ static uint64_t stage_of(const struct party *self, const struct seat *seat)
     const struct plan *plan = seat->plan;
     const struct plan_node *node = &seat->node;
     const struct candidate who = candidate_host(plan, &self->seats.host);
-    const uint64_t stage = self->seats.is.is_pinned ? PLAN_STAGE_NONE : plan_stage_of(plan, &who);
+    const bool is_out =
+        self->seats.is.is_pinned ||
+        (plan_of(self, seat)->is_suspended && !version_same(self->seats.is.on, plan->artifact.version));
+    const uint64_t stage = is_out ? PLAN_STAGE_NONE : plan_stage_of(plan, &who);
     const bool has_turn = node->called || node->ran ||
                           (node->state != NODE_PENDING && node->state != NODE_SUPERSEDED) ||
                           version_same(self->seats.is.on, plan->artifact.version);
@@ -617,6 +650,7 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     }
     for (uint32_t i = 0; i < count; i++)
         meet(&party, &plans[i]);
+    forget_adoption(&party);
     party.slots = slots_begin(apply, &party.seats, party.artifact);
     note_refusal(&party);
     date_failures(&party);

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 #include "fsm/flags/flag.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -94,6 +95,8 @@ uint32_t view_monitor_tasks(struct view *self, const char *after, struct arena *
     struct store_key first = monitor_plan_key(after);
     struct watched watched = {.arena = arena};
     uint32_t count = 0;
+    if (adoption_is_due(view_reader(self)))
+        return 0;
     store_key_append_u8(&first, 0);
     view_scan_range(self, &first, &limit, false, gather_plan, &watched);
     for (uint32_t i = 0; i < watched.count; i++) {

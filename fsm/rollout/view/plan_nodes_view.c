@@ -22,11 +22,10 @@ static const char *detail_of(struct view *view, const struct plan *plan, const s
     if ((node->state != NODE_OFFERED && node->state != NODE_REVERT_OFFERED && !is_late) ||
         !host_read(view_reader(view), node->node_id, arena, &host))
         return node->detail;
-    const char *followed = host_awaits_adoption(view_reader(view), &host);
-    if (followed != NULL)
+    if (host.followed != NULL)
         return arena_printf(
             arena, "it follows another cluster: autonomy fleet adopt %s --reason \"restored from a backup\"",
-            followed);
+            host.followed);
     if (node->state == NODE_REVERT_OFFERED)
         return node->detail;
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);

@@ -111,11 +111,17 @@ struct plan_wish {
     bool is_immediate; /* and its pace is */
     bool must_abort;   /* the version that the host is switching to was taken back */
     bool retry_is_one_way;
-    const char *retry; /* the version that it may try again while nothing serves; NULL: none */
+    uint64_t recalled_ms; /* when a person last took back what it runs; 0: never */
+    const char *retry;    /* the version that it may try again while nothing serves; NULL: none */
     bool has_no_way_back, way_back_has_failed; /* so it keeps a version that was taken back */
     const char
         *released_by; /* the newest completed plan for the host; NULL: there is none, or it is a removal */
 };
+
+struct version_difference;
+/** See fsm/fleet/adoption.h. @return false: the host has what the plans want in the end, or there is no such host */
+bool plan_find_difference(struct reader reader, const char *host_id, const char *artifact,
+                          struct arena *arena, struct version_difference *out);
 
 struct host_facts;
 /** As plan_wanted(), with `must_abort` and `retry`. @param facts  as the host reports them now, at any level */

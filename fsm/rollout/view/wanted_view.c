@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
@@ -44,10 +45,14 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
                             wanted->by->version);
     case WANTED_PINNED:
         return seats->row != NULL ? arena_printf(arena, "it is pinned by %s", seats->row->pin) : "";
+    case WANTED_ADOPTED:
     case WANTED_NO_PLAN:
     case WANTED_WHY_COUNT:
         break;
     }
+    if (seats->is.adopted.version != NULL)
+        return "it keeps what it had before the cluster was recovered, until a new release, a retry or an "
+               "undo";
     return "no plan has anything for it";
 }
 
@@ -103,6 +108,54 @@ static void keep_behind_barrier(const struct seats *seats, const char *installed
         wish->version = installed;
 }
 
+/* @param arena  of PLAN_LINEUP_BYTES */
+static bool read_seats(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
+                       struct seats *out)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const uint32_t found = plan_started(reader, artifact, arena, PLAN_STARTED_MAX, plan_ids);
+    struct plan *plans = arena_new(arena, (found + 1) * sizeof *plans);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < found; i++)
+        count += plan_read(reader, plan_ids[i], arena, &plans[count]);
+    return seats_read(reader, arena, artifact, plans, count, host_id, out);
+}
+
+/* Will the host go there once it is adopted? */
+static bool is_ordered(const struct seats *seats, const struct wanted *planned)
+{
+    return seats->is.adopted.version != NULL &&
+           ((planned->why == WANTED_OFFERED && !planned->by->is_suspended) ||
+            wanted_version(seats->plans, seats->count, &seats->is, true).why == WANTED_TAKEN_BACK);
+}
+
+bool plan_find_difference(struct reader reader, const char *host_id, const char *artifact,
+                          struct arena *arena, struct version_difference *out)
+{
+    struct seats seats;
+    struct arena own;
+    bool differs = false;
+    arena_init(&own, PLAN_LINEUP_BYTES);
+    if (read_seats(reader, host_id, artifact, &own, &seats)) {
+        const struct wanted planned = seats_find_planned(&seats, &own);
+        const char *has = seats.is.on != NULL ? seats.is.on : HOST_NO_VERSION;
+        differs = planned.version != NULL && !version_same(planned.version, has);
+        if (differs)
+            *out = (struct version_difference){
+                .artifact = artifact,
+                .has = arena_printf(arena, "%s", has),
+                .planned = arena_printf(arena, "%s", planned.version),
+                .plan_id = arena_printf(arena, "%s", planned.by->plan_id),
+                .may_return = planned.why == WANTED_OFFERED &&
+                              wanted_may_return(seats.plans, seats.count, &seats.is, planned.version),
+                .has_plan = wanted_decider(seats.plans, seats.count, has) != NULL,
+                .is_withdrawn = planned.why == WANTED_TAKEN_BACK,
+                .is_ordered = is_ordered(&seats, &planned)};
+    }
+    arena_done(&own);
+    return differs;
+}
+
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out)
 {
@@ -112,16 +165,10 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
 bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char *artifact,
                           const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
-    const char *plan_ids[PLAN_STARTED_MAX];
     struct seats seats;
     struct arena own; /* plans are large, and the caller's may be meant for one */
     arena_init(&own, PLAN_LINEUP_BYTES);
-    const uint32_t found = plan_started(reader, artifact, &own, PLAN_STARTED_MAX, plan_ids);
-    struct plan *plans = arena_new(&own, (found + 1) * sizeof *plans);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < found; i++)
-        count += plan_read(reader, plan_ids[i], &own, &plans[count]);
-    const bool there = seats_read(reader, &own, artifact, plans, count, host_id, &seats);
+    const bool there = read_seats(reader, host_id, artifact, &own, &seats);
     if (there) {
         const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
         const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
@@ -137,8 +184,13 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
             .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
             .released_by = find_release(&seats, arena),
             .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
-            .no_rollback = seats.is.on != NULL &&
-                           wanted_find_barrier(seats.plans, seats.count, version, seats.is.on) != NULL,
+            .no_rollback =
+                seats.is.on != NULL &&
+                wanted_find_barrier(seats.plans,
+                                    wanted_count_newer(seats.plans, seats.count, &seats.is, seats.is.on),
+                                    version, seats.is.on) != NULL,
+            .recalled_ms =
+                left != NULL && wanted_taken_back(left) && !left->is_automatic ? left->repeated_ms : 0,
             .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
         if (out->is_rollback && left != NULL)
             keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);

@@ -27,6 +27,7 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
     const struct plan_node *node = &seat->node;
     const bool ran =
         seat->there && (node->ran || node->state == NODE_ACTIVATED || node->state == NODE_REVERT_OFFERED);
+    const bool is_automatic = plan->last_actor == NULL || strcmp(plan->last_actor, "system") == 0;
     struct wanted_plan seen = {
         .plan_id = plan->plan_id,
         .version = plan->artifact.version,
@@ -35,14 +36,16 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .is_superseded = plan->superseded_by != NULL,
         .is_on_trial = plan_is_guarded(plan) && plan->phase != PLAN_COMPLETED,
         .uninstalls = plan_is_guarded(plan) && !plan->guard.has_completed,
-        .may_be_innocent =
-            plan->current > 0 && (plan->last_actor == NULL || strcmp(plan->last_actor, "system") == 0),
+        .may_be_innocent = plan->current > 0 && is_automatic,
+        .is_automatic = is_automatic,
+        .is_suspended = self->plans[seat - self->all].is_suspended,
         .no_rollback = plan->artifact.no_rollback,
         .despite_no_rollback = plan->despite_no_rollback,
         .checks_previous = plan->rules >= LEVEL_4,
         .halted = plan_halted(plan) || plan_is_frozen(plan),
         .keeps = plan->revert.state == REVERT_KEPT,
         .started_ms = plan->stages[0].opened_ms,
+        .ordered_ms = plan->start_ms != 0 ? plan->created_ms : plan->stages[0].opened_ms,
         .retried_ms = plan->retried_ms,
         .ended_ms = plan->ended_ms,
         .repeated_ms = plan->repeated_ms,
@@ -115,6 +118,10 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         out->is.ran_count = out->row->evidence.ran_count;
         out->is.on = host_version_on(out->row);
         out->is.by_hand_ms = moment_of(reader, out->row->by_hand_ms);
+        out->is.adopted.version = out->row->adopted.version;
+        out->is.adopted.since_ms = moment_of(reader, out->row->adopted.since_ms);
+        out->is.adopted.returns_to = out->row->adopted.returns_to;
+        out->is.adopted.return_count = out->row->adopted.return_count;
     }
     out->all = arena_new(arena, (plan_count + 1) * sizeof *out->all);
     out->plans = arena_new(arena, (plan_count + 1) * sizeof *out->plans);
@@ -127,7 +134,29 @@ bool seats_read(struct reader reader, struct arena *arena, const char *artifact,
         if (out->row != NULL && keeps_failed_first_version(out, &out->plans[i]))
             out->is.on = out->plans[i].version;
     }
+    wanted_suspend_plans(out->plans, plan_count, &out->is);
     return true;
+}
+
+struct wanted seats_find_planned(const struct seats *self, struct arena *arena)
+{
+    struct wanted_plan *plans = arena_new(arena, (self->count + 1) * sizeof *plans);
+    struct wanted_host host = self->is;
+    host.adopted.version = NULL;
+    for (size_t i = 0; i < self->count; i++) {
+        plans[i] = self->plans[i];
+        plans[i].is_suspended = false;
+        plans[i].halted = false;
+        if (plans[i].phase == PLAN_ACTIVE || plans[i].phase == PLAN_PAUSED) { /* it would continue */
+            plans[i].phase = PLAN_ACTIVE;
+            plans[i].has |= plans[i].may_have;
+            plans[i].offers |= plans[i].may_have;
+        }
+    }
+    struct wanted wanted = wanted_version(plans, self->count, &host, true);
+    wanted.by = wanted.by != NULL ? &self->plans[wanted.by - plans] : NULL;
+    wanted.waits_for = NULL;
+    return wanted;
 }
 
 enum host_action seats_action(const struct seats *self, const struct wanted *wanted)

@@ -37,3 +37,5 @@ bool seat_is_late(const struct seat *seat);
 bool seats_offered(const struct seats *self, const struct wanted *wanted);
 /** How the state stores its offer. Below level 5, a rollback to an older plan's version is stored as an activation. */
 enum host_action seats_action(const struct seats *self, const struct wanted *wanted);
+/** What the host would run in the end if it had never been ahead of the cluster. */
+struct wanted seats_find_planned(const struct seats *self, struct arena *arena);

@@ -279,7 +279,7 @@ void undo_take_back(const struct plan *plan, struct wanted_plan *seen)
         seen->ended_ms = UINT64_MAX;
     if (plan->phase != PLAN_CANCELLED)
         seen->phase = PLAN_ROLLED_BACK;
-    seen->keeps = seen->is_superseded = seen->may_be_innocent = false;
+    seen->keeps = seen->is_superseded = seen->may_be_innocent = seen->is_automatic = false;
     seen->repeated_ms = UINT64_MAX;
 }
 

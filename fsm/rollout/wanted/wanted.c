@@ -48,7 +48,7 @@ static bool concerns(const struct wanted_plan *plan)
 
 static bool offers_now(const struct wanted_plan *plan)
 {
-    return concerns(plan) && plan->offers && !plan->halted &&
+    return concerns(plan) && plan->offers && !plan->halted && !plan->is_suspended &&
            (plan->phase == PLAN_ACTIVE || plan->phase == PLAN_COMPLETED);
 }
 
@@ -335,18 +335,93 @@ static const char *find_origin(const struct wanted_plan *plans, size_t plan_coun
     return host->on;
 }
 
+/* --- after a recovery --- */
+
+bool wanted_may_return(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                       const char *version)
+{
+    for (size_t i = 0; i < host->adopted.return_count; i++)
+        if (version_same(host->adopted.returns_to[i], version))
+            return true;
+    for (size_t i = 0; i < plan_count; i++) /* then these plans have every barrier */
+        if (plans[i].ordered_ms <= host->adopted.since_ms &&
+            version_same(plans[i].version, host->adopted.version))
+            return true;
+    return version_same(host->adopted.version, version) ||
+           version_same(host->adopted.version, HOST_NO_VERSION);
+}
+
+void wanted_suspend_plans(struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host)
+{
+    const uint64_t since_ms = host->adopted.since_ms;
+    for (struct wanted_plan *plan = plans; host->adopted.version != NULL && plan < plans + plan_count; plan++)
+        plan->is_suspended =
+            plan->ordered_ms <= since_ms &&
+            (plan->retried_ms <= since_ms || !wanted_may_return(plans, plan_count, host, plan->version));
+}
+
+size_t wanted_count_newer(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                          const char *version)
+{
+    if (!version_same(host->adopted.version, version) || wanted_decider(plans, plan_count, version) != NULL)
+        return plan_count;
+    size_t count = 0;
+    while (count < plan_count && plans[count].ordered_ms > host->adopted.since_ms)
+        count++;
+    return count;
+}
+
+/* A suspended plan may roll itself back only because its hosts have moved on. */
+static bool is_recalled(const struct wanted_host *host, const struct wanted_plan *plan)
+{
+    return plan != NULL && wanted_taken_back(plan) && plan->repeated_ms > host->adopted.since_ms &&
+           !(plan->is_suspended && plan->is_automatic);
+}
+
+static struct wanted keep_adopted(const struct question *all, struct wanted wanted)
+{
+    const struct wanted_host *host = all->host;
+    const char *kept = host->adopted.version;
+    if (kept == NULL || wanted.version == NULL || version_same(wanted.version, host->on))
+        return wanted;
+    const struct wanted stays = {.waits_for = wanted.waits_for, .why = WANTED_ADOPTED};
+    const struct wanted_plan *to = wanted_decider(all->plans, all->plan_count, wanted.version),
+                             *its_plan = wanted_decider(all->plans, all->plan_count, kept),
+                             *left = find_plan_left(all);
+    const bool is_new = to != NULL && !to->is_suspended;
+    if (is_new && wanted.why == WANTED_OFFERED)
+        return wanted;
+    if (!is_recalled(host, left) && (left == NULL || left->is_suspended || !is_given_up(left)))
+        return stays;
+    if (is_new && (its_plan == NULL || to <= its_plan || is_recalled(host, its_plan)))
+        return wanted;
+    if (is_recalled(host, its_plan))
+        return wanted_may_return(all->plans, all->plan_count, host, wanted.version) ||
+                       left->despite_no_rollback
+                   ? wanted
+                   : (struct wanted){NULL, its_plan, wanted.waits_for, WANTED_NO_ROLLBACK};
+    const bool is_lost = version_same(kept, "unknown") || version_same(kept, host->on) ||
+                         (version_same(kept, HOST_NO_VERSION) && !left->uninstalls);
+    return is_lost ? stays : (struct wanted){kept, left, wanted.waits_for, WANTED_TAKEN_BACK};
+}
+
+/* --- all rules together --- */
+
 struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
                              const struct wanted_host *host, bool all_turns)
 {
     if (host->is_pinned && (host->on == NULL || !wanted_adrift(plans, plan_count, host)))
         return (struct wanted){.why = WANTED_PINNED};
-    const struct wanted wanted = keep_destination(&(struct question){plans, plan_count, host},
-                                                  prefer_proven(plans, plan_count, host, all_turns));
+    const struct question all = {plans, plan_count, host};
+    const struct wanted wanted =
+        keep_adopted(&all, keep_destination(&all, prefer_proven(plans, plan_count, host, all_turns)));
     const char *to = wanted.version != NULL     ? wanted.version
                      : wanted.waits_for != NULL ? wanted.waits_for->version
                                                 : NULL;
     const struct wanted_plan *barrier =
-        to != NULL ? wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host), to) : NULL;
+        to != NULL ? wanted_find_barrier(plans, wanted_count_newer(plans, plan_count, host, to),
+                                         find_origin(plans, plan_count, host), to)
+                   : NULL;
     if (barrier == NULL)
         return wanted;
     const struct wanted_plan *next =

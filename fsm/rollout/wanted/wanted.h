@@ -14,6 +14,8 @@
  *       withhold the offers which older levels store.
  *   (6) A host with nothing installed gets nothing older than a completed version that it gave up. Likewise.
  *   (7) An open plan whose version the host never ran is its way back only if there is no other. Since level 5.
+ *   (8) A host that was ahead of the cluster (fsm/fleet/adoption.h) keeps the version that it had, and that is its way back.
+ *       Plans from before the recovery move it only after a retry, or a rollback by a person. Since level 5.
  *
  * All times are moments: the state's time, raised by one where needed, so that no two of an artifact are equal. */
 #pragma once
@@ -37,8 +39,11 @@ struct wanted_plan {
     bool uninstalls;    /* guarded and never completed: a host with nothing to return to loses the artifact */
     bool may_be_innocent; /* it had passed a stage, and no person has rolled it back */
     bool no_rollback, despite_no_rollback;
+    bool is_automatic;    /* its last change was the cluster's own decision */
+    bool is_suspended;    /* by rule (8), it offers this host nothing */
     bool checks_previous; /* it was created at level 4 */
     uint64_t started_ms;  /* its first stage opened */
+    uint64_t ordered_ms;  /* the same, but a scheduled plan was ordered when it was created */
     uint64_t retried_ms;  /* 0: never */
     uint64_t ended_ms;    /* by a rollback or `cancel`; 0: it wasn't */
     uint64_t repeated_ms; /* the last time that it was taken back */
@@ -73,6 +78,12 @@ struct wanted_host {
     size_t ran_count;
     uint64_t enrolled_ms;
     uint64_t by_hand_ms; /* since when it has what somebody gave it on the host itself; 0: it hasn't */
+    struct {
+        const char *version; /* of rule (8); NULL: that doesn't apply */
+        uint64_t since_ms;
+        const char *const *returns_to; /* earlier versions that no lost no_rollback keeps it from */
+        size_t return_count;
+    } adopted;
 };
 
 enum wanted_why {
@@ -85,6 +96,7 @@ enum wanted_why {
     WANTED_NO_WAY_BACK, /* what it has was taken back, and nothing is known that came before */
     WANTED_NO_ROLLBACK, /* what it has was taken back, but the way back would cross `by` */
     WANTED_PINNED,
+    WANTED_ADOPTED,         /* it keeps what it had before the recovery */
     WANTED_WAY_BACK_FAILED, /* what it has was taken back, and it gave up the version of `by` on the way back */
     WANTED_KEEPS_TRYING,    /* it has nothing, and the completed version of `by` has failed there */
     WANTED_WHY_COUNT
@@ -115,6 +127,14 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
                                             const struct wanted_host *host);
 /** Does the host run nothing, or what was taken back; and was that not done by hand since? */
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
+/** May an adopted host go to this version, which a plan from before the recovery brings? Lost plans may have had no_rollback. */
+bool wanted_may_return(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                       const char *version);
+/** Sets `is_suspended` in all plans. */
+void wanted_suspend_plans(struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
+/** How many of the plans may be newer than this version. That is all, unless the host was adopted with it. */
+size_t wanted_count_newer(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
+                          const char *version);
 /** The plan that decides about a version on this host. NULL: none does. */
 const struct wanted_plan *wanted_decider(const struct wanted_plan *plans, size_t plan_count,
                                          const char *version);

@@ -20,6 +20,7 @@
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
 #include "node/http/status.h"
+#include "node/http/strangers.h"
 
 /* Not fuzzed. Input: a time that the node has written itself */
 
@@ -199,6 +200,8 @@ static struct attention_cluster see_cluster(struct request *request, struct view
     cluster.local_act_count =
         local_switches_holding(server_local_switches(request->server), view_reader(view), arena, acts);
     see_archives(request, &cluster);
+    strangers_list(server_strangers(request->server), view, service_now_ms(request->service), arena,
+                   &cluster);
     return cluster;
 }
 

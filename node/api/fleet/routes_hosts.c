@@ -6,7 +6,7 @@
 #include "base/net/refusal.h"
 #include "base/schema/json_text.h"
 #include "fsm/answers.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"
 #include "node/api/routes.h"
@@ -183,6 +183,24 @@ static enum error_code host_get(struct request *request, struct view *view, json
     return view_host(view, request_parameter(request, "host_id"), out, error);
 }
 
+static enum error_code preview_adoption(struct request *request, struct view *view, json_t **out,
+                                        struct error *error)
+{
+    (void)request;
+    return view_adoption(view, out, error);
+}
+
+static enum error_code prepare_adoption(struct request *request, struct error *error)
+{
+    const char *id = json_string_value(json_object_get(request->json, "cluster_id"));
+    bool overrides = false;
+    const enum error_code code = query_bool(request, "despite_differences", &overrides, error);
+    if (code == ERROR_OK && overrides && name_valid(id))
+        json_object_set_new(request->json, "cluster_id",
+                            json_string(adoption_override_id(id, &request->arena)));
+    return code;
+}
+
 static enum error_code restart_check(struct request *request, struct error *error)
 {
     bool dry_run = false;
@@ -232,8 +250,16 @@ const struct route hosts_routes[] = {
     CHANGE("DELETE", "/v1/hosts/{host_id}/pins/{artifact}", &host_unpin_command, .query = "reason",
            .prepare = query_reason, .id = "unpin_host", .about = "Lets it follow those plans again.",
            REASON_EXAMPLE),
+    {.method = "GET",
+     .path = "/v1/fleet/adoption",
+     .kind = ROUTE_SCAN,
+     .view = preview_adoption,
+     .id = "preview_adoption",
+     .about = "After a recovery: the hosts that are ahead of the cluster, and how they differ from it.",
+     ANSWERS(&adoption_shape)},
     CHANGE("POST", "/v1/fleet/adopt", &fleet_adopt_command, .id = "adopt_fleet",
-           .about = "After a restore: adopts the hosts that followed another cluster.",
+           .query = "despite_differences", .prepare = prepare_adoption,
+           .about = "After a recovery: adopts the hosts that followed another cluster, or a lost history.",
            EXAMPLE("{\"cluster_id\": \"0123456789abcdef0123456789abcdef\", \"reason\": \"restored after the "
                    "fire\"}")),
     LIST("/v1/restarts", restart_list, "limit cursor", .id = "list_restarts",

@@ -160,12 +160,13 @@ static void print_unadopted(struct cli *cli, const json_t *rows)
     json_array_foreach(rows, i, row)
     {
         const bool one = json_integer_value(json_object_get(row, "hosts")) == 1;
-        fprintf(cli->out,
-                "\n%s %s another cluster, and %s nothing from this one. If this one takes its place, check "
-                "the plans, then:\n"
-                "  autonomy fleet adopt %s --reason \"restored from a backup\"\n",
-                member_text(cli, row, "hosts"), one ? "host follows" : "hosts follow", one ? "gets" : "get",
-                member_text(cli, row, "cluster_id"));
+        fprintf(
+            cli->out,
+            "\n%s %s another cluster or a lost history, and %s nothing new from this one. This shows what "
+            "differs, and asks before it adopts:\n"
+            "  autonomy fleet adopt %s --reason \"restored from a backup\"\n",
+            member_text(cli, row, "hosts"), one ? "host follows" : "hosts follow", one ? "gets" : "get",
+            member_text(cli, row, "cluster_id"));
     }
 }
 
@@ -402,39 +403,6 @@ static const struct command fleet_remove_row = {
         "Plans stop waiting for it. If its agent is still running, the host reappears with its next request.",
     .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",
     .mcp = {.kind = MCP_CHANGES, .look = &fleet_describe_row},
-};
-
-static enum cli_exit run_fleet_adopt(struct cli *cli)
-{
-    const char *cluster_id = cli->positional[0];
-    json_t *answer = NULL;
-    enum cli_exit exit = confirm(
-        cli,
-        arena_printf(&cli->arena, "lets hosts that have followed cluster %s follow this one", cluster_id),
-        "adopt");
-    if (exit != CLI_DONE)
-        return exit;
-    json_t *body = json_pack("{s:s, s:s}", "cluster_id", cluster_id, "reason", cli_value(cli, "reason"));
-    exit = cli_call(cli, "POST", "/v1/fleet/adopt", body, &answer);
-    json_decref(body);
-    return answer_print(cli, exit, answer);
-}
-
-static const struct command fleet_adopt_row = {
-    .path = "fleet adopt",
-    .summary = "Take over the hosts of a cluster that was restored",
-    .run = run_fleet_adopt,
-    .says = "The hosts of cluster {cluster_id} now follow this one.",
-    .sets = {with_reason_must, with_server_write, with_confirmed, with_output_text},
-    .positional = "CLUSTER_ID",
-    .positional_min = 1,
-    .positional_max = 1,
-    .needs_operator = true,
-    .detail = "Hosts that followed another cluster get nothing from this one until you adopt them, because "
-              "its plans may be older than what they run. Check the plans first. On a host, edgectl doctor "
-              "shows which cluster it followed.",
-    .example = "autonomy fleet adopt 0123456789abcdef0123456789abcdef --reason \"restored after the fire\"",
-    .mcp = {.kind = MCP_CHANGES, .look = &fleet_status_row},
 };
 
 /* --- a new host --- */

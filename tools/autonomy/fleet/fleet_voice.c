@@ -109,8 +109,8 @@ void fleet_print_host(struct cli *cli, const json_t *host)
     if (*member_text(cli, host, "follows_cluster"))
         voice_verdict(cli, MARK_WAITS,
                       voice_fill(cli,
-                                 "{host_id} follows cluster {follows_cluster}, and gets nothing from this "
-                                 "one until `fleet adopt`.",
+                                 "{host_id} follows {follows_cluster}, and keeps what it has "
+                                 "until `fleet adopt`.",
                                  host));
     if (json_array_size(artifacts) == 0)
         voice_verdict(cli, MARK_LATER, voice_fill(cli, "{host_id} has no artifacts.", host));

@@ -11,6 +11,7 @@ struct bad_day {
     uint32_t max_parallel; /* of every release and restart */
     bool has_one_per,
         ignores_one_per;             /* every release has `one_per: site`; the operator has overridden that */
+    bool is_calm;                    /* nothing breaks */
     uint64_t overridden_ms;          /* when the operator last lifted the budget, or continued past hosts */
     uint64_t restarted_ms;           /* when the newest restart began */
     uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
@@ -31,7 +32,8 @@ void trouble_end(void);
 void trouble_invite(void);
 
 /* people.c */
-void people_release(struct sim_version version, bool is_guarded);
+/** @return false: it was refused */
+bool people_release(struct sim_version version, bool is_guarded);
 void people_act(void);
 
 /* promises.c: 2 and 6 */
@@ -60,8 +62,10 @@ void stop_watch_end(void);
 
 /* promise_recovery.c: 5 */
 void recovery_save_disks(void);
-/** All nodes return to the saved disks. Nothing can follow this, since the history has forked. */
-void recovery_check_revert(void);
+enum recovery_kind { RECOVERY_REVERT, RECOVERY_RESTORE, RECOVERY_FORCE };
+/** The cluster returns to what was saved, and adopts its hosts. The other promises' checks end here, since the history has forked. */
+void recovery_check(enum recovery_kind kind);
+void recovery_check_releases(void);
 
 /* expected.c */
 /** As world_fail(), but a check that is expected to fail is only counted. */

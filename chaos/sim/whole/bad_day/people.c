@@ -63,10 +63,10 @@ static struct sim_version draw_version(void)
     return version;
 }
 
-void people_release(struct sim_version version, bool is_guarded)
+bool people_release(struct sim_version version, bool is_guarded)
 {
     if (fleet.shipped + 1 == DAY_VERSIONS_MAX)
-        return;
+        return false;
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *pace =
         is_guarded
@@ -75,17 +75,17 @@ void people_release(struct sim_version version, bool is_guarded)
                       day.max_parallel);
     day.versions[number] = version;
     world_note("release", WORLD_OUTSIDE, number, version.flaw);
-    (void)send_command("POST", "/v1/rollouts",
-                       text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "
-                               "'no_rollback': %s}, 'publish': true, %s%s}",
-                               number, number, version.no_rollback ? "true" : "false", pace,
-                               day.has_one_per ? ", 'one_per': 'site'" : ""));
+    return send_command("POST", "/v1/rollouts",
+                        text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "
+                                "'no_rollback': %s}, 'publish': true, %s%s}",
+                                number, number, version.no_rollback ? "true" : "false", pace,
+                                day.has_one_per ? ", 'one_per': 'site'" : ""));
 }
 
 static void release_next(void)
 {
     const bool is_guarded = world_chance(80);
-    people_release(draw_version(), is_guarded);
+    (void)people_release(draw_version(), is_guarded);
     trouble_invite();
 }
 

@@ -26,11 +26,15 @@ void day_form_cluster(uint32_t nodes)
     fleet.resets_switches = true;
 }
 
-static void open_day(void)
+/* @param nodes  0: any number */
+static void open_day(uint32_t nodes)
 {
     world.report.checks_promises = true;
     world.first_level = world_chance(35) ? LEVEL_4 : 0;
-    day_form_cluster(world.options.nodes != 0 ? world.options.nodes : world_chance(25) ? 3 : 1);
+    day_form_cluster(nodes != 0                 ? nodes
+                     : world.options.nodes != 0 ? world.options.nodes
+                     : world_chance(25)         ? 3
+                                                : 1);
     fleet.starts_empty = world_chance(50);
     fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
@@ -54,7 +58,7 @@ static void await_comeback(void)
 /* The day is twice as long as the minutes of the run, since trials and outages take minutes. */
 void play_bad_day(void)
 {
-    open_day();
+    open_day(0);
     recovery_save_disks();
     stop_watch_begin();
     trouble_begin();
@@ -68,5 +72,31 @@ void play_bad_day(void)
     await_comeback();
     stop_watch_end();
     if (world_chance(25))
-        recovery_check_revert();
+        recovery_check(RECOVERY_REVERT);
+}
+
+static void let_people_act(uint32_t times)
+{
+    for (; times > 0; times--) {
+        people_act();
+        if (world_chance(20))
+            (void)world_do("PUT", "/v1/flags/" FLEET_STAGED,
+                           text_of("{'value': %u, 'reason': 'r'}", world_draw(1, 3)));
+        world_run(world_draw(0, 1) * world_draw(0, STEP_MAX_S * SECOND_MS) + world_draw(0, 300));
+    }
+}
+
+/* The cluster is saved, and lost, at any moment of the operator's work. */
+void play_recovery(void)
+{
+    const enum recovery_kind kind = world_draw(RECOVERY_REVERT, RECOVERY_FORCE);
+    day.is_calm = true;
+    open_day(kind == RECOVERY_FORCE ? 3 : 0);
+    (void)world_do("PUT", "/v1/flags/" FLEET_STAGED "/definition",
+                   "{'type': 'integer', 'default': 1, 'safe': 0}");
+    let_people_act(world_draw(0, 6));
+    recovery_save_disks();
+    let_people_act(world_draw(0, 10));
+    recovery_check(kind);
+    recovery_check_releases();
 }

@@ -162,6 +162,8 @@ void trouble_begin(void)
 
 void trouble_invite(void)
 {
+    if (day.is_calm)
+        return;
     if (world_chance(30))
         trouble_node();
     if (world_chance(25))

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/sync/artifact_report.h"
 #include "chaos/sim/whole/fakes.h"
 #include "chaos/sim/whole/fleet.h"
 
@@ -123,9 +124,17 @@ json_t *agent_describe(const struct sim_host *host)
                      "site", host->site, "artifacts", artifacts);
 }
 
+static json_t *describe_memory(const struct sim_host *host)
+{
+    json_t *memory = flags_state_compare(&host->flags), *returns = json_array();
+    for (uint32_t i = 0; i < SIM_PROGRAMS; i++)
+        artifact_report_returns(&host->programs[i].core.report, returns);
+    json_object_set_new(memory, "returns", returns);
+    return memory;
+}
+
 static json_t *describe_host(struct sim_host *host)
 {
-    const struct seen *seen = &host->sync.seen;
     agent_flags_note_versions(host);
     json_t *body = agent_describe(host);
     agent_flags_report(host, body);
@@ -133,10 +142,10 @@ static json_t *describe_host(struct sim_host *host)
     json_object_set_new(body, "seq", json_integer((json_int_t)host->sync.seq));
     if (!agent_is_older(host))
         sync_add_bearings(&host->sync, &host->answer, switch_order_report(&host->flags.order), body);
-    if (seen->cluster_id != NULL)
-        json_object_set_new(body, "seen",
-                            json_pack("{s:s, s:I, s:I}", "cluster_id", seen->cluster_id, "generation",
-                                      (json_int_t)seen->generation, "index", (json_int_t)seen->index));
+    if (host->sync.seen.cluster_id != NULL)
+        json_object_set_new(body, "seen", sync_describe_seen(&host->sync, !agent_is_older(host)));
+    if (host->answer.is_ahead && !agent_is_older(host))
+        json_object_set_new(body, "memory", describe_memory(host));
     return body;
 }
 
@@ -242,6 +251,9 @@ static void start_agent(void *context)
     if (last.seen.cluster_id != NULL)
         (void)sync_note_seen(&host->sync,
                              &(struct seen){last.cluster_id, last.seen.generation, last.seen.index});
+    memcpy(host->sync.history, last.history, sizeof last.history);
+    flags_state_note_reference(&host->flags, (struct span){0}, false);
+    host->answer.is_ahead = false;
     host->answer.node_level = host->answer.offer_count = host->answer.restart_count = 0;
     host->is_down = false;
     host->started_ms = world.now_ms;

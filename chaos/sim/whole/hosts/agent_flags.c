@@ -89,6 +89,7 @@ void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict)
 {
     if (!verdict->is_foreign)
         flags_state_heard(&host->flags, !host->answer.stale, world.now_ms);
+    flags_state_note_reference(&host->flags, host->answer.reference, host->answer.is_ahead);
     (void)take_news(host, &host->answer, verdict->killed_only);
 }
 

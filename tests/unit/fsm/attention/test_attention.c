@@ -406,7 +406,7 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     assert_row("hosts/relay", "waits: 1 of 9 hosts has a relay in trouble: x | x has 2 dead letters.");
     assert_row(
         "hosts/foreign",
-        "waits: 1 of 9 hosts follows another cluster: x | It gets nothing until you run: autonomy fleet "
+        "harm: 1 of 9 hosts follows another cluster: x | It gets nothing until you run: autonomy fleet "
         "adopt abc");
     assert_int_equal(holds_until_ms, FIXTURE_START_MS + 24 * HOUR_MS);
     self->log->wall_ms = holds_until_ms;

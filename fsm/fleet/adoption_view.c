@@ -1,0 +1,250 @@
+/* The preview of `fleet adopt`: how the hosts of each lost history differ from this cluster. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/schema/shape.h"
+#include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/adoption.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/view.h"
+
+#define ARENA_BYTES        (16u * 1024u * 1024u)
+#define COMPARED_HOSTS_MAX 1000u /* each costs a look at all plans of its artifacts */
+#define ROWS_MAX           200u  /* of each list */
+#define HOSTS_NAMED_MAX    3u
+
+/* --- versions --- */
+
+struct comparison {
+    struct reader reader;
+    const struct host *host;
+    void (*visit)(void *context, const struct version_difference *difference);
+    void *context;
+    uint32_t count;
+};
+
+static void compare_artifact(struct comparison *self, const char *artifact)
+{
+    struct version_difference difference;
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    if (plan_find_difference(self->reader, self->host->host_id, artifact, &arena, &difference)) {
+        self->count++;
+        if (self->visit != NULL)
+            self->visit(self->context, &difference);
+    }
+    arena_done(&arena);
+}
+
+static void compare_absent(void *context, const char *artifact)
+{
+    struct comparison *self = context;
+    if (host_artifact(self->host, artifact) == NULL)
+        compare_artifact(self, artifact);
+}
+
+uint32_t adoption_find_differences(struct reader reader, const struct host *host,
+                                   void (*visit)(void *context, const struct version_difference *difference),
+                                   void *context)
+{
+    struct comparison self = {.reader = reader, .host = host, .visit = visit, .context = context};
+    if (reader_meta(reader)->level < LEVEL_3)
+        return 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        compare_artifact(&self, host->artifacts[i].told.name);
+    if (reader_meta(reader)->level < LEVEL_5) /* from then on, the record has those rows */
+        plan_reach_find(reader, host, compare_absent, &self);
+    return self.count;
+}
+
+/* --- the preview --- */
+
+struct preview {
+    struct view *view;
+    struct arena arena; /* of one host */
+    json_t *histories, *history;
+    const struct host *host;
+    uint64_t hosts, compared;
+};
+
+static void add_one(json_t *object, const char *name)
+{
+    json_object_set_new(object, name, json_integer(json_integer_value(json_object_get(object, name)) + 1));
+}
+
+static bool has_members(const json_t *row, json_t *members)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(members, name, value)
+    {
+        if (!json_equal(json_object_get(row, name), value))
+            return false;
+    }
+    return true;
+}
+
+/* Counts the host in the row of that list which has these members. @param members  taken over */
+static void count_host(const struct preview *self, const char *list_name, json_t *members)
+{
+    json_t *list = json_object_get(self->history, list_name), *row;
+    size_t i = 0;
+    while ((row = json_array_get(list, i)) != NULL && !has_members(row, members))
+        i++;
+    if (row == NULL && i < ROWS_MAX && members != NULL) {
+        row = json_pack("{s:i, s:[]}", "hosts", 0, "host_ids");
+        json_object_update(row, members);
+        json_array_append_new(list, row);
+    }
+    json_decref(members);
+    if (row == NULL) {
+        json_object_set_new(self->history, "is_cut", json_true());
+        return;
+    }
+    add_one(row, "hosts");
+    if (json_array_size(json_object_get(row, "host_ids")) < HOSTS_NAMED_MAX)
+        json_array_append_new(json_object_get(row, "host_ids"), json_string(self->host->host_id));
+}
+
+static void add_version(void *context, const struct version_difference *difference)
+{
+    count_host(context, "versions",
+               json_pack("{s:s, s:s, s:s, s:s, s:b, s:b, s:b, s:b}", "artifact", difference->artifact, "has",
+                         difference->has, "planned", difference->planned, "plan_id", difference->plan_id,
+                         "may_return", (int)difference->may_return, "has_plan", (int)difference->has_plan,
+                         "is_withdrawn", (int)difference->is_withdrawn, "is_ordered",
+                         (int)difference->is_ordered));
+}
+
+static void add_flags(struct preview *self)
+{
+    const struct host_memory *memory = &self->host->memory;
+    struct kill_switch defined;
+    for (const struct field_pair *one = memory->switches;
+         one != NULL && one < memory->switches + memory->switch_count; one++) {
+        const bool is_defined = name_valid(one->key) &&
+                                kill_switch_read(view_reader(self->view), one->key, &self->arena, &defined);
+        count_host(self, "switches_on_hosts",
+                   json_pack("{s:s, s:s, s:b}", "name", one->key, "flags", one->value, "is_defined",
+                             (int)is_defined));
+    }
+    for (size_t i = 0; i < memory->lack_count; i++)
+        count_host(self, "switches_in_cluster",
+                   json_pack("{s:s, s:s}", "name", memory->lacks[i].key, "flags", memory->lacks[i].value));
+    for (size_t i = 0; i < memory->flag_count; i++)
+        count_host(self, "flags",
+                   json_pack("{s:s, s:s}", "key", memory->flags[i].key, "on_hosts", memory->flags[i].value));
+    if (memory->difference_count > memory->switch_count + memory->lack_count + memory->flag_count)
+        json_object_set_new(self->history, "is_cut", json_true());
+    if (memory->flags_differ)
+        add_one(self->history, "hosts_with_other_flags");
+    if (memory->flags_differ && memory->difference_count == 0)
+        add_one(self->history, "hosts_without_details");
+}
+
+static json_t *find_history(struct preview *self, const char *id)
+{
+    json_t *history;
+    for (size_t i = 0; (history = json_array_get(self->histories, i)) != NULL; i++)
+        if (strcmp(json_string_value(json_object_get(history, "cluster_id")), id) == 0)
+            return history;
+    if (json_array_size(self->histories) == ROWS_MAX)
+        return NULL;
+    history = json_pack("{s:s, s:b, s:i, s:i, s:i, s:b, s:[], s:[], s:[], s:[]}", "cluster_id", id,
+                        "is_adopted", (int)adoption_read(view_reader(self->view), id).is_adopted, "hosts", 0,
+                        "hosts_with_other_flags", 0, "hosts_without_details", 0, "is_cut", 0, "versions",
+                        "switches_on_hosts", "switches_in_cluster", "flags");
+    json_array_append_new(self->histories, history);
+    return history;
+}
+
+static bool visit_host(void *context, struct span key, struct span value)
+{
+    struct preview *self = context;
+    struct host host;
+    (void)key;
+    arena_clear(&self->arena);
+    if (!view_unpack(self->view, &host_schema, value, &self->arena, &host))
+        return false;
+    self->hosts++;
+    if (host.followed == NULL || (self->history = find_history(self, host.followed)) == NULL)
+        return true;
+    self->host = &host;
+    add_one(self->history, "hosts");
+    add_flags(self);
+    if (self->compared++ < COMPARED_HOSTS_MAX)
+        (void)adoption_find_differences(view_reader(self->view), &host, add_version, self);
+    else
+        json_object_set_new(self->history, "is_cut", json_true());
+    self->host = NULL;
+    return true;
+}
+
+enum error_code view_adoption(struct view *view, json_t **out, struct error *error)
+{
+    const struct reader reader = view_reader(view);
+    const struct store_key all = host_key("");
+    struct preview self = {.view = view, .histories = json_array()};
+    struct restored restored;
+    arena_init(&self.arena, ARENA_BYTES);
+    view_scan(view, &all, false, visit_host, &self);
+    if (json_array_size(self.histories) == 0 && adoption_is_due(reader) &&
+        restored_read(reader, &self.arena, &restored) && name_valid(restored.from_cluster))
+        (void)find_history(&self, restored.from_cluster);
+    arena_done(&self.arena);
+    return view_answer(view,
+                       json_pack("{s:I, s:i, s:I, s:o}", "index", (json_int_t)view_index(view), "level",
+                                 (int)reader_meta(reader)->level, "hosts", (json_int_t)self.hosts,
+                                 "histories", self.histories),
+                       out, error);
+}
+
+#define WHICH_HOSTS SHAPE_COUNT("hosts"), SHAPE_TEXTS("host_ids", .help = "the first three")
+
+static const struct field version_fields[] = {
+    SHAPE_TEXT("artifact"),
+    SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
+    SHAPE_TEXT("planned", .help = "the version that this cluster's plans want"),
+    SHAPE_TEXT("plan_id"),
+    SHAPE_YES_NO("may_return",
+                 .help = "a retry of that plan moves the hosts; no_rollback can't be in the way"),
+    SHAPE_YES_NO("has_plan", .help = "this cluster has a plan of the hosts' version"),
+    SHAPE_YES_NO("is_withdrawn", .help = "this cluster has rolled the hosts' version back"),
+    SHAPE_YES_NO("is_ordered", .help = "the move was ordered after the recovery, so adopted hosts make it"),
+    WHICH_HOSTS,
+};
+static const struct schema version_shape = SHAPE("adoption version", version_fields);
+static const struct field switch_fields[] = {
+    SHAPE_TEXT("name"),
+    SHAPE_TEXT("flags", .help = "the keys that differ because of it, with commas"),
+    SHAPE_YES_NO("is_defined", .help = "in this cluster", OR_LEFT_OUT),
+    WHICH_HOSTS,
+};
+static const struct schema switch_shape = SHAPE("adoption switch", switch_fields);
+static const struct field flag_fields[] = {
+    SHAPE_TEXT("key"),
+    SHAPE_TEXT("on_hosts", .help = "its value as JSON; else `absent`, or `other` for rules and long values"),
+    WHICH_HOSTS,
+};
+static const struct schema flag_shape = SHAPE("adoption flag", flag_fields);
+static const struct field history_fields[] = {
+    SHAPE_TEXT("cluster_id", .help = "for POST /v1/fleet/adopt"),
+    SHAPE_YES_NO("is_adopted"),
+    SHAPE_COUNT("hosts", .help = "that are still ahead"),
+    SHAPE_COUNT("hosts_with_other_flags", .help = "from level 5 on"),
+    SHAPE_COUNT("hosts_without_details", .help = "of those: their agents are too old, or have yet to answer"),
+    SHAPE_YES_NO("is_cut", .help = "there may be more differences than these lists have"),
+    SHAPE_LIST("versions", version_shape),
+    SHAPE_LIST("switches_on_hosts", switch_shape, .help = "that only the hosts remember as active"),
+    SHAPE_LIST("switches_in_cluster", switch_shape, .help = "that are active here, and not on the hosts"),
+    SHAPE_LIST("flags", flag_shape),
+};
+static const struct schema history_shape = SHAPE("adoption history", history_fields);
+static const struct field adoption_fields[] = {
+    SHAPE_COUNT("index"),
+    SHAPE_COUNT("level"),
+    SHAPE_COUNT("hosts", .help = "on record, ahead or not"),
+    SHAPE_LIST("histories", history_shape),
+};
+const struct schema adoption_shape = SHAPE("adoption", adoption_fields);

@@ -1,0 +1,225 @@
+#include "node/fleet/standing.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "fsm/cluster/leadership.h"
+#include "fsm/rollout/view/view.h"
+#include "fsm/trail/audit.h"
+
+/* Fuzzed by: route */
+
+#define ARENA_BYTES (16u * 1024u * 1024u)
+
+static const struct field seen_fields[] = {
+    ROW(host_seen, cluster_id, FIELD_TEXT, .max = CLUSTER_ID_BYTES - 1),
+    ROW(host_seen, generation, FIELD_U64),
+    ROW(host_seen, index, FIELD_U64),
+    ROW(host_seen, history, FIELD_TEXT, .max = HOST_HISTORY_BYTES - 1),
+};
+const struct schema host_seen_schema = SCHEMA("host seen", struct host_seen, seen_fields);
+
+/* --- a place in the history --- */
+
+struct mark {
+    uint64_t audit_seq, hash; /* of that record, its first bytes */
+    uint64_t time_ms;         /* of the state; 0: the host has no mark */
+};
+
+void standing_name_history(struct view *view, char out[HOST_HISTORY_BYTES])
+{
+    const struct store_meta *meta = reader_meta(view_reader(view));
+    (void)text_print(out, HOST_HISTORY_BYTES, "%" PRIx64 ".%" PRIx64 ".%" PRIx64, meta->audit_seq,
+                     get_u64(meta->audit_hash),
+                     meta->moment_ms > meta->time_ms ? meta->moment_ms : meta->time_ms);
+}
+
+static struct mark read_mark(const char *text)
+{
+    uint64_t numbers[3] = {0};
+    for (size_t i = 0; i < 3 && text != NULL; i++) {
+        char *end;
+        numbers[i] = strtoull(text, &end, 16);
+        text = *end == '.' ? end + 1 : NULL;
+    }
+    const bool is_valid = numbers[0] > 0 && numbers[2] < UINT64_C(1) << 48;
+    return is_valid ? (struct mark){numbers[0], numbers[1], numbers[2]} : (struct mark){0};
+}
+
+static bool take_hash(void *context, const struct audit_record *record)
+{
+    *(struct mark *)context = (struct mark){.audit_seq = record->seq, .hash = get_u64(record->hash.data)};
+    return false;
+}
+
+enum place { PLACE_PAST, PLACE_LATER, PLACE_FORKED };
+
+/* A record that was pruned, or can't be read, proves no fork. */
+static enum place place_mark(struct view *view, const struct mark *mark)
+{
+    const struct store_meta *meta = reader_meta(view_reader(view));
+    struct mark own = {.audit_seq = meta->audit_seq, .hash = get_u64(meta->audit_hash)};
+    struct error ignored = {0};
+    if (mark->audit_seq > own.audit_seq)
+        return PLACE_LATER;
+    if (mark->audit_seq < own.audit_seq)
+        (void)!view_audit(view, NULL, true, mark->audit_seq, take_hash, &own, &ignored);
+    return own.audit_seq == mark->audit_seq && own.hash != mark->hash ? PLACE_FORKED : PLACE_PAST;
+}
+
+static enum place place_host(struct view *view, const struct consensus_status *node,
+                             const struct host_seen *seen, const struct mark *mark)
+{
+    if (mark->time_ms != 0 && seen->generation <= node->generation)
+        return place_mark(view, mark);
+    if (seen->generation < node->generation) /* it may have seen what the forced quorum lost */
+        return PLACE_FORKED;
+    return seen->generation > node->generation || seen->index > view_index(view) ? PLACE_LATER : PLACE_PAST;
+}
+
+/* --- where a host stands --- */
+
+/* What this state has done after the host's mark can't be part of what the host has seen. */
+static uint64_t find_since_ms(struct view *view, const struct mark *mark, uint64_t unknown_ms)
+{
+    const struct store_meta *meta = reader_meta(view_reader(view));
+    return mark->time_ms != 0 && mark->time_ms < meta->time_ms ? store_wall_ms(meta, mark->time_ms)
+                                                               : unknown_ms;
+}
+
+/* Every recovery begins with an election. So the current leadership stands in for a time that the host can't tell. */
+static void name_lost_history(struct view *view, const struct host *recorded, const struct mark *mark,
+                              struct arena *arena, struct standing *out)
+{
+    struct epoch epoch = {0};
+    (void)epoch_last(view_reader(view), arena, &epoch);
+    if (adoption_is_lost_history(recorded->followed))
+        (void)text_print(out->lost, sizeof out->lost, "%s", recorded->followed);
+    else
+        (void)text_print(out->lost, sizeof out->lost, LOST_HISTORY "%" PRIu64, epoch.term);
+    out->ahead_ms = mark->time_ms;
+    out->since_ms = find_since_ms(view, mark, epoch.acquired_ms);
+}
+
+static void name_other_cluster(struct view *view, const char *cluster_id, struct arena *arena,
+                               struct standing *out)
+{
+    const struct reader reader = view_reader(view);
+    struct restored restored;
+    (void)text_print(out->lost, sizeof out->lost, "%s", name_valid(cluster_id) ? cluster_id : "unknown");
+    out->is_foreign = true;
+    out->is_refused = !adoption_read(reader, out->lost).is_adopted;
+    out->ahead_ms = restored_read(reader, arena, &restored) ? restored.moment_ms : 1;
+    out->since_ms = store_wall_ms(reader_meta(reader), out->ahead_ms);
+}
+
+struct standing standing_find(struct view *view, const struct consensus_status *node, const char *host_id,
+                              const struct host_seen *seen, bool is_confirmed)
+{
+    struct standing found = {0};
+    if (!text_given(seen->cluster_id) || !text_given(node->cluster_id))
+        return found;
+    const struct mark mark = read_mark(seen->history);
+    const bool is_ours = strcmp(seen->cluster_id, node->cluster_id) == 0;
+    const enum place place = is_ours ? place_host(view, node, seen, &mark) : PLACE_FORKED;
+    if (place == PLACE_PAST && mark.time_ms != 0) {
+        found.is_newer =
+            !is_confirmed && seen->generation == node->generation && seen->index > view_index(view);
+        return found;
+    }
+    struct host recorded = {0};
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    (void)host_read(view_reader(view), host_id, &arena, &recorded);
+    /* Once the log has caught up, only the record knows that an agent without a mark was ahead. */
+    if (!is_ours)
+        name_other_cluster(view, seen->cluster_id, &arena, &found);
+    else if (place == PLACE_FORKED || adoption_is_lost_history(recorded.followed) ||
+             (place == PLACE_LATER && is_confirmed))
+        name_lost_history(view, &recorded, &mark, &arena, &found);
+    else if (place == PLACE_LATER)
+        found = (struct standing){.is_newer = true, .since_ms = find_since_ms(view, &mark, UINT64_MAX)};
+    found.is_remembered = found.lost[0] != '\0' && place == PLACE_PAST;
+    found.is_later_generation = is_ours && seen->generation > node->generation;
+    arena_done(&arena);
+    return found;
+}
+
+/* --- what it gets --- */
+
+static bool has_other_versions(struct reader reader, const struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count && reader_meta(reader)->level < LEVEL_5; i++)
+        if (host_row_is_unplaced(&host->artifacts[i]))
+            return true;
+    return adoption_find_differences(reader, host, NULL, NULL) > 0;
+}
+
+/* From level 5 on, the state keeps an adopted host on its versions. */
+static bool may_follow(struct reader reader, const struct standing *standing, const struct host *host,
+                       const struct host_memory *memory)
+{
+    const struct adoption adoption = adoption_read(reader, standing->lost);
+    const bool keeps_versions = reader_meta(reader)->level >= LEVEL_5;
+    if (adoption.is_overridden)
+        return true;
+    if ((!adoption.is_adopted && (standing->is_foreign || standing->is_later_generation)) ||
+        (keeps_versions && !memory->is_complete))
+        return false;
+    if (keeps_versions ? !adoption_covers_flags(&adoption, host) : memory->flags_differ)
+        return false;
+    return (keeps_versions && adoption.is_adopted) || !has_other_versions(reader, host);
+}
+
+const char *standing_find_obstacle(struct view *view, const struct standing *standing,
+                                   const struct host_report *report, bool is_recorded, struct arena *arena)
+{
+    struct host host;
+    struct arena own;
+    arena_init(&own, ARENA_BYTES);
+    const bool follows = is_recorded && host_read(view_reader(view), report->host_id, &own, &host) &&
+                         may_follow(view_reader(view), standing, &host, &report->memory);
+    arena_done(&own);
+    if (follows)
+        return NULL;
+    if (standing->is_refused)
+        return arena_printf(arena,
+                            "the host has followed cluster %s, and this is another one. If it takes that "
+                            "one's place: look at its plans, then autonomy fleet adopt %s",
+                            standing->lost, standing->lost);
+    return arena_printf(
+        arena,
+        "the host has seen a newer state than the cluster has, and keeps its versions and flags. "
+        "See what differs: autonomy fleet adopt %s --dry-run",
+        standing->lost);
+}
+
+static bool is_ordered_rollback(struct view *view, const struct standing *standing, const char *host_id,
+                                const json_t *offer)
+{
+    const char *action = json_string_value(json_object_get(offer, "action"));
+    struct plan_wish wish;
+    struct arena arena;
+    arena_init(&arena, ARENA_BYTES);
+    const bool is_ordered = strcmp(action, host_action_names[HOST_REVERT]) == 0 &&
+                            reader_meta(view_reader(view))->level >= LEVEL_3 &&
+                            plan_wanted(view_reader(view), host_id,
+                                        json_string_value(json_object_get(offer, "name")), &arena, &wish) &&
+                            wish.recalled_ms > standing->since_ms;
+    arena_done(&arena);
+    return is_ordered;
+}
+
+void standing_limit_orders(struct view *view, const struct standing *standing, const char *host_id,
+                           struct host_orders *orders)
+{
+    for (size_t i = json_array_size(orders->offers); i-- > 0;)
+        if (standing->is_refused || orders->differs ||
+            !is_ordered_rollback(view, standing, host_id, json_array_get(orders->offers, i)))
+            json_array_remove(orders->offers, i);
+    json_array_clear(orders->restarts);
+    json_array_clear(orders->relay_orders);
+    orders->waiting = 0;
+}

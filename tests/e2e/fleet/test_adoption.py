@@ -1,0 +1,199 @@
+"""A secure cluster goes back in time in each of three ways, under real agents that are ahead of it. docs/runbooks/adopt-hosts.md is run as
+printed. Workers write down each start, and flags are read on the hosts."""
+import contextlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+
+from edge import Archive, Host, steady, text_of
+from harness import BIN, ROOT, cli, cli_env, main, wait_for
+from agent.test_edge_fleet import enrol, fleet
+from rollout.test_release import release, run, versions
+
+PAGE = (ROOT / "docs/runbooks/adopt-hosts.md").read_text()
+PREVIEW, ADOPT, ACCEPT = re.findall(r"^```sh\n(.*?)^```$", PAGE, re.M | re.S)
+
+
+def pack(cluster, name, version, works=True, **more):
+    then = "exec sleep 3000" if works else "exit 1"
+    worker = {"command": ["sh", "-c", f'echo {name} {version} >>"$EDGED_DATA/../../starts"; {then}'], "stop_after": "1s"}
+    return Archive(cluster.folder, {"name": name, "version": version, "worker": worker, **more})
+
+
+def starts(hosts):
+    return [text_of(host.artifact("shop").parent / "starts").splitlines() for host in hosts]
+
+
+def flags(host):
+    values = json.loads(text_of(host.state / "flags.json") or "{}").get("flags", {})
+    return {key: flag["variants"][flag["defaultVariant"]] for key, flag in values.items() if key in ("cart", "search", "limit")}
+
+
+def as_printed(cluster, commands):
+    env = {**os.environ, **cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "PATH": f"{BIN}:{os.environ['PATH']}"}
+    done = subprocess.run(["bash", "-ec", commands], env=env, cwd=cluster.folder, capture_output=True, text=True, check=False, timeout=180)
+    assert done.returncode == 0, (commands, done.stdout, done.stderr)
+    return done.stdout
+
+
+def conditions(cluster):
+    return {row["id"]: row for row in cluster.wait_leader().ask("GET", "/v1/attention").json()["items"]}
+
+
+def wait_differences(cluster, count):
+    def find():
+        histories = cluster.wait_leader().ask("GET", "/v1/fleet/adoption").json().get("histories", [])
+        return sum(one["hosts"] - one["hosts_without_details"] for one in histories) == count
+    wait_for("the hosts to say how they differ", find)
+
+
+def reset(cluster, name):
+    cli(cli_env(cluster), "kill-switch", "reset", name, "--reason", "test", "--approver", "lead@example.com", "--root-cause", "none")
+
+
+def prepare(cluster, hosts):
+    for key, kind, default, safe in ("cart", "bool", "true", "false"), ("search", "bool", "true", "false"), ("limit", "integer", "1", "0"):
+        run(cluster, "flags", "define", key, "--type", kind, "--default", default, "--safe", safe)
+    run(cluster, "kill-switch", "define", "STOP", "--flags", "cart")
+    run(cluster, "kill-switch", "define", "OLD", "--flags", "search")
+    for name, version in ("shop", "1"), ("mail", "1"), ("mail", "2"):
+        release(cluster, pack(cluster, name, version))
+    run(cluster, "kill-switch", "activate", "OLD")
+    wait_for("the switch", lambda: all(flags(host).get("search") is False for host in hosts))
+    cluster.wait_equal()
+
+
+def get_ahead(cluster, hosts):
+    """By a release with no_rollback, a rollback, a flag, an activation and a reset. Returns a check that all of it holds."""
+    release(cluster, pack(cluster, "shop", "2", no_rollback=True))
+    run(cluster, "rollout", "undo", "mail", "--yes", "--wait")
+    run(cluster, "flags", "set", "limit=5")
+    reset(cluster, "OLD")
+    run(cluster, "kill-switch", "activate", "STOP")
+    expected = {"cart": False, "search": True, "limit": 5}
+    wait_for("the flags", lambda: all(flags(host) == expected for host in hosts))
+    started = starts(hosts)
+    assert started[0] == ["shop 1", "mail 1", "mail 2", "shop 2", "mail 1"], started
+    return lambda: starts(hosts) == started and all(flags(host) == expected for host in hosts)
+
+
+def copy_disks(cluster, nodes):
+    for node in nodes:
+        node.stop()
+    for node in nodes:
+        shutil.copytree(node.data, node.folder / "snapshot")
+        node.start()
+    cluster.wait_ready()
+
+
+def revert_disks(cluster, nodes):
+    for node in cluster.nodes:
+        node.kill()
+    for node in nodes:
+        shutil.rmtree(node.data)
+        (node.folder / "snapshot").rename(node.data)
+
+
+def offline(node, *words):
+    done = subprocess.run([BIN / "autonomyd", *words, "--config", node.config, "--reason", "test", "--operator", "oncall@example.com"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
+def follow_the_page(cluster, hosts, is_unmoved):
+    wait_differences(cluster, len(hosts))
+    assert {"hosts/ahead", "hosts/foreign"} & set(conditions(cluster)) and is_unmoved()
+    preview = as_printed(cluster, PREVIEW)
+    for words in ("shop is 2 on 2 hosts, and 1 in the plans", "mail is 1 on 2 hosts, and 2 in the plans", "Flag limit is 5 on 2 hosts",
+                  "STOP holds cart on 2 hosts, but not in the cluster", "OLD holds search in the cluster", "only a new release of 1"):
+        assert words in preview, (words, preview)
+    as_printed(cluster, ADOPT)
+    assert "hosts/ahead" in conditions(cluster) and steady(is_unmoved, 3)
+    for command in re.findall(r"^ +(autonomy (?:kill-switch activate|flags set) .*)$", preview, re.M):
+        as_printed(cluster, command)
+    assert is_unmoved()
+    return preview
+
+
+def wait_followed(cluster):
+    wait_for("the hosts to follow", lambda: not cluster.wait_leader().ask("GET", "/v1/fleet/adoption").json()["histories"])
+
+
+def test_restore():
+    with fleet(2, secure=True) as (cluster, hosts), contextlib.ExitStack() as stack:
+        prepare(cluster, hosts)
+        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+        copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
+        is_unmoved = get_ahead(cluster, hosts)
+        newcomer = stack.enter_context(Host([cluster.nodes[0].url], name="web-9", **enrol(cluster, "web-9")))
+        newcomer.wait_well("shop")
+        for node in cluster.nodes:
+            node.kill()
+            shutil.rmtree(node.data)
+        first = cluster.nodes[0]
+        offline(first, "backup", "restore", copy, "--confirm")
+        first.start()
+        assert "cluster/restored" in conditions(cluster)
+        preview = follow_the_page(cluster, hosts, is_unmoved)
+        reset(cluster, "OLD")
+        wait_followed(cluster)
+        assert "web-9" in wait_for("the refusal", lambda: conditions(cluster).get("hosts/refused"))["text"]
+        assert "hosts/adopted" in conditions(cluster) and is_unmoved()
+
+        run(cluster, "rollout", "retry", "shop-1")  # no_rollback is in the way
+        release(cluster, pack(cluster, "shop", "3", works=False), code=8)
+        assert versions(hosts, "shop") == ["2", "2"] and all(started.count("shop 1") == 1 for started in starts(hosts))
+        started = starts(hosts)
+        (command,) = re.findall(r"^ +(autonomy release shop-2.tar.gz .*)$", preview, re.M)
+        shutil.copy(pack(cluster, "shop", "2", no_rollback=True).path, cluster.folder / "again.tar.gz")
+        as_printed(cluster, command.replace("shop-2.tar.gz", "again.tar.gz") + " --prove 1s")
+        assert starts(hosts) == started
+
+
+def test_reverted_disks():
+    with fleet(2, secure=True) as (cluster, hosts):
+        prepare(cluster, hosts)
+        copy_disks(cluster, cluster.nodes)
+        is_unmoved = get_ahead(cluster, hosts)
+        lost_index = cluster.wait_leader().status()["applied_index"]
+        for host in hosts:  # they return only when the log is as long as before
+            host.stop()
+        revert_disks(cluster, cluster.nodes)
+        for node in cluster.nodes:
+            node.start()
+        while cluster.wait_leader().status()["applied_index"] <= lost_index:
+            cluster.client().change("POST", "/v1/incidents", {"title": "other work"})
+        for host in hosts:
+            host.start()
+        follow_the_page(cluster, hosts, is_unmoved)
+        as_printed(cluster, ACCEPT)
+        wait_for("the cluster's flags", lambda: all(flags(host) == {"cart": False, "search": False, "limit": 5} for host in hosts))
+        wait_followed(cluster)
+        assert versions(hosts, "mail") == ["1", "1"]
+        run(cluster, *shlex.split("rollout retry mail-2"))
+        wait_for("the planned version", lambda: versions(hosts, "mail") == ["2", "2"])
+        assert versions(hosts, "shop") == ["2", "2"]
+
+
+def test_forced_quorum():
+    with fleet(2, secure=True) as (cluster, hosts):
+        prepare(cluster, hosts)
+        survivor, cluster_id = cluster.nodes[0], cluster.wait_leader().status()["cluster_id"]
+        survivor.stop()
+        is_unmoved = get_ahead(cluster, hosts)
+        for node in cluster.nodes:
+            node.kill()
+        offline(survivor, "recover", "force-quorum", "--cluster-id", cluster_id)
+        survivor.start()
+        follow_the_page(cluster, hosts, is_unmoved)
+        run(cluster, "kill-switch", "define", "NEW", "--flags", "limit")
+        run(cluster, "kill-switch", "activate", "NEW")
+        wait_for("the new switch", lambda: all(flags(host) == {"cart": False, "search": True, "limit": 0} for host in hosts))
+        assert "hosts/ahead" in conditions(cluster) and versions(hosts, "shop") == ["2", "2"]
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -1,0 +1,295 @@
+/* `autonomy fleet adopt`: shows how hosts differ from a cluster that went back in time, and takes them over. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/levels.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/commands.h"
+
+#define WHY " --reason \"as before the recovery\""
+
+static bool has(const json_t *object, const char *name)
+{
+    const json_t *member = json_object_get(object, name);
+    return json_is_true(member) || json_integer_value(member) > 0 || json_array_size(member) > 0;
+}
+
+static bool keeps_versions(const json_t *preview)
+{
+    return json_integer_value(json_object_get(preview, "level")) >= LEVEL_5;
+}
+
+/* --- the preview --- */
+
+struct printer {
+    struct cli *cli;
+    FILE *out;
+};
+
+static void say(const struct printer *self, const char *pattern, const json_t *row)
+{
+    fprintf(self->out, "%s\n", printable(self->cli, voice_fill(self->cli, pattern, row)));
+}
+
+static void say_difference(const struct printer *self, const char *pattern, const json_t *row)
+{
+    const json_t *names = json_object_get(row, "host_ids");
+    const char *text = "";
+    for (size_t i = 0; i < json_array_size(names); i++)
+        text = arena_printf(&self->cli->arena, "%s%s%s", text, i > 0 ? ", " : "",
+                            json_string_value(json_array_get(names, i)));
+    const bool has_more =
+        json_integer_value(json_object_get(row, "hosts")) > (json_int_t)json_array_size(names);
+    fprintf(self->out, "\n  %s (%s%s)\n", printable(self->cli, voice_fill(self->cli, pattern, row)),
+            printable(self->cli, text), has_more ? ", ..." : "");
+}
+
+/* Hosts supply these words, and the operator pastes them into a shell. */
+static const char *quote(const struct printer *self, const json_t *row, const char *name)
+{
+    return cli_quoted(self->cli, member_text(self->cli, row, name));
+}
+
+static void say_command(const struct printer *self, const char *purpose, const char *command)
+{
+    fprintf(self->out, "    %s:\n      autonomy %s\n", purpose, printable(self->cli, command));
+}
+
+static void print_version(const struct printer *self, const json_t *row, bool is_kept)
+{
+    struct arena *arena = &self->cli->arena;
+    say_difference(self, "{artifact} is {has} on {hosts#host}, and {planned} in the plans", row);
+    if (has(row, "is_ordered")) {
+        say(self, "    Plan {plan_id} has ordered that since the recovery, so adopted hosts move.", row);
+        return;
+    }
+    if (!member_is(self->cli, row, "has", "none") && !has(row, "has_plan"))
+        say_command(
+            self, "The cluster has lost its plan and its archive. To bring both back, after adoption",
+            arena_printf(arena, "release %s" WHY,
+                         cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{has}.tar.gz", row))));
+    if (!is_kept)
+        return;
+    if (has(row, "may_return"))
+        say_command(self, "To move the hosts to the planned version, after adoption",
+                    arena_printf(arena, "rollout retry %s --reason REASON", quote(self, row, "plan_id")));
+    else if (has(row, "is_withdrawn"))
+        say_command(self, "To repeat the rollback, after adoption",
+                    arena_printf(arena, "rollout undo %s --reason REASON", quote(self, row, "artifact")));
+    else
+        say(self,
+            "    A lost no_rollback may be in the way back, so only a new release of {planned} moves them "
+            "there.",
+            row);
+}
+
+static void print_switches(const struct printer *self, const json_t *history)
+{
+    struct arena *arena = &self->cli->arena;
+    json_t *row;
+    size_t i;
+    json_array_foreach(json_object_get(history, "switches_on_hosts"), i, row)
+    {
+        const char *name = quote(self, row, "name");
+        say_difference(self, "Kill switch {name} holds {flags} on {hosts#host}, but not in the cluster", row);
+        if (!has(row, "is_defined"))
+            say_command(
+                self, "To define it",
+                arena_printf(arena, "kill-switch define %s --flags %s", name, quote(self, row, "flags")));
+        say_command(self, "To keep it on", arena_printf(arena, "kill-switch activate %s" WHY, name));
+    }
+    json_array_foreach(json_object_get(history, "switches_in_cluster"), i, row)
+    {
+        say_difference(self, "Kill switch {name} holds {flags} in the cluster, but not on {hosts#host}", row);
+        say_command(self, "To keep it off",
+                    arena_printf(arena, "kill-switch reset %s --approver NAME --root-cause CAUSE" WHY,
+                                 quote(self, row, "name")));
+    }
+}
+
+static void print_flag(const struct printer *self, const json_t *row)
+{
+    struct cli *cli = self->cli;
+    if (member_is(cli, row, "on_hosts", "absent")) {
+        say_difference(self, "Flag {key} is missing on {hosts#host}", row);
+        return;
+    }
+    json_t *value = json_loads(member_text(cli, row, "on_hosts"), JSON_DECODE_ANY, NULL);
+    if (value == NULL) {
+        say_difference(self, "Flag {key} has other rules, or a long value, on {hosts#host}", row);
+        say(self, "    The file flags.json in the agent's folder has its definition.", row);
+        return;
+    }
+    say_difference(self, "Flag {key} is {on_hosts} on {hosts#host}, but not in the cluster", row);
+    const char *typed = json_is_string(value) ? json_string_value(value) : member_text(cli, row, "on_hosts");
+    say_command(self, "To keep that value",
+                arena_printf(&cli->arena, "flags set %s" WHY,
+                             cli_quoted(cli, arena_printf(&cli->arena, "%s=%s", member_text(cli, row, "key"),
+                                                          typed))));
+    json_decref(value);
+}
+
+static void print_history(const struct printer *self, const json_t *preview, const json_t *history)
+{
+    json_t *row,
+        *counts = json_pack("{s:O, s:O, s:O}", "id", json_object_get(history, "cluster_id"), "ahead",
+                            json_object_get(history, "hosts"), "all", json_object_get(preview, "hosts"));
+    size_t i;
+    say(self,
+        has(history, "hosts")
+            ? "{id}: {ahead} of {all#host} on record followed it, and keep what they have."
+            : "{id}: none of the {all#host} on record has reported yet. Agents ask again within 30 s.",
+        counts);
+    json_decref(counts);
+    json_array_foreach(json_object_get(history, "versions"), i, row)
+    {
+        print_version(self, row, keeps_versions(preview));
+    }
+    print_switches(self, history);
+    json_array_foreach(json_object_get(history, "flags"), i, row)
+    {
+        print_flag(self, row);
+    }
+    fputc('\n', self->out);
+    if (has(history, "hosts_without_details"))
+        say(self,
+            "Flags differ on {hosts_without_details#host} that can't say which: the agent is older than "
+            "0.5.0, has yet "
+            "to answer, or has a staged change. `edgectl flags` there shows them.",
+            history);
+    if (has(history, "is_cut"))
+        say(self, "There are more differences than this preview can show.", history);
+    if (!keeps_versions(preview))
+        say(self,
+            "Below level 5, this preview can't show flags, and hosts on which anything would change stay "
+            "held. Run "
+            "`autonomy ha level raise` first, or let them change with --despite differences.",
+            history);
+    else if (has(history, "hosts_with_other_flags") && !cli_on(self->cli, "accept-flags"))
+        say(self,
+            "Adoption changes no version. The {hosts_with_other_flags#host} with other flags then get only "
+            "kill switches "
+            "and rollbacks, until the flags are the same, or you add --accept-flags.",
+            history);
+    else if (has(history, "hosts_with_other_flags"))
+        say(self,
+            "Adoption changes no version. The {hosts_with_other_flags#host} with other flags get the "
+            "cluster's flags and "
+            "kill switches.",
+            history);
+    else
+        say(self, "Adoption changes no version and no flag.", history);
+}
+
+/* @param id  NULL: all @return how many there are */
+static size_t print_preview(const struct printer *self, const json_t *preview, const char *id)
+{
+    json_t *history;
+    size_t i, count = 0;
+    json_array_foreach(json_object_get(preview, "histories"), i, history)
+    {
+        if (id != NULL && !member_is(self->cli, history, "cluster_id", id))
+            continue;
+        if (count++ > 0)
+            fputc('\n', self->out);
+        print_history(self, preview, history);
+    }
+    return count;
+}
+
+static enum cli_exit show_preview(struct cli *cli, const json_t *preview, const char *id)
+{
+    if (preview == NULL)
+        return cli_fail(cli, CLI_FAILED,
+                        "this node is too old for a preview; upgrade it, or compare `autonomy rollout list` "
+                        "with `autonomy fleet list`");
+    if (cli->json)
+        json_print(cli, preview);
+    else if (print_preview(&(struct printer){cli, cli->out}, preview, id) == 0)
+        fprintf(cli->out, "No host%s%s waits for adoption.\n", id != NULL ? " of " : "",
+                id != NULL ? printable(cli, id) : "");
+    return CLI_DONE;
+}
+
+/* --- the change --- */
+
+static enum cli_exit adopt_history(struct cli *cli, const json_t *preview, const char *id)
+{
+    const bool overrides = cli_typed(cli, "despite") != NULL, accepts = cli_on(cli, "accept-flags");
+    json_t *answer = NULL;
+    if (accepts && !keeps_versions(preview))
+        return cli_fail(cli, CLI_FAILED,
+                        "--accept-flags needs level 5; run `autonomy ha level raise`, or let versions and "
+                        "flags change with --despite differences");
+    if (overrides && keeps_versions(preview))
+        return cli_fail(cli, CLI_USAGE,
+                        "--despite differences is for clusters below level 5; use --accept-flags, and "
+                        "`autonomy rollout retry` to move hosts");
+    (void)print_preview(&(struct printer){cli, cli->for_people ? cli->out : cli->err}, preview, id);
+    enum cli_exit exit = confirm(
+        cli, arena_printf(&cli->arena, "lets hosts that have followed cluster %s follow this one", id),
+        "adopt");
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *body = json_pack("{s:s, s:s}", "cluster_id", id, "reason", cli_value(cli, "reason"));
+    if (accepts)
+        json_object_update_new(body, json_pack("{s:b, s:O}", "accept_flags", 1, "previewed_index",
+                                               json_object_get(preview, "index")));
+    exit = cli_call(cli, "POST", overrides ? "/v1/fleet/adopt?despite_differences=true" : "/v1/fleet/adopt",
+                    body, &answer);
+    json_decref(body);
+    return answer_print(cli, exit, answer);
+}
+
+static enum cli_exit run_fleet_adopt(struct cli *cli)
+{
+    const char *id = cli->positional_count > 0 ? cli->positional[0] : NULL;
+    json_t *preview = NULL;
+    enum cli_exit exit = cli_get_if_there(cli, "/v1/fleet/adoption", &preview);
+    if (exit != CLI_DONE)
+        return exit;
+    const json_t *histories = json_object_get(preview, "histories");
+    if (cli_on(cli, "dry-run"))
+        exit = show_preview(cli, preview, id);
+    else if (id != NULL || json_array_size(histories) == 1)
+        exit = adopt_history(cli, preview,
+                             id != NULL ? id : member_text(cli, json_array_get(histories, 0), "cluster_id"));
+    else
+        exit = cli_fail(
+            cli, CLI_USAGE, "name the CLUSTER_ID, because %s; `autonomy fleet adopt --dry-run` lists them",
+            json_array_size(histories) > 1 ? "hosts have followed several" : "no host waits for adoption");
+    json_decref(preview);
+    return exit;
+}
+
+static const struct flag with_adoption[] = {
+    {.name = "accept-flags",
+     .type = FLAG_SWITCH,
+     .help = "the hosts in the preview get this cluster's flags and kill switches"},
+    {.name = "despite",
+     .type = FLAG_CHOICE,
+     .value = "FINDING",
+     .choices = "differences",
+     .help = "below level 5: hosts follow this cluster, even if that changes their versions and flags"},
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+const struct command fleet_adopt_row = {
+    .path = "fleet adopt",
+    .summary = "Take over the hosts after the cluster was recovered",
+    .run = run_fleet_adopt,
+    .says = "The hosts of {cluster_id} are adopted. `autonomy status` names any that still wait.",
+    .sets = {with_adoption, with_server_write, with_confirmed, with_output_text},
+    .positional = "[CLUSTER_ID]",
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail =
+        "After a restore, a forced quorum or reverted disks, hosts may know more than the cluster. They keep "
+        "their versions, flags and kill switches until you adopt them. The preview shows what differs, and "
+        "the commands that bring it back. Adoption itself changes no version.",
+    .example = "autonomy fleet adopt --dry-run",
+    .mcp = {.kind = MCP_CHANGES},
+};

@@ -6,10 +6,7 @@ PROMISES = {"comes-back": "It comes back", "stays-up": "It stays up", "goes-wher
             "stop-arrives": "The stop arrives", "recovery-moves-nothing": "Recovery moves nothing", "green-is-true": "Green is true"}
 
 # A trial provokes each of these. Remove its row together with the fix: a case that passes here fails the run.
-EXPECTED_FAILURES = {
-    ("recovery-moves-nothing", "adoption"): "adoption after a restore takes hosts back to the state of the backup",
-    ("recovery-moves-nothing", "reverted-disks"): "hosts follow reverted disks once the log has grown past the index that they saw",
-}
+EXPECTED_FAILURES: dict[tuple[str, str], str] = {}
 
 
 class Check(NamedTuple):

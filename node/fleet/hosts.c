@@ -69,6 +69,7 @@ struct hosts {
     struct local_switches *local_switches;
     uint64_t switches_version; /* of them */
     uint64_t flags_change;     /* counts both */
+    bool was_switch;           /* the newest of those changes */
     bool ready;                /* was the cluster, at the last turn? */
     bool sending;
     struct batch batch;
@@ -141,6 +142,7 @@ static void look_at_switches(struct hosts *self)
         return;
     self->switches_version = version;
     self->flags_change++;
+    self->was_switch = true;
     hosts_answer_all(self);
 }
 
@@ -164,6 +166,7 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
     if (records == NULL || records->flags) {
         self->flags_index = index;
         self->flags_change++;
+        self->was_switch = records != NULL && records->switches;
         end_waits(self, &self->waiting);
     }
     if (records == NULL || records->switches) {
@@ -450,6 +453,7 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     host->heard_ms = host->noted_ms = now_ms;
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
     pass_samples(self, report, arena);
+    const bool keeps_own_flags = report->memory.flags_differ && !self->was_switch; /* it is ahead */
     keep_lasting(report, self->service->level);
     if (call->differs)
         take_report(self, host, report);
@@ -460,7 +464,7 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     if (call->deadline_ms > now_ms)
         streams_send_away(self->streams, report, call->number);
     host->wants_flags = call->flags != SYNC_FLAGS_UNWANTED;
-    if (call->flags == SYNC_FLAGS_HAD && !has_new_flags(self, call))
+    if (call->flags == SYNC_FLAGS_HAD && !has_new_flags(self, call) && !keeps_own_flags)
         host->flags_change = self->flags_change;
     if (host->touched_index > call->index || must_look_again(self, call) || self->service->stopping)
         end_wait(self, host);

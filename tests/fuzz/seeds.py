@@ -171,6 +171,9 @@ NAMED_ROUTES = {
     "hosts-3-restart-3": ("POST /v1/restarts/app/stop", OPERATOR, '{"reason":"r"}'),
     "hosts-3-restart-4": ("POST /v1/restarts/app/resume", OPERATOR, '{"reason":"r"}'),
     "hosts-3-restart-5": ("GET /v1/restarts/app", "", ""), "hosts-3-restart-6": ("GET /v1/restarts", "", ""),
+    "hosts-4-ahead": ("POST /v1/hosts/e1/sync", OPERATOR, '{"flags":"1","seen":{"cluster_id":"c0ffee","index":9,"history":"2.a.1"},'
+                      '"memory":{"compared":"2","flags":{"cart":"true"},"switches":{"stop":"cart"},"returns":[{"name":"web","versions":["1"]}]}}'),
+    "hosts-4-adoption": ("GET /v1/fleet/adoption", "", ""),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),

@@ -315,6 +315,14 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12);
         return PICK(a.d[2], "host.pin", "host.unpin");
     }
+    if (r->level >= 5 && a.d[0] % 32 == 17) { /* a host that is ahead */
+        snprintf(
+            json, bytes,
+            "{\"hosts\": [{\"host_id\": \"e%u\", \"followed\": \"c%u\", \"artifacts\": [{\"name\": \"web\", "
+            "\"version\": \"1.%u\"}], \"memory\": {\"switches\": {\"stop\": \"cart\"}}}]}",
+            a.d[1] % 12, a.d[2] % 3, a.d[3] % 9);
+        return "host.report";
+    }
     if (a.d[0] % 16 == 1) {
         snprintf(json, bytes, "{\"cluster_id\": \"c%u\", \"reason\": \"r\"}", a.d[1] % 3);
         return "fleet.adopt";

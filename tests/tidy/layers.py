@@ -23,7 +23,7 @@ ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row
                  "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
                  *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older commands monitor".split()),
-                 "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/host_view."]
+                 "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]
 
 # What a folder may include besides base/ and itself: folders, or single headers. The longest path that fits a file counts.
 MAY_INCLUDE = {
@@ -58,7 +58,7 @@ MAY_INCLUDE = {
     "fsm/cluster/": [],
     "fsm/drill/": ["fsm/flags/", "fsm/fleet/host.h", "fsm/rollout/", "fsm/incident/incident.h"],
     "fsm/flags/": ["fsm/rollout/health/", "fsm/rollout/monitor/monitor.h"],  # a monitor that sees trouble keeps a switch on
-    "fsm/fleet/": ["fsm/rollout/"],
+    "fsm/fleet/": ["fsm/rollout/", "fsm/flags/kill_switch.h"],
     "fsm/incident/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],
     "fsm/preview/": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout/": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/", "fsm/trail/events.h", "fsm/access/roles.h", "fsm/access/limit.h"],

@@ -4,6 +4,7 @@
 #include "agent/sync/artifact_report.h"
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/wrap.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -71,9 +72,24 @@ WRAP(artifact_report, json_t *, const struct unit_report *report, uint64_t node_
 WRAP(sync_note_answer, struct sync_verdict, struct sync_state *self, const struct sync_answer *answer,
      bool has_changed, uint64_t now_ms)
 {
-    if (answer->hold != NULL && mutant_is("seen-forgotten"))
+    if (answer->hold != NULL && mutant_is("seen-forgotten")) {
         (void)sync_note_seen(self, &answer->seen);
+        self->history[0] = '\0';
+    }
     return REAL(sync_note_answer)(self, answer, has_changed, now_ms);
+}
+
+WRAP(sync_describe_seen, json_t *, const struct sync_state *self, bool with_history)
+{
+    return REAL(sync_describe_seen)(self, with_history && !mutant_is("history-omitted"));
+}
+
+WRAP(adoption_take_report, bool, struct apply *apply, struct host *host, const struct host_report *report)
+{
+    const bool has_changed = REAL(adoption_take_report)(apply, host, report);
+    for (size_t i = 0; i < host->artifact_count && mutant_is("adoption-moves"); i++)
+        host->artifacts[i].adopted = (struct host_adopted){0};
+    return has_changed;
 }
 
 WRAP(budget_room, uint64_t, const struct plan *plan, uint64_t stage, enum claim claim)

@@ -244,8 +244,13 @@ def corrupt_log(run):
         if not 0 <= at < len(data) * 3 // 5:
             raise Environment("no entry was found in the write-ahead log's middle")
         flip_bit(wal, at, run.random())
-        must_refuse(run, node, f"a flipped bit in log/{wal.name} at {at} of {len(data)}")
-        run.rejoin(node)
+        damage, since = run.damage(node, f"a flipped bit in log/{wal.name} at {at} of {len(data)}"), node.log_size()
+        node.start()
+        run.cluster.wait_well(f"{node.name} came back", 120)
+        if "corrected a flipped bit" in node.log(since):
+            run.detected(damage)
+        else:
+            run.violation(f"{node.name} started without correcting {damage['what']}")
 
 
 @fault("truncate-log", "corruption", "the raft log loses its end while the node is down", lossy=True)

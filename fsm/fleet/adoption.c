@@ -201,8 +201,8 @@ bool adoption_is_recorded(const struct host *host, const struct host_report *rep
 bool host_row_is_unplaced(const struct host_artifact *row)
 {
     const struct host_told *told = &row->told;
-    return !text_given(told->version) && !text_given(told->on) && text_given(told->offer_id) &&
-           !host_text_same(told->offer_id, row->offer_id);
+    return !text_given(told->version) && !text_given(told->on) && !host_row_is_uninstalled(row) &&
+           (text_given(told->offer_id) || row->on != NULL);
 }
 
 struct row_adder {
@@ -234,6 +234,14 @@ static void keep_row(struct host_artifact *row, const struct host_memory *memory
         }
 }
 
+/* An older agent names its version only once that is healthy. */
+static void learn_version(struct host_artifact *row)
+{
+    if (host_text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && text_given(row->told.version) &&
+        !host_text_same(row->told.version, row->version))
+        row->adopted.version = row->told.version;
+}
+
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report)
 {
     const bool is_new = !host_text_same(host->followed, report->followed);
@@ -243,6 +251,8 @@ bool adoption_take_report(struct apply *apply, struct host *host, const struct h
     host->memory = report->memory;
     if (is_new)
         host->ahead_ms = host->shown_index = 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        learn_version(&host->artifacts[i]);
     if (host->followed == NULL)
         return is_new;
     if (host->ahead_ms == 0) {

@@ -47,7 +47,7 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error) M
 /** Takes `followed` and what goes with it into the record, whose rows have the report already.
  * @return whether plans must look at the host again */
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report);
-/** Does the host name no version, after an offer that isn't on record? Then the record's version may be from before. */
+/** Does the host name no version? Then it may be on its way to a lost one, or down on it, whatever the record says. */
 bool host_row_is_unplaced(const struct host_artifact *row);
 /** Does the record say the same as the report? */
 bool adoption_is_recorded(const struct host *host, const struct host_report *report, uint32_t level);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "fsm/cluster/leadership.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/trail/audit.h"
 
@@ -151,10 +152,19 @@ struct standing standing_find(struct view *view, const struct consensus_status *
 
 static bool has_other_versions(struct reader reader, const struct host *host)
 {
-    for (size_t i = 0; i < host->artifact_count && reader_meta(reader)->level < LEVEL_5; i++)
-        if (host_row_is_unplaced(&host->artifacts[i]))
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host_row_is_unplaced(&host->artifacts[i]) && !host_has_facts(&host->artifacts[i].told))
             return true;
     return adoption_find_differences(reader, host, NULL, NULL) > 0;
+}
+
+/* Until the switch is over, the record can't say which version the host keeps. */
+static bool is_switching(const struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host_activity_is_switch(host->artifacts[i].told.facts.activity))
+            return true;
+    return false;
 }
 
 /* From level 5 on, the state keeps an adopted host on its versions. */
@@ -166,7 +176,7 @@ static bool may_follow(struct reader reader, const struct standing *standing, co
     if (adoption.is_overridden)
         return true;
     if ((!adoption.is_adopted && (standing->is_foreign || standing->is_later_generation)) ||
-        (keeps_versions && !memory->is_complete))
+        (keeps_versions && (!memory->is_complete || is_switching(host))))
         return false;
     if (keeps_versions ? !adoption_covers_flags(&adoption, host) : memory->flags_differ)
         return false;

@@ -473,23 +473,23 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
                                   const char **hold)
 {
     struct service *service = self->desk.service;
-    struct sync_facts facts = {.is_heard = self->is_heard,
-                               .is_asked = self->is_asked,
-                               .is_confirmed = self->unconfirmed == NULL,
-                               .is_left_behind = sends_host_away(self),
-                               .has_orders = has_work(orders) || orders->withdrawn || orders->is_asked ||
-                                             json_array_size(orders->relay_orders) > 0,
-                               .has_news = orders->news,
-                               .differs = orders->differs,
-                               .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
-                               .is_pausing = service_now_ms(service) < self->pause_ends_ms,
-                               .wants_flags = self->flags != NULL,
-                               .all_flags_known = self->file != NULL,
-                               .has_all_flags = has_all_flags(self),
-                               .lacks_killed = self->killed != NULL && lacks_killed(self),
-                               .node_is_fresh = self->node->cluster_write_ready &&
-                                                self->node->freshness == NODE_CURRENT &&
-                                                service_caught_up(service)};
+    struct sync_facts facts = {
+        .is_heard = self->is_heard,
+        .is_asked = self->is_asked,
+        .is_confirmed = self->unconfirmed == NULL,
+        .is_left_behind = sends_host_away(self),
+        .has_orders = has_work(orders) || orders->withdrawn || orders->is_asked ||
+                      json_array_size(orders->relay_orders) > 0,
+        .has_news = orders->news,
+        .differs = orders->differs,
+        .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
+        .is_pausing = service_now_ms(service) < self->pause_ends_ms,
+        .wants_flags = self->flags != NULL,
+        .all_flags_known = self->file != NULL && (self->flags_seen == NULL || !lacks_killed(self)),
+        .has_all_flags = has_all_flags(self),
+        .lacks_killed = self->killed != NULL && lacks_killed(self),
+        .node_is_fresh = self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
+                         service_caught_up(service)};
     *hold = find_hold(self);
     facts.follows = !self->node->copy && !self->standing.is_refused;
     facts.is_ahead = *hold != NULL && *hold == self->obstacle && self->report.followed != NULL;

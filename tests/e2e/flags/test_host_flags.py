@@ -125,7 +125,7 @@ def test_kill_switch_ends_the_pause_of_a_host_that_is_ahead_of_its_node() -> Non
         define(cluster, FILE)
         known = node.ask("POST", "/v1/hosts/web-0/sync?wait=0s", {}).json()
         seen = {"cluster_id": known["cluster_id"], "generation": known["generation"], "index": known["index"] + 1000}
-        paused = pool.submit(node.ask, "POST", "/v1/hosts/web-1/sync?pause=60s", {"flags": "", "flags_seen": "", "seen": seen})
+        paused = pool.submit(node.ask, "POST", "/v1/hosts/web-1/sync?pause=60s", {"flags": "other", "flags_seen": "", "seen": seen})
         wait_for("the host on record", lambda: node.look("/v1/hosts/web-1"))
         cli(cli_env(cluster), "kill-switch", "activate", "DISABLE_NEW", "--reason", "errors")
         answer = paused.result().json()

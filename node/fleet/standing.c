@@ -90,7 +90,17 @@ static uint64_t find_since_ms(struct view *view, const struct mark *mark, uint64
                                                                : unknown_ms;
 }
 
-/* Every recovery begins with an election. So the current leadership stands in for a time that the host can't tell. */
+/* Every recovery begins with an election, so that stands in for a time that the host can't tell.
+ * @return UINT64_MAX: this state doesn't have the current leadership */
+static uint64_t find_leadership_ms(struct view *view, const struct consensus_status *node,
+                                   struct arena *arena)
+{
+    struct epoch epoch;
+    return node->leader_id != 0 && epoch_last(view_reader(view), arena, &epoch) && epoch.term == node->term
+               ? epoch.acquired_ms
+               : UINT64_MAX;
+}
+
 static void name_lost_history(struct view *view, const struct host *recorded, const struct mark *mark,
                               struct arena *arena, struct standing *out)
 {
@@ -141,7 +151,8 @@ struct standing standing_find(struct view *view, const struct consensus_status *
              (place == PLACE_LATER && is_confirmed))
         name_lost_history(view, &recorded, &mark, &arena, &found);
     else if (place == PLACE_LATER)
-        found = (struct standing){.is_newer = true, .since_ms = find_since_ms(view, &mark, UINT64_MAX)};
+        found = (struct standing){
+            .is_newer = true, .since_ms = find_since_ms(view, &mark, find_leadership_ms(view, node, &arena))};
     found.is_remembered = found.lost[0] != '\0' && place == PLACE_PAST;
     found.is_later_generation = is_ours && seen->generation > node->generation;
     arena_done(&arena);

@@ -172,4 +172,5 @@ def main():
                       "ops_during_to_before": round(rows["during"]["ops_per_s"] / rows["before"]["ops_per_s"], 2)}, indent=1))
 
 
-main()
+if __name__ == "__main__":
+    main()

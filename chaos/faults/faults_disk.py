@@ -84,7 +84,7 @@ def slow_syncs(run, name, nodes, delay_ms):
     """Restarts the nodes with slow_disk.c, and lets each of their syncs take this long."""
     control = nodes[0].folder / f"sync-ms-{nodes[0].process.pid}"  # other nodes may still read the file of an earlier fault
     for node in nodes:
-        preload(node, (str(node.program.parent / "slow-disk.so"),), SLOW_DISK_FILE=str(control))
+        preload(node, (str(run.bin / "slow-disk.so"),), SLOW_DISK_FILE=str(control))
         node.end(signal.SIGTERM)
         node.start()
         node.environment = {}

@@ -31,7 +31,7 @@ def mixed_versions(run):
     with run.take() as node, run.fault("mixed-versions", node):
         node.end(run.random().choice((signal.SIGTERM, signal.SIGKILL)))
         other = run.bin / "autonomyd-next"
-        node.program = run.cluster.program if node.program == other else other
+        node.program = node.usual_program if node.program == other else other
         run.hold(0.1, 2)
         node.start()
 
@@ -76,6 +76,7 @@ def double(run, node, folder, number):
     """Another process with a node's name, at the place of that number."""
     other = Node(run.cluster, number)
     other.name, other.folder = node.name, run.out / "nodes" / folder
+    other.program, other.is_old = node.usual_program, node.is_old
     other.data, other.log_path = other.folder / "data", other.folder / "log"
     shutil.rmtree(other.folder, ignore_errors=True)
     other.folder.mkdir(parents=True)

@@ -39,6 +39,8 @@ def arguments_of(words):
     parser.add_argument("--rate", type=int, default=400)
     parser.add_argument("--clients", type=int, default=48)
     parser.add_argument("--agents", type=int)
+    parser.add_argument("--old-nodes", type=int, default=0)
+    parser.add_argument("--old-program")
     parser.add_argument("--no-namespaces", action="store_true")
     parser.add_argument("--keep-data", action="store_true")
     parser.add_argument("--secure", action="store_true")
@@ -49,6 +51,10 @@ def arguments_of(words):
     arguments = parser.parse_args(words)
     if not 3 <= arguments.nodes <= 9:
         parser.error("--nodes: within 3 .. 9")
+    if not 0 <= arguments.old_nodes < arguments.nodes or bool(arguments.old_nodes) != bool(arguments.old_program):
+        parser.error("--old-nodes: fewer than --nodes, and together with --old-program")
+    if arguments.old_program and not pathlib.Path(arguments.old_program).is_file():
+        parser.error(f"--old-program: there is no file {arguments.old_program}")
     if not 0 < arguments.minutes <= 7 * 24 * 60:
         parser.error("--minutes: up to a week")
     if arguments.agents is None:
@@ -58,7 +64,7 @@ def arguments_of(words):
     if arguments.probe and arguments.secure:
         parser.error("--probe: not with --secure, whose faults replace the authority that the probe trusts")
     arguments.fault_names = names_of(arguments.faults, parser)
-    trials = arguments.trials or ("all" if arguments.faults == "all" and arguments.agents else "none")
+    trials = arguments.trials or ("all" if arguments.faults == "all" and arguments.agents and not arguments.old_nodes else "none")
     arguments.trial_names = {"all": list(TRIALS), "none": []}.get(trials, trials.split(","))
     if unknown := set(arguments.trial_names) - set(TRIALS):
         parser.error(f"--trials: there is no {min(unknown)}; see --list")
@@ -90,7 +96,7 @@ def inner(arguments):
     """In the namespaces: the run itself. Its words for the outer process go to OUT/outcome.json."""
     world.end_with_the_input()
     outcome = {"count": None, "environment": None, "interrupted": False, "failures": [], "violations": [], "notes": [], "damages": 0,
-               "fleet": None, "promises": []}
+               "fleet": None, "promises": [], "comparisons": 0}
     run = None
     try:
         run = Run(arguments, world.Network() if arguments.inner == "network" else world.Loopback())
@@ -106,9 +112,10 @@ def inner(arguments):
     finally:
         if run:
             outcome["failures"] += run.failures
+            run.note_divergence()
             run.close()
             run.join_history()
-            outcome.update(violations=run.violations, notes=run.notes, damages=len(run.damages),
+            outcome.update(violations=run.violations, notes=run.notes, damages=len(run.damages), comparisons=len(run.compared),
                            fleet=run.fleet and run.fleet.summary(), promises=run.promises.describe())
             if not arguments.keep_data and not run.violations:
                 run.cluster.erase_data()

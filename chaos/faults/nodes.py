@@ -15,6 +15,7 @@ from security import Security
 
 RECOVERY_S = 60  # after the last fault healed, everything must be well again within this
 OPERATOR = "chaos@example.com"
+SCRUB = "scrub:\n  compare_every: 3s\n  every: 5m\n  bytes_per_s: 32MiB\n"
 
 
 class Node:
@@ -23,7 +24,8 @@ class Node:
         self.folder = cluster.folder / self.name
         self.data = self.folder / "data"
         self.log_path = self.folder / "log"
-        self.program = cluster.program
+        self.program = self.usual_program = cluster.program
+        self.is_old = False  # it runs a released build
         self.process = None
         self.expected_end = False  # a fault ended it, or knows that it may end
         self.prefix, self.environment = [], {}
@@ -52,7 +54,8 @@ class Node:
             + (f"security: on\ntls:\n  dir: {self.cluster.security.admit(self)}\n" if self.cluster.security else "insecure: true\n") +
             f"api:\n  listen: {listen}:{self.api[1]}\n  advertise_url: {self.url}\n"
             f"wire:\n  listen: {listen}:{self.wire[1]}\n  advertise: {host}:{self.wire[1]}\n"
-            + ("bootstrap: true\n" if bootstrap else "") + (f"join:\n{others}" if others else "") + self.cluster.settings)
+            + ("bootstrap: true\n" if bootstrap else "") + (f"join:\n{others}" if others else "") + self.cluster.settings
+            + ("" if self.is_old else SCRUB))
 
     def start(self):
         if self.alive():
@@ -143,6 +146,12 @@ class Cluster:
             self.nodes.append(Node(self, number))
         self.statuses = {}  # name: (time, status), by the watcher
         self.stopping = threading.Event()
+
+    def use_old_program(self, count, program):
+        """On the first nodes, so that the cluster is founded at that build's level."""
+        for node in self.nodes[:count]:
+            node.program = node.usual_program = program
+            node.is_old = True
 
     def start(self):
         if self.security:

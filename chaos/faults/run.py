@@ -3,6 +3,7 @@ import http.client
 import json
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -25,6 +26,8 @@ from trials import TRIALS
 POLL_S = 0.2
 RECOVERY_BOUND_S = 5  # changes are acknowledged again so soon after the last fault
 QUIET_S = (0.5, 2.5)  # between two faults
+COMPARED_WITHIN_MINUTES = 1  # a run so long must see states compared
+DIVERGENCE = re.compile(r"^.*(?:differs from a majority|none has a majority).*$", re.M)
 MIXED = 0.4           # so often two faults at once
 
 
@@ -46,6 +49,9 @@ class Run:
         if where.isolated:
             where.serve_names(self.out / "names")
         self.cluster = Cluster(where, self.out / "nodes", self.bin / "autonomyd", arguments.nodes, self._settings(), arguments.secure)
+        if arguments.old_nodes:
+            self.cluster.use_old_program(arguments.old_nodes, pathlib.Path(arguments.old_program).absolute())
+        self.compared = set()               # indexes at which a majority's states agreed
         self.fleet = Fleet(self, arguments.agents) if arguments.agents else None
         self.promises = Promises(self.violation)
         self.operator = ServiceOperator(self) if self.fleet else None
@@ -227,14 +233,29 @@ class Run:
         return None
 
     def watch(self, node):
-        """Who says that it leads, as it changes."""
+        """Who says that it leads, as it changes, and where its state has agreed with the others'."""
         last = None
         while not self.stopping.is_set():
             status = node.status()
             if status and status["role"] == "leader" and (node.name, status["term"]) != last:
                 last = (node.name, status["term"])
                 self.write({"type": "leader", "time_ns": now_us() * 1000, "node": node.name, "term": status["term"]})
+            if status and status.get("scrub", {}).get("agreed_at"):
+                self.compared.add(status["scrub"]["agreed_index"])
             self.stopping.wait(POLL_S)
+
+    def note_divergence(self):
+        """No fault changes a state behind its checksums, so each alarm is false, or a bug."""
+        for node in self.cluster.nodes:
+            if node.log_size() and (alarm := DIVERGENCE.search(node.log())):
+                self.violation(f"{node.name} raised an alarm of divergence: {alarm[0]}")
+
+    def require_comparisons(self):
+        nodes = self.arguments.nodes
+        if nodes - self.arguments.old_nodes <= nodes // 2:
+            self.notes.append("no comparison of states can be concluded: the old nodes leave no majority that answers")
+        elif not self.compared and self.arguments.minutes >= COMPARED_WITHIN_MINUTES:
+            self.violation("no comparison of states was concluded")
 
     def start_clients(self):
         words = [str(self.bin / "chaos-workload"), "--history", str(self.out / "history-clients.jsonl"), "--run", self.arguments.run,
@@ -372,6 +393,7 @@ class Run:
             self.fleet.settle(last / 1e6)
             self.operator.settle()
         self.last_reads()
+        self.require_comparisons()
         self.write({"type": "history", "about": f"{len(self.cluster.nodes)} nodes, {self.arguments.minutes:g} minutes, seed {self.arguments.seed}",
                     "request_prefix": f"{self.arguments.run}-", "audit_complete": True,
                     "recovery_ns": RECOVERY_BOUND_S * 10**9, "end_ns": end * 1000})

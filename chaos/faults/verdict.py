@@ -43,11 +43,12 @@ def judge(arguments, outcome):
     name = {0: "no violation", 1: "VIOLATION", 3: "NOT PROVEN"}[code]
     summary = {"seed": arguments.seed, "nodes": arguments.nodes, "minutes": arguments.minutes, "clients": outcome["count"],
                "verdict": name, "notes": outcome["notes"], "failures": outcome["failures"], "checked": checked, "fleet": outcome["fleet"],
-               "promises": outcome["promises"]}
+               "promises": outcome["promises"], "comparisons": outcome["comparisons"], "old_nodes": arguments.old_nodes}
     (out / "chaos.json").write_text(json.dumps(summary, indent=1) + "\n")
     if outcome["fleet"]:
         hosts = ", ".join(f"{host} runs {version}" for host, version in outcome["fleet"]["hosts"].items())
         print(f"fleet: {outcome['fleet']['shipped']} versions shipped, {outcome['fleet']['taken_back']} taken back; {hosts or 'nobody looked at the hosts'}")
+    print(f"states: {outcome['comparisons']} comparisons concluded")
     faults = [row for row in rows if row["fault"]]
     print(f"chaos: {name}: {arguments.nodes} nodes, {arguments.minutes:g} minutes, {sum(row['times'] for row in faults)} faults of "
           f"{len(faults)} kinds, {sum(d['detected'] for d in damages)} of {len(damages)} damages detected, {outcome['count']}, "

@@ -23,6 +23,7 @@
 #include "base/hash.h"
 #include "fsm/apply.h"
 #include "fsm/commands.h"
+#include "fsm/contents.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/moment.h"
 #include "fsm/request.h"
@@ -48,6 +49,7 @@ struct fsm {
     bool switches;      /* it has written a kill switch */
     bool access;        /* see struct fsm_records */
     _Atomic uint64_t *applying, nowhere;
+    struct contents_keeper contents;
 };
 
 static struct fsm *fsm_new(struct store *store)
@@ -92,6 +94,7 @@ void fsm_close(struct fsm *self)
 {
     if (!self)
         return;
+    contents_want(self, 0);
     request_filter_free(self->requests);
     moments_free(self->moments);
     store_close(self->store);
@@ -117,6 +120,11 @@ struct store *fsm_store(struct fsm *self)
 struct moments *fsm_moments(struct fsm *self)
 {
     return self->moments;
+}
+
+struct contents_keeper *fsm_contents_keeper(struct fsm *self)
+{
+    return &self->contents;
 }
 
 enum error_code fsm_identify(struct fsm *self, const char *cluster_id, uint64_t generation,
@@ -545,6 +553,9 @@ static enum error_code entry_apply(struct fsm *self, const struct entry *entry, 
     if (entry->index % FSM_DIGEST_EVERY == 0) {
         const struct store_key key = store_key_u64('d', entry->index);
         store_put_aside(self->store, &key, span_of(meta->digest, DIGEST_BYTES));
+        contents_note_entry(self, ops, &key);
+    } else {
+        contents_note_entry(self, ops, NULL);
     }
     arena_clear(&self->arena);
     return ERROR_OK;
@@ -589,6 +600,7 @@ enum error_code fsm_apply(struct fsm *self, const struct entry *entries, uint32_
 
     bytes_clear(&self->bodies);
     records_clear(self);
+    contents_begin_group(self, entries[0].index, count);
     store_begin(self->store);
     for (uint32_t i = 0; i < count && code == ERROR_OK && !store_failed(self->store); i++)
         code = entry_apply(self, &entries[i], &results[i], error);
@@ -597,6 +609,7 @@ enum error_code fsm_apply(struct fsm *self, const struct entry *entries, uint32_
         store_abandon(self->store);
     else
         code = commit_group(self, error);
+    contents_end_group(self, code == ERROR_OK);
     atomic_store_explicit(self->applying, 0, memory_order_relaxed);
     if (code != ERROR_OK) {
         records_clear(self);

@@ -22,6 +22,7 @@
 #include "node/offline/skip_report.h"
 #include "node/renewal.h"
 #include "node/requests/status.h"
+#include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
 #include "node/security/identity.h"
 #include "node/split_brain/detect.h"
@@ -84,6 +85,7 @@ static void run_pass(struct node *self)
         flush_turn(self->flush);
     compressor_turn(self->compressor);
     damage_turn(&self->damage);
+    scrub_turn(self->scrub);
     detector_turn(self->detector);
     mirror_feed_pump(self->service.mirror);
     checkpoints_sweep(self->service.checkpoints);

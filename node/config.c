@@ -75,6 +75,9 @@ struct raw_backup {
 struct raw_drills {
     const char *faults, *every;
 };
+struct raw_scrub {
+    const char *every, *compare_every, *bytes_per_s;
+};
 struct raw {
     const char *name, *data_dir, *bootstrap, *stay_standby, *replace_dead_after, *remove_dead_after,
         *rejoin_when_removed, *memory_bytes, *insecure, *security, *election_timeout_ms, *heartbeat_ms,
@@ -91,6 +94,7 @@ struct raw {
     struct raw_fleet fleet;
     struct raw_backup backup;
     struct raw_drills drills;
+    struct raw_scrub scrub;
     const char **join;
     size_t join_count;
 };
@@ -185,6 +189,11 @@ static const struct setting settings[] = {
     SETTING("drills.faults", KIND_BOOL, drills.faults, drills_faults, 0, 1, "false", false),
     SETTING("drills.every", KIND_DURATION, drills.every, drills_every_ms, 0, 366ull * 24 * HOUR_MS, "0s",
             false),
+    SETTING("scrub.every", KIND_DURATION, scrub.every, scrub_every_ms, 0, 720ull * HOUR_MS, "24h", false),
+    SETTING("scrub.compare_every", KIND_DURATION, scrub.compare_every, scrub_compare_every_ms, 0,
+            24ull * HOUR_MS, "1m", false),
+    SETTING("scrub.bytes_per_s", KIND_BYTES, scrub.bytes_per_s, scrub_bytes_per_s, MIB / 16, 1024 * GIB,
+            "8MiB", false),
     SETTING("slow_turn_ms", KIND_U32, slow_turn_ms, slow_turn_ms, 1, 60000, "100", false),
     SETTING("log_level", KIND_LEVEL, log_level, log_level, 0, 0, "info", false),
 };
@@ -245,6 +254,9 @@ static const struct field backup_fields[] = {WRITTEN(raw_backup, dir), WRITTEN(r
 SECTION_SCHEMA(backup);
 static const struct field drills_fields[] = {WRITTEN(raw_drills, faults), WRITTEN(raw_drills, every)};
 SECTION_SCHEMA(drills);
+static const struct field scrub_fields[] = {WRITTEN(raw_scrub, every), WRITTEN(raw_scrub, compare_every),
+                                            WRITTEN(raw_scrub, bytes_per_s)};
+SECTION_SCHEMA(scrub);
 static const struct field raw_fields[] = {
     WRITTEN(raw, name),
     WRITTEN(raw, data_dir),
@@ -278,6 +290,7 @@ static const struct field raw_fields[] = {
     SECTION(fleet),
     SECTION(backup),
     SECTION(drills),
+    SECTION(scrub),
     LISTED(raw, join, CONFIG_JOIN_MAX),
 };
 static const struct schema raw_schema = SCHEMA("configuration", struct raw, raw_fields);

@@ -42,6 +42,7 @@
 #include "node/requests/operation.h"
 #include "node/requests/read.h"
 #include "node/requests/status.h"
+#include "node/scrub/scrub.h"
 #include "node/split_brain/fence.h"
 #include "node/trust.h"
 
@@ -256,6 +257,7 @@ static void describe(void *context, struct service_status *out)
     out->hang_ms = supervisor_hang_ms(&self->supervisor);
     if (join_is_returning(self->join) && !out->founding[0])
         memcpy(out->founding, BOOTSTRAP_CHECK_NOBODY, sizeof out->founding);
+    scrub_describe(self->scrub, &out->scrub);
     quorum_look(self->quorum);
     trust_follow(self);
 }

@@ -37,6 +37,7 @@ struct join;
 struct leader;
 struct monitors;
 struct reach;
+struct scrub;
 struct shares;
 struct moved;
 struct quorum;
@@ -70,6 +71,7 @@ struct node {
     struct local_acts *local_acts;
     struct second_opinion *second_opinion;
     struct drills *drills;
+    struct scrub *scrub;
     struct damage damage;
     struct removal removal;
     struct applying applying;

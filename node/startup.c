@@ -49,6 +49,7 @@
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
+#include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
 #include "node/security/identity.h"
 #include "node/split_brain/detect.h"
@@ -147,6 +148,7 @@ static void machine_fetch(void *context, const char *folder, uint64_t index_min,
     request.source_count += join_peers(self->join, request.sources + request.source_count, NODES_MAX);
     for (uint32_t i = 0; i < service->config->join_count; i++)
         request.sources[request.source_count++] = service->config->join[i];
+    damage_limit_sources(&self->damage, &request);
     if (request.source_count == 0) /* only the lost state knew */
         log_error("node", "the state must be fetched, but no other node is known",
                   "folder=%s go_on=\"name the other nodes in join: and start again\"", path);
@@ -484,6 +486,7 @@ static void operations_start(struct node *self)
         [SERVICE_DRILL] = {drill_start_run, "POST", "/v1/ha/drills", .room = self->drills},
         [SERVICE_ROLL_CALL] = {drill_roll_call_run, .here = true, .room = self->drills},
         [SERVICE_HEARD] = {silence_heard_run, .here = true, .room = self->silence},
+        [SERVICE_SCRUB_REPORT] = {scrub_report_run, .here = true, .room = self->scrub},
         [SERVICE_READINGS] = {monitor_readings_run, .here = true, .room = self->monitors},
         [SERVICE_ALERT_TEST] = {alert_test_run, "POST", "/v1/alerts/targets", "name", "/test",
                                 .room = self->alerts},
@@ -523,6 +526,29 @@ static struct files *open_files(const struct config *config)
                                               .body_bytes_max = config->api_body_bytes});
 }
 
+static void replace_state(void *context, const char *why, bool diverged, const uint64_t *sources,
+                          uint32_t source_count)
+{
+    struct node *self = context;
+    damage_replace_state(&self->damage, why, diverged, sources, source_count);
+}
+
+static const char *get_advice(void *context)
+{
+    const struct node *self = context;
+    return self->damage.advice;
+}
+
+static enum error_code scrubbing_open(struct node *self, struct error *error)
+{
+    const struct scrub_options options = {.service = &self->service,
+                                          .files = self->files,
+                                          .replace_state = replace_state,
+                                          .get_advice = get_advice,
+                                          .context = self};
+    return scrub_open(&options, &self->scrub, error);
+}
+
 /* What the rooms own, in the order in which it is opened: PART(the prefix of its functions, where it is kept, how it is opened).
  * Most needs only memory. The last jobs of transfer and backup_jobs end as those close, while all others are there. */
 #define PARTS(PART)                                                                                          \
@@ -553,6 +579,7 @@ static struct files *open_files(const struct config *config)
     PART(skip_report, skip_report, self->skip_report = skip_report_open(service))                            \
     PART(moved, moved, self->moved = moved_open(service))                                                    \
     PART(detector, detector, self->detector = detector_open(service, self->join))                            \
+    PART(scrub, scrub, (void)!scrubbing_open(self, error))                                                   \
     PART(transfer, service.transfer, (void)!fetching_open(self, error))                                      \
     PART(backup_jobs, backups, (void)!backup_jobs_open(service, &self->backups, error))                      \
     PART(client, service.client, service->client = client_open(&self->loop, identity_tls(self->identity)))

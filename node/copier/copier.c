@@ -19,6 +19,8 @@
 
 #define SWEEP_MS       600000u
 #define SWEEP_AGAIN_MS 2000u /* while this node isn't current */
+#define STUCK_MS       5000u /* without a byte of any damaged archive */
+#define SWEEP_STUCK_MS 60000u
 #define ROUTE_BYTES    320u
 
 struct copier {
@@ -28,6 +30,7 @@ struct copier {
     pthread_t thread;
     _Atomic bool closing;
     struct service_status status; /* as of this step */
+    uint64_t progress_ms; /* when damage was found, or the last chunk arrived; 0: there is no damage */
 };
 
 /* --- other nodes --- */
@@ -180,15 +183,31 @@ static void fetch_missing(struct copier *self, const struct bytes *needed)
     }
 }
 
-/* A state that is behind would take a needed file for an unused one. @return false: try again soon */
-static bool sweep_files(struct copier *self)
+/* @return when to look again */
+static uint64_t note_damage(struct copier *self, const struct bytes *needed)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    struct files_damage damage = {0};
+    for (size_t at = 0; at < needed->length && !damage.is_found; at += sizeof(struct file_id)) {
+        memcpy(&damage.first, needed->data + at, sizeof damage.first);
+        damage.is_found = files_is_damaged(self->files, &damage.first);
+    }
+    if (!damage.is_found || self->progress_ms == 0)
+        self->progress_ms = damage.is_found ? now_ms : 0;
+    damage.is_stuck = damage.is_found && now_ms >= self->progress_ms + STUCK_MS;
+    files_note_damage(self->files, &damage);
+    return !damage.is_found ? SWEEP_MS : damage.is_stuck ? SWEEP_STUCK_MS : STUCK_MS;
+}
+
+/* A state that is behind would take a needed file for an unused one. @return how long until the next sweep */
+static uint64_t sweep_files(struct copier *self)
 {
     struct error error = {0};
     struct view *view;
     struct bytes needed;
     if (self->status.freshness != NODE_CURRENT || !self->status.settled ||
         service_view(self->service, &view, &error) != ERROR_OK)
-        return false;
+        return SWEEP_AGAIN_MS;
     bytes_init(&needed, 0);
     view_needed_uploads(view, note_needed, &needed);
     const bool is_complete = view_result(view, &error) == ERROR_OK;
@@ -197,8 +216,9 @@ static bool sweep_files(struct copier *self)
         files_sweep(self->files, is_needed, &needed);
         fetch_missing(self, &needed);
     }
+    const uint64_t pause_ms = is_complete ? note_damage(self, &needed) : SWEEP_MS;
     bytes_done(&needed);
-    return true;
+    return pause_ms;
 }
 
 /* --- the thread --- */
@@ -214,7 +234,7 @@ static void *run_copier(void *context)
             return NULL;
         service_status(self->service, &self->status);
         if (!has_job) {
-            sweep_ms = clock_monotonic_ms() + (sweep_files(self) ? SWEEP_MS : SWEEP_AGAIN_MS);
+            sweep_ms = clock_monotonic_ms() + sweep_files(self);
             continue;
         }
         job.failure[0] = '\0';
@@ -224,6 +244,10 @@ static void *run_copier(void *context)
         if (job.kind == FILE_CATCH_UP && !has_received)
             job.until_ms = 0; /* a request is waiting; its client sends the chunk again */
         file_jobs_put(jobs, &job, has_received);
+        if (has_received && files_is_damaged(self->files, &job.id))
+            self->progress_ms = clock_monotonic_ms();
+        if (files_take_news(self->files))
+            sweep_ms = 0;
     }
 }
 

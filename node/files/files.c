@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 
 #define WHOLE           '.'
 #define PARTIAL         '-'
+#define DAMAGED         '!'
 #define CHECKED_MAX     64u
 #define CHECKED_MS      600000u                /* after which a digest is checked again */
 #define UNUSED_MS       3600000u               /* that an upload may wait for its plan */
@@ -40,6 +42,10 @@ struct files {
     uint32_t checks;
     struct file_id corrupt; /* the last file that arrived with another digest */
     uint64_t due_us;
+
+    _Atomic bool has_news;
+    pthread_mutex_t damage_lock; /* the loop takes it, so nothing waits for the disk under it */
+    struct files_damage damage;
 };
 
 bool file_id_make(const char *artifact, const char *sha256, struct file_id *out)
@@ -82,17 +88,34 @@ static void note_checked(struct files *self, const struct file_id *id, const cha
         *find_checked(self, id) = (struct checked){*id, status.st_ctim, clock_monotonic_ms() + CHECKED_MS};
 }
 
-/* A file that can't be read now isn't deleted: the node may only lack descriptors. */
-static enum error_code delete_if_corrupt(const struct file_id *id, const char *path, struct error *error)
+/* @return ERROR_INVALID: it has another one */
+static enum error_code check_digest(const struct file_id *id, const char *path, struct error *error)
 {
     char found[sizeof id->sha256];
     if (file_digest(path, found, NULL, error) != ERROR_OK)
         return error->code;
     if (strcmp(found, id->sha256) == 0)
         return ERROR_OK;
-    (void)unlink(path);
     return error_set(error, ERROR_INVALID, "the file has the digest %s instead of %s, and was dropped", found,
                      id->sha256);
+}
+
+/* The job wakes the copier. */
+static void announce_change(struct files *self, const struct file_id *id)
+{
+    self->has_news = true;
+    (void)file_jobs_ask(self->jobs, id, FILE_FETCH);
+}
+
+static void set_aside(struct files *self, const struct file_id *id, const char *path)
+{
+    char damaged[PATH_TEXT_BYTES];
+    make_path(self, id, DAMAGED, damaged);
+    if (rename(path, damaged) != 0)
+        return;
+    log_error("files", "a stored archive is corrupt; it is fetched from another node", "artifact=%s kept=%s",
+              id->artifact, damaged);
+    announce_change(self, id);
 }
 
 static bool is_intact(struct files *self, const struct file_id *id, const char *path,
@@ -103,13 +126,15 @@ static bool is_intact(struct files *self, const struct file_id *id, const char *
     if (clock_monotonic_ms() < checked->until_ms && checked->changed.tv_sec == status->st_ctim.tv_sec &&
         checked->changed.tv_nsec == status->st_ctim.tv_nsec)
         return true;
-    if (delete_if_corrupt(id, path, &error) != ERROR_OK) {
-        log_error("files", "a stored archive is corrupt; it is fetched from another node",
-                  "artifact=%s why=\"%s\"", id->artifact, error.message);
-        return false;
-    }
-    note_checked(self, id, path);
-    return true;
+    const enum error_code code = check_digest(id, path, &error);
+    if (code == ERROR_OK)
+        note_checked(self, id, path);
+    else if (code == ERROR_INVALID)
+        set_aside(self, id, path);
+    else /* the node may only lack descriptors */
+        log_error("files", "a stored archive can't be read", "artifact=%s why=\"%s\"", id->artifact,
+                  error.message);
+    return code == ERROR_OK;
 }
 
 static struct file_state find_state(struct files *self, const struct file_id *id)
@@ -125,8 +150,9 @@ static struct file_state find_state(struct files *self, const struct file_id *id
 
 /* --- storing; the lock is held --- */
 
+/* @param replaced_bytes  of a damaged copy, which mustn't keep its replacement out */
 static enum error_code check_room(const struct files *self, uint64_t total_bytes, uint64_t missing_bytes,
-                                  struct error *error)
+                                  uint64_t replaced_bytes, struct error *error)
 {
     const struct files_options *options = &self->options;
     char size[SIZE_TEXT_BYTES], limit[SIZE_TEXT_BYTES];
@@ -135,7 +161,7 @@ static enum error_code check_room(const struct files *self, uint64_t total_bytes
     if (total_bytes > options->file_bytes_max)
         return error_set(error, ERROR_TOO_BIG, "the file has %s, and files.bytes allows %s",
                          size_format(total_bytes, size), size_format(options->file_bytes_max, limit));
-    if (disk_folder_bytes(self->folder) + missing_bytes > options->total_bytes_max)
+    if (disk_folder_bytes(self->folder) + missing_bytes > options->total_bytes_max + replaced_bytes)
         return error_set(error, ERROR_NO_SPACE,
                          "with this file, the stored archives would exceed files.total_bytes (%s)",
                          size_format(options->total_bytes_max, limit));
@@ -168,12 +194,14 @@ static enum error_code write_chunk(const struct files *self, const char *path, u
 static enum error_code extend_file(struct files *self, const struct file_id *id, uint64_t total_bytes,
                                    struct span chunk, struct file_state *state, struct error *error)
 {
-    char partial[PATH_TEXT_BYTES], whole[PATH_TEXT_BYTES];
+    char partial[PATH_TEXT_BYTES], whole[PATH_TEXT_BYTES], damaged[PATH_TEXT_BYTES];
+    make_path(self, id, DAMAGED, damaged);
     make_path(self, id, PARTIAL, partial);
     make_path(self, id, WHOLE, whole);
     if (chunk.bytes > total_bytes - state->bytes)
         return error_set(error, ERROR_INVALID, "the chunk ends after the file does");
-    if (check_room(self, total_bytes, total_bytes - state->bytes, error) != ERROR_OK)
+    if (check_room(self, total_bytes, total_bytes - state->bytes, disk_exists(damaged) ? total_bytes : 0,
+                   error) != ERROR_OK)
         return error->code;
     if (chunk.bytes == 0 && state->bytes < total_bytes)
         return ERROR_OK;
@@ -182,12 +210,16 @@ static enum error_code extend_file(struct files *self, const struct file_id *id,
     state->bytes += chunk.bytes;
     if (state->bytes < total_bytes)
         return ERROR_OK;
-    const enum error_code code = delete_if_corrupt(id, partial, error);
-    if (code == ERROR_INVALID)
+    const enum error_code code = check_digest(id, partial, error);
+    if (code == ERROR_INVALID) {
+        (void)unlink(partial);
         self->corrupt = *id;
+    }
     if (code != ERROR_OK || disk_replace(partial, whole, error) != ERROR_OK)
         return error->code;
     log_info("files", "stored an archive", "artifact=%s sha256=%s", id->artifact, id->sha256);
+    if (unlink(damaged) == 0)
+        announce_change(self, id);
     state->is_stored = true;
     return ERROR_OK;
 }
@@ -266,18 +298,26 @@ struct sweep {
     uint64_t spare_ms;
 };
 
+/* @return its kind; 0: it is no archive */
+static char parse_name(const char *name, struct file_id *out)
+{
+    char sha256[2 * DIGEST_BYTES + 1];
+    (void)text_print(sha256, sizeof sha256, "%.64s", name);
+    if (strlen(name) < sizeof sha256 || !file_id_make(name + sizeof sha256, sha256, out))
+        return 0;
+    return name[sizeof sha256 - 1];
+}
+
 static void sweep_file(void *context, const char *name)
 {
     const struct sweep *sweep = context;
-    char path[PATH_TEXT_BYTES], sha256[2 * DIGEST_BYTES + 1];
+    char path[PATH_TEXT_BYTES];
     struct file_id id;
     struct stat status;
-    (void)text_print(sha256, sizeof sha256, "%.64s", name);
-    if (strlen(name) < sizeof sha256 || !file_id_make(name + sizeof sha256, sha256, &id) ||
-        sweep->is_needed(sweep->context, &id))
+    const char kind = parse_name(name, &id);
+    if (kind == 0 || sweep->is_needed(sweep->context, &id))
         return;
-    const uint64_t kept_ms =
-        name[sizeof sha256 - 1] == WHOLE && sweep->spare_ms > UNUSED_MS ? sweep->spare_ms : UNUSED_MS;
+    const uint64_t kept_ms = kind == WHOLE && sweep->spare_ms > UNUSED_MS ? sweep->spare_ms : UNUSED_MS;
     path_join(path, sweep->files->folder, name);
     pthread_mutex_lock(&sweep->files->lock);
     if (stat(path, &status) == 0 && (uint64_t)status.st_mtime * 1000 + kept_ms < clock_utc_ms() &&
@@ -296,11 +336,70 @@ void files_sweep(struct files *self, bool (*is_needed)(void *context, const stru
             log_warn("files", "old archives can't be deleted", "why=\"%s\"", error.message);
             return;
         }
-        if (sweep.spare_ms <= UNUSED_MS ||
-            check_room(self, 0, SPARE_UPLOADS * self->options.file_bytes_max, &(struct error){0}) == ERROR_OK)
+        if (sweep.spare_ms <= UNUSED_MS || check_room(self, 0, SPARE_UPLOADS * self->options.file_bytes_max,
+                                                      0, &(struct error){0}) == ERROR_OK)
             return;
     }
 }
+
+/* --- damage --- */
+
+static void list_file(void *ids, const char *name)
+{
+    struct file_id id = {0};
+    if (parse_name(name, &id) == WHOLE)
+        bytes_append(ids, &id, sizeof id);
+}
+
+enum error_code files_list(const struct files *self, struct bytes *ids, struct error *error)
+{
+    return disk_list(self->folder, list_file, ids, error);
+}
+
+void files_make_path(const struct files *self, const struct file_id *id, char out[PATH_TEXT_BYTES])
+{
+    make_path(self, id, WHOLE, out);
+}
+
+void files_doubt(struct files *self, const struct file_id *id)
+{
+    char path[PATH_TEXT_BYTES];
+    struct error error = {0};
+    make_path(self, id, WHOLE, path);
+    pthread_mutex_lock(&self->lock);
+    if (check_digest(id, path, &error) != ERROR_OK)
+        set_aside(self, id, path);
+    pthread_mutex_unlock(&self->lock);
+}
+
+bool files_is_damaged(const struct files *self, const struct file_id *id)
+{
+    char path[PATH_TEXT_BYTES];
+    make_path(self, id, DAMAGED, path);
+    return disk_exists(path) && !files_exist(self, id);
+}
+
+bool files_take_news(struct files *self)
+{
+    return atomic_exchange(&self->has_news, false);
+}
+
+void files_note_damage(struct files *self, const struct files_damage *damage)
+{
+    pthread_mutex_lock(&self->damage_lock);
+    self->damage = *damage;
+    pthread_mutex_unlock(&self->damage_lock);
+}
+
+struct files_damage files_get_damage(struct files *self)
+{
+    pthread_mutex_lock(&self->damage_lock);
+    const struct files_damage damage = self->damage;
+    pthread_mutex_unlock(&self->damage_lock);
+    return damage;
+}
+
+/* --- the rate --- */
 
 uint64_t files_chunk_bytes(const struct files *self)
 {
@@ -331,6 +430,7 @@ struct files *files_open(const struct files_options *options)
     self->jobs = file_jobs_new();
     path_join(self->folder, options->data_dir, "files");
     pthread_mutex_init(&self->lock, NULL);
+    pthread_mutex_init(&self->damage_lock, NULL);
     return self;
 }
 
@@ -338,5 +438,6 @@ void files_close(struct files *self)
 {
     file_jobs_free(self->jobs);
     pthread_mutex_destroy(&self->lock);
+    pthread_mutex_destroy(&self->damage_lock);
     free(self);
 }

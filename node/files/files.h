@@ -1,16 +1,17 @@
 /* Uploaded archives on this node's disk, outside the log. docs/decisions/0052 has the design.
  *
- * data_dir/files/SHA256.ARTIFACT is a whole file, and SHA256-ARTIFACT the beginning of one.
+ * data_dir/files/SHA256.ARTIFACT is a whole file, SHA256-ARTIFACT the beginning of one, and SHA256!ARTIFACT a damaged one.
  *
  * Invariants:
  *   (1) A file gets its whole name only after it is synced and its digest is checked.
- *   (2) No file counts as stored unless its digest was checked recently. A corrupt one is deleted.
+ *   (2) No file counts as stored unless its digest was checked recently. A damaged one is kept until a checked one has its place.
  *   (3) Files leave several times the node's reserve free.
  *
- * Threads: any that may wait for the disk: the lanes for files and uploads, and the copier. */
+ * Threads: any that may wait for the disk: the lanes for files and uploads, the copier, and the scrub. */
 #pragma once
 
 #include "base/bytes.h"
+#include "base/disk/path.h"
 #include "base/error.h"
 #include "base/limits.h"
 
@@ -58,6 +59,31 @@ enum error_code files_read(struct files *self, const struct file_id *id, bool ma
  * within an hour. */
 void files_sweep(struct files *self, bool (*is_needed)(void *context, const struct file_id *id),
                  void *context);
+
+/* --- damage --- */
+
+/** Appends the struct file_id of each whole file. */
+enum error_code files_list(const struct files *self, struct bytes *ids, struct error *error) MUST_USE;
+/** Where the whole file is. */
+void files_make_path(const struct files *self, const struct file_id *id, char out[PATH_TEXT_BYTES]);
+/** A read of the whole file has gone wrong. If a second one does, too, it is set aside and fetched again. */
+void files_doubt(struct files *self, const struct file_id *id);
+/** Is there a damaged copy, and no whole one? */
+bool files_is_damaged(const struct files *self, const struct file_id *id);
+/** Was a file set aside or replaced since the last call? */
+bool files_take_news(struct files *self);
+
+/** The damaged archives that plans need, as the copier has last seen them. */
+struct files_damage {
+    bool is_found;
+    struct file_id first;
+    bool is_stuck; /* no other node delivers them */
+};
+/** These two never wait for the disk. */
+void files_note_damage(struct files *self, const struct files_damage *damage);
+struct files_damage files_get_damage(struct files *self);
+
+/* --- the rate --- */
 
 /** Small enough that one chunk fills a link of the configured rate for only a moment. */
 uint64_t files_chunk_bytes(const struct files *self);

@@ -286,10 +286,13 @@ static void settle_person(struct request *request, struct view *view, const char
     }
 }
 
-/** By the time that it is now, and not by that of the last change. */
-static enum error_code open_view(struct service *service, struct view **out, struct error *error)
+/** By the time that it is now, and not by that of the last change.
+ * @param is_local  the route is about this node alone, and must work even if its state differs from the majority's */
+static enum error_code open_view(struct service *service, bool is_local, struct view **out,
+                                 struct error *error)
 {
-    const enum error_code code = service_view(service, out, error);
+    const enum error_code code =
+        is_local ? service_view_doubted(service, out, error) : service_view(service, out, error);
     if (code == ERROR_OK)
         view_pass_time(*out, service_state_time_ms(service));
     return code;
@@ -306,7 +309,8 @@ static void check_person(struct request *request, const char *token, const struc
     const bool is_permit = token != NULL && take_permit(request, token);
     if (request->answer.ready)
         return;
-    if (open_view(request->service, &view, &error) != ERROR_OK && !is_permit) {
+    if (open_view(request->service, request->route->kind == ROUTE_LOCAL, &view, &error) != ERROR_OK &&
+        !is_permit) {
         undecided(request, error.message);
         return;
     }
@@ -389,7 +393,7 @@ bool access_covers(struct request *request, const struct command_type *type, con
     struct error error = {0};
     if (!request->limited)
         return true;
-    if (open_view(request->service, &view, &error) == ERROR_OK) {
+    if (open_view(request->service, request->route->kind == ROUTE_LOCAL, &view, &error) == ERROR_OK) {
         (void)view_covers(view, request->principal, request->credential, type, body, &error);
         service_view_close(request->service, view);
     }
@@ -419,7 +423,7 @@ bool access_holds(const struct http_server *server, struct service *service, con
     struct error error = {0};
     if (claim->anybody)
         return server_allows_plain(server);
-    if (!server_is_secure(server) || open_view(service, &view, &error) != ERROR_OK)
+    if (!server_is_secure(server) || open_view(service, false, &view, &error) != ERROR_OK)
         return true;
     const bool holds = view_permits(view, claim->principal, claim->credential, claim->permission, &error);
     service_view_close(service, view);

@@ -249,6 +249,20 @@ static void write_tokens_ending(struct metric_writer *writer, const struct metri
     sample_with(writer, "of", "others", metrics->tokens_ending.of_others, 1);
 }
 
+static void write_comparisons(struct metric_writer *writer, const struct metrics *metrics)
+{
+    const struct scrub_comparisons *counts = &metrics->node.scrub.comparisons;
+    sample_with(writer, "verdict", "agrees", counts->agreed, 1);
+    sample_with(writer, "verdict", "differs", counts->differed, 1);
+    sample_with(writer, "verdict", "disputed", counts->disputed, 1);
+}
+
+static void write_trouble(struct metric_writer *writer, const struct metrics *metrics)
+{
+    for (uint32_t kind = TROUBLE_NONE + 1; kind < TROUBLE_COUNT; kind++)
+        sample_with(writer, "kind", state_trouble_names[kind], metrics->node.scrub.own.kind == kind, 1);
+}
+
 static void write_leading(struct metric_writer *writer, const struct metrics *metrics)
 {
     sample(writer, "", "", metrics->node.consensus.role == CONSENSUS_LEADER, 1);
@@ -482,6 +496,28 @@ static const struct metric table[] = {
           "How far this member's state may be behind; absent: unknown.", BY(write_lag_ms)),
     GAUGE("peer_match_index", "", "peer", "On the leader: what this member is known to have in its log.",
           BY(write_match)),
+
+    GAUGE("data_trouble", "", "kind",
+          "1 for the worst that is wrong with this node's state, log or archives.", BY(write_trouble)),
+    COUNTER("state_comparisons_total", "", "verdict",
+            "Comparisons of this node's state with a majority of the voters; disputed: states differ, and "
+            "none has a majority.",
+            BY(write_comparisons)),
+    GAUGE("state_comparing", "", "", "1 while this node hashes its state for a comparison.",
+          FIELD(READ_BOOL, node.scrub.is_comparing)),
+    GAUGE("state_agreed_time_seconds", "seconds", "",
+          "When this node's state last agreed with a majority; 0: not since its start.",
+          FIELD(READ_MS, node.scrub.comparisons.agreed_ms)),
+    GAUGE("scrub_running", "", "", "1 while this node reads its state, log and archives through.",
+          FIELD(READ_BOOL, node.scrub.is_passing)),
+    GAUGE("scrub_passed_time_seconds", "seconds", "", "When it last finished that; 0: never.",
+          FIELD(READ_MS, node.scrub.passed_ms)),
+    GAUGE("scrub_pass_bytes", "bytes", "", "What the last pass has read.",
+          FIELD(READ_U64, node.scrub.pass_bytes)),
+    GAUGE("scrub_schedule_seconds", "seconds", "", "scrub.every; 0: no passes.",
+          FIELD(READ_MS, node.scrub.every_ms)),
+    COUNTER("log_repairs_total", "", "", "Repairs of damage in this node's log.",
+            FIELD(READ_U64, node.consensus.log_repairs_total)),
 
     GAUGE("leader", "", "", "1 on the node that leads.", BY(write_leading)),
     GAUGE("leader_known", "", "", "1 while this node knows who leads.", BY(write_leader_known)),

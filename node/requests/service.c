@@ -253,16 +253,30 @@ void service_subscribe(struct service *self, service_news_fn *news, void *contex
 
 /* --- at once --- */
 
-enum error_code service_view(struct service *self, struct view **out, struct error *error)
+static enum error_code open_view(struct service *self, bool may_differ, struct view **out,
+                                 struct error *error)
 {
-    bool joined, lost;
-    status_copy_state(self, &joined, &lost);
-    if (!joined && !self->fenced[0]) /* a fenced one shows what it had */
+    const struct state_standing state = status_copy_state(self);
+    if (!state.is_joined && !self->fenced[0]) /* a fenced one shows what it had */
         return error_set(error, ERROR_UNAVAILABLE, "%s", absence_published(self));
-    if (lost)
+    if (state.differs && !may_differ)
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "this node's state differs from the majority's, and is being replaced; ask another node");
+    if (state.is_lost && !state.differs)
         return error_set(error, ERROR_UNAVAILABLE, "this node is fetching its state from another node");
     *out = state_view(self->state);
     return ERROR_OK;
+}
+
+enum error_code service_view(struct service *self, struct view **out, struct error *error)
+{
+    return open_view(self, false, out, error);
+}
+
+enum error_code service_view_doubted(struct service *self, struct view **out, struct error *error)
+{
+    return open_view(self, true, out, error);
 }
 
 void service_view_close(struct service *self, struct view *view)

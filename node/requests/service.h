@@ -131,6 +131,9 @@ void service_subscribe(struct service *self, service_news_fn *news, void *contex
 /** A view of what is applied here; ERROR_UNAVAILABLE while a state transfer switches stores or the node is
  * not in a cluster. */
 enum error_code service_view(struct service *self, struct view **out, struct error *error) MUST_USE;
+/** The same, also of a state that differs from the majority's. Only for what must work at any node: checking who asks for its
+ * status, and activating a kill switch locally. */
+enum error_code service_view_doubted(struct service *self, struct view **out, struct error *error) MUST_USE;
 void service_view_close(struct service *self, struct view *view);
 
 #define HOSTS_HEARD_MAX 10000u /* in one SERVICE_HEARD; with more there is another */
@@ -162,6 +165,7 @@ enum service_act {
     SERVICE_READINGS,        /* POST /v1/internal/samples {readings}: on this node */
     SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
     SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */
+    SERVICE_SCRUB_REPORT,    /* POST /v1/internal/scrub: on this node */
     SERVICE_ALERT_TEST,      /* POST /v1/alerts/targets/{name}/test {name} */
     SERVICE_PROMETHEUS,      /* POST /v1/prometheus/trial {errors, requests, host_label} */
     SERVICE_ALERT_HOOK,      /* POST /v1/hooks/alertmanager */
@@ -219,6 +223,37 @@ enum node_freshness {
     NODE_CURRENT,
     NODE_STALE,      /* see consensus/freshness.h; perhaps no node is current */
     NODE_LEFT_BEHIND /* stale, and it knows of a node that is current */
+};
+
+/** What is wrong with the data of one node, the worst last. */
+enum state_trouble {
+    TROUBLE_NONE,
+    TROUBLE_REPAIRING,    /* its state, its log or an archive is damaged */
+    TROUBLE_DIFFERS,      /* from a majority; its state is being replaced */
+    TROUBLE_DISPUTED,     /* its state differs from another, and none has a majority */
+    TROUBLE_BEYOND_REPAIR /* without a person */
+};
+#define TROUBLE_COUNT (TROUBLE_BEYOND_REPAIR + 1)
+#define TROUBLE_BYTES 320u
+extern const char *const state_trouble_names[TROUBLE_COUNT];
+
+struct node_trouble {
+    uint64_t node_id;
+    enum state_trouble kind;
+    char why[TROUBLE_BYTES];
+};
+
+/** What node/scrub has found. */
+struct scrub_status {
+    struct scrub_comparisons {
+        uint64_t agreed, differed, disputed; /* since the start */
+        uint64_t agreed_ms, agreed_index;    /* of the last that agreed; wall, 0: none */
+    } comparisons;
+    uint64_t passed_ms, pass_bytes; /* of the last pass, also before the start; wall, 0: none */
+    uint64_t every_ms;              /* as configured; 0: no passes */
+    bool is_comparing, is_passing;
+    struct node_trouble own, others[NODES_MAX];
+    uint32_t other_count;
 };
 
 /** This node's view of itself and of the cluster, as the loop last published it (at most 100 ms old, at once
@@ -283,6 +318,7 @@ struct service_status {
     const char *process;  /* made by this start; lives as long as the service */
     const char *data_dir; /* lives as long as the service; NULL: none */
     struct service_counts counts;
+    struct scrub_status scrub;
 };
 void service_status(struct service *self, struct service_status *out);
 /** Does the published status lack something that this node has applied or answered? */

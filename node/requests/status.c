@@ -319,7 +319,8 @@ static void fill_quorum(struct service *self, struct service_status *out)
     out->last_restored_ms = self->quorum.last_restored_ms;
     out->detected_loss_count = self->quorum.losses;
     out->write_ready = leads(self) && self->now.quorum && !self->quorum.missing[0] && !self->now.disk_full &&
-                       !self->stopping && out->monotonic_ms >= self->status->doubt_until_ms;
+                       !self->stopping && !self->now.state_diverged &&
+                       out->monotonic_ms >= self->status->doubt_until_ms;
     out->cluster_write_ready = cluster_can_write(self, out);
 }
 
@@ -336,7 +337,12 @@ static uint64_t find_current_peer(const struct service *self)
 
 static void fill_freshness(const struct service *self, struct service_status *out)
 {
-    if (!self->now.stale)
+    if (self->now.state_diverged) {
+        out->freshness = NODE_LEFT_BEHIND;
+        snprintf(out->stale_reason, sizeof out->stale_reason, "%s has another state than the majority",
+                 self->config->name);
+    }
+    if (!self->now.stale || self->now.state_diverged)
         return;
     const bool is_left_behind = find_current_peer(self) != 0;
     const char *why = !self->now.quorum ? (is_left_behind ? "is cut off from the leader" : "hears no leader")
@@ -478,9 +484,11 @@ static void note_catching_up(struct service *self)
         status->confirming = service_confirm(self, &status->confirm, &error) == ERROR_OK;
     }
     const uint64_t up_ms = clock_now_ms(&self->clock) - self->status->started_ms;
+    const bool is_leaderless =
+        self->now.leader_id == 0 || (self->now.state_halted && self->now.leader_id == self->now.node_id);
     atomic_store(&self->caught_up,
-                 self->status->complete || (self->now.leader_id == 0 &&
-                                            up_ms > LEADER_TIMEOUTS * self->config->election_timeout_ms));
+                 self->status->complete ||
+                     (is_leaderless && up_ms > LEADER_TIMEOUTS * self->config->election_timeout_ms));
 }
 
 /** Would the cluster lose nothing by counting on this node? A follower hears its leader only over a connection that
@@ -601,12 +609,15 @@ void status_copy(const struct service *self, struct service_status *out)
     pthread_mutex_unlock(&self->status->lock);
 }
 
-void status_copy_state(const struct service *self, bool *joined, bool *state_lost)
+struct state_standing status_copy_state(const struct service *self)
 {
+    const struct service_status *published = &self->status->published;
     pthread_mutex_lock(&self->status->lock);
-    *joined = self->status->published.joined;
-    *state_lost = self->status->published.consensus.state_lost;
+    const struct state_standing standing = {.is_joined = published->joined,
+                                            .is_lost = published->consensus.state_lost,
+                                            .differs = published->consensus.state_diverged};
     pthread_mutex_unlock(&self->status->lock);
+    return standing;
 }
 
 void status_witness(const struct service *self, struct detect_witness *out)

@@ -23,8 +23,11 @@ bool status_is_outdated(const struct service *self); /* any thread */
 void status_await(struct service *self, uint64_t age_ms_max);
 /** The last published one. Any thread. */
 void status_copy(const struct service *self, struct service_status *out);
-/** Two facts of it, without the copy: is this node in a cluster, and has it lost its state? Any thread. */
-void status_copy_state(const struct service *self, bool *joined, bool *state_lost);
+struct state_standing {
+    bool is_joined, is_lost, differs;
+};
+/** Three facts of it, without the copy. Any thread. */
+struct state_standing status_copy_state(const struct service *self);
 /** What this node can tell against others, of the same moment. Any thread. */
 void status_witness(const struct service *self, struct detect_witness *out);
 

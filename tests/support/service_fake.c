@@ -511,6 +511,11 @@ enum error_code service_view(struct service *self, struct view **out, struct err
     return ERROR_OK;
 }
 
+enum error_code service_view_doubted(struct service *self, struct view **out, struct error *error)
+{
+    return service_view(self, out, error);
+}
+
 void service_view_close(struct service *self, struct view *view)
 {
     (void)self;

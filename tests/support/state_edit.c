@@ -1,6 +1,9 @@
-/* state_edit FOLDER KEY: changes one value behind a node's back: the version of a flag, in the state folder
- * of a node that doesn't run. For the test of diverged states. */
+/* Changes the state folder of a node that doesn't run, for the tests of diverged states.
+ *
+ *   state_edit FOLDER FLAG           raises the version of a flag
+ *   state_edit FOLDER --delete KEY   deletes a key, as fsm/store.h spells it */
 #include <stdio.h>
+#include <string.h>
 
 #include "base/kv/kv.h"
 #include "fsm/flags/flag.h"
@@ -30,19 +33,35 @@ static enum error_code edit(struct kv *kv, const char *name, struct arena *arena
     return code == ERROR_OK ? kv_flush(kv, error) : code;
 }
 
+static enum error_code delete_key(struct kv *kv, const char *key, struct error *error)
+{
+    struct bytes value;
+    bytes_init(&value, 0);
+    enum error_code code = kv_get(kv, NULL, span_text(key), &value, error);
+    bytes_done(&value);
+    if (code != ERROR_OK)
+        return error_set(error, code, "key %s can't be read", key);
+    struct kv_batch *batch = kv_batch_new();
+    kv_batch_delete(batch, span_text(key));
+    code = kv_write(kv, batch, (struct kv_write_options){0}, error);
+    kv_batch_free(batch);
+    return code == ERROR_OK ? kv_flush(kv, error) : code;
+}
+
 int main(int argc, char **argv)
 {
     struct error error = {0};
     struct arena arena;
     struct kv *kv = NULL;
-    if (argc != 3) {
-        fputs("usage: state_edit FOLDER KEY\n", stderr);
+    const bool deletes = argc == 4 && strcmp(argv[2], "--delete") == 0;
+    if (argc != 3 && !deletes) {
+        fputs("usage: state_edit FOLDER FLAG, or state_edit FOLDER --delete KEY\n", stderr);
         return 2;
     }
     arena_init(&arena, 1u << 20);
     enum error_code code = kv_open(argv[1], &(struct kv_options){0}, &kv, &error);
     if (code == ERROR_OK)
-        code = edit(kv, argv[2], &arena, &error);
+        code = deletes ? delete_key(kv, argv[3], &error) : edit(kv, argv[2], &arena, &error);
     if (code != ERROR_OK)
         fprintf(stderr, "state_edit: %s\n", error.message);
     kv_close(kv);

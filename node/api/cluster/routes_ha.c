@@ -158,6 +158,46 @@ static json_t *show_margin(const struct service_status *node)
     return json;
 }
 
+#define TROUBLE(ROW)                                                                                         \
+    ROW(TEXT, "node", json_string(status_name(&request->arena, node, trouble->node_id)))                     \
+    ROW(WORD, "kind", json_string(state_trouble_names[trouble->kind]), state_trouble_names)                  \
+    ROW(TEXT, "why", status_text(trouble->why), OR_NULL)
+static const struct field trouble_fields[] = {TROUBLE(DESCRIBED)};
+static const struct schema trouble_shape = SHAPE("trouble with data", trouble_fields);
+static json_t *list_troubles(struct request *request, const struct service_status *node)
+{
+    json_t *list = json_array();
+    for (uint32_t i = 0; i <= node->scrub.other_count; i++) {
+        const struct node_trouble *trouble = i == 0 ? &node->scrub.own : &node->scrub.others[i - 1];
+        if (trouble->kind == TROUBLE_NONE)
+            continue;
+        json_t *json = json_object();
+        TROUBLE(SHOWN)
+        json_array_append_new(list, json);
+    }
+    return list;
+}
+
+#define SCRUB(ROW)                                                                                           \
+    ROW(TIME, "passed_at", status_time(node->scrub.passed_ms),                                               \
+        .help = "when this node had last read its state, log and archives through", OR_NULL)                 \
+    ROW(COUNT, "pass_bytes", status_u64(node->scrub.pass_bytes))                                             \
+    ROW(YES_NO, "running", json_boolean(node->scrub.is_passing))                                             \
+    ROW(TIME, "agreed_at", status_time(node->scrub.comparisons.agreed_ms),                                   \
+        .help = "when its state last agreed with a majority of the voters; null: not since its start",       \
+        OR_NULL)                                                                                             \
+    ROW(COUNT, "agreed_index", status_u64(node->scrub.comparisons.agreed_index))                             \
+    ROW(LIST, "troubles", list_troubles(request, node), trouble_shape,                                       \
+        .help = "of all members, as they have last reported")
+static const struct field scrub_fields[] = {SCRUB(DESCRIBED)};
+static const struct schema scrub_shape = SHAPE("scrub", scrub_fields);
+static json_t *show_scrub(struct request *request, const struct service_status *node)
+{
+    json_t *json = json_object();
+    SCRUB(SHOWN)
+    return json;
+}
+
 #define STATUS(ROW)                                                                                          \
     ROW(TEXT, "node_id", status_text(node->name), OR_NULL)                                                   \
     ROW(TEXT, "member_id", json_string(id), .help = "16 hex digits; unlike the name, never used again")      \
@@ -189,6 +229,7 @@ static json_t *show_margin(const struct service_status *node)
     ROW(TEXT, "stale", status_text(node->stale_reason), OR_NULL,                                             \
         .help = "why this node is; null: it is current")                                                     \
     ROW(STRUCT, "can_lose", show_margin(node), margin_shape)                                                 \
+    ROW(STRUCT, "scrub", show_scrub(request, node), scrub_shape)                                             \
     ROW(STRUCT, "leader", holder(node), holder_shape)                                                        \
     ROW(STRUCT, "quorum", authority(node), authority_shape)                                                  \
     ROW(STRUCT, "replication", replication(node), replication_shape)                                         \

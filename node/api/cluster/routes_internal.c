@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/crypto/authority.h"
 #include "node/api/answers.h"
+#include "node/api/cluster/scrub_report.h"
 #include "node/api/routes.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
@@ -130,6 +131,11 @@ const struct route internal_routes[] = {
     LOCAL("/v1/internal/addresses", internal_addresses, .id = "get_addresses",
           .about = "Between nodes: this node's addresses, and those it uses for other members.",
           ANSWERS(&addresses_shape)),
+    ACT("POST", SCRUB_REPORT_PATH, flow_act, .act = SERVICE_SCRUB_REPORT, .by_node = true,
+        .id = "exchange_scrub_reports",
+        .about = "Between nodes: compares the hashes of their states, and tells of damage.",
+        .body = &scrub_report_schema, ANSWERS(&scrub_report_schema),
+        EXAMPLE("{\"node_id\": \"0123456789abcdef\"}")),
     ACT("POST", "/v1/internal/checkpoints", internal_checkpoint, .id = "make_checkpoint",
         .about = "Between nodes: a copy of the state for one that is far behind; `again`: an earlier one, if "
                  "it is still there.",

@@ -305,7 +305,7 @@ def test_quorum_forced_beside_a_majority():
 
 
 def test_store_with_a_changed_value():
-    with Cluster(3) as cluster:
+    with Cluster(3, extra="scrub:\n  compare_every: 0s\n") as cluster:
         third = cluster.nodes[2]
         setting = {"value": "none", "reason": "r"}
         assert cluster.client().change("PUT", "/v1/flags/SANDBOX_MODE", setting).status == 200

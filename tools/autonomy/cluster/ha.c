@@ -75,6 +75,20 @@ static void print_health(struct cli *cli, const json_t *status)
                 json_object_get(margin, "critical_zones"));
 }
 
+static void print_scrub(struct cli *cli, const json_t *scrub)
+{
+    static const struct label labels[] = {{"Last Pass", "passed_at", NULL},
+                                          {"Agreed With Majority", "agreed_at", NULL}};
+    const json_t *troubles = json_object_get(scrub, "troubles");
+    if (scrub == NULL) /* an older node */
+        return;
+    fputs("\nScrub:\n", cli->out);
+    labels_print(cli, scrub, "  ", LABEL_WIDTH, labels, COUNT(labels));
+    for (size_t i = 0; i < json_array_size(troubles); i++)
+        fprintf(cli->out, "  %s\n",
+                printable(cli, voice_fill(cli, "{node}: {kind}[: {why}]", json_array_get(troubles, i))));
+}
+
 /** The answering node sees no quorum. @return true: other nodes have one, and this has said so */
 static bool print_cut_off(struct cli *cli, const char *node)
 {
@@ -125,6 +139,7 @@ static void print_status(struct cli *cli, const json_t *status)
                  COUNT(replication));
     fputs("\nNode:\n", cli->out);
     labels_print(cli, status, "  ", LABEL_WIDTH, ours, COUNT(ours));
+    print_scrub(cli, json_object_get(status, "scrub"));
     print_health(cli, status);
     fputs("\nMembers:\n", cli->out);
     print_members(cli, json_object_get(status, "members"));
@@ -185,6 +200,22 @@ static void print_verdict(struct cli *cli, const json_t *status)
         voice_verdict(cli, MARK_HARM, voice_fill(cli, "The disk of {node_id} is full.", status));
 }
 
+static void print_troubles(struct cli *cli, const json_t *status)
+{
+    const json_t *troubles = json_object_get(json_object_get(status, "scrub"), "troubles");
+    for (size_t i = 0; i < json_array_size(troubles); i++) {
+        const json_t *trouble = json_array_get(troubles, i);
+        if (member_is(cli, trouble, "kind", "disputed"))
+            voice_verdict(cli, MARK_HARM,
+                          voice_fill(cli, "No majority agrees on the state: {why}.", trouble));
+        else if (member_is(cli, trouble, "kind", "beyond_repair"))
+            voice_verdict(cli, MARK_HARM,
+                          voice_fill(cli, "{node} has damage that it can't repair: {why}.", trouble));
+        else
+            voice_verdict(cli, MARK_WAITS, voice_fill(cli, "{node} is repairing its data: {why}.", trouble));
+    }
+}
+
 static void print_nodes(struct cli *cli, const json_t *status)
 {
     static const char *const names[] = {"NODE",   "ZONE",      "ROLE",    "ROUND TRIP",
@@ -213,6 +244,7 @@ static void print_nodes(struct cli *cli, const json_t *status)
             cli,
             "[{leader.holder_id} has led since {leader.acquired_at}. ]As of {queried_at}, from {node_id}.",
             status));
+    voice_print(cli, 0, voice_fill(cli, "[It last read all its data at {scrub.passed_at}.]", status));
 }
 
 static void print_contact(struct cli *cli, const json_t *members)
@@ -260,6 +292,7 @@ static enum cli_exit run_ha_status(struct cli *cli)
         members_remember(cli->client, status);
         if (cli->for_people) {
             print_verdict(cli, status);
+            print_troubles(cli, status);
             fputc('\n', cli->out);
         }
         if (cli->json)

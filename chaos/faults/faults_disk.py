@@ -244,7 +244,12 @@ def corrupt_log(run):
         if not 0 <= at < len(data) * 3 // 5:
             raise Environment("no entry was found in the write-ahead log's middle")
         flip_bit(wal, at, run.random())
-        damage, since = run.damage(node, f"a flipped bit in log/{wal.name} at {at} of {len(data)}"), node.log_size()
+        what = f"a flipped bit in log/{wal.name} at {at} of {len(data)}"
+        if node.is_old and node.program == node.usual_program:  # released builds correct nothing
+            must_refuse(run, node, what)
+            run.rejoin(node)
+            return
+        damage, since = run.damage(node, what), node.log_size()
         node.start()
         run.cluster.wait_well(f"{node.name} came back", 120)
         if "corrected a flipped bit" in node.log(since):

@@ -207,6 +207,37 @@ groups:
           summary: "No backup of {{ $labels.job }} for twice as long as scheduled, says {{ $labels.instance }}"
           action: "The leader's log says why none was made. Make one: autonomy ha backup create."
 
+      - alert: AutonomyDataBeyondRepair
+        expr: autonomy_data_trouble{kind="beyond_repair"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has damage that it can't repair"
+          action: "autonomy status says why; docs/runbooks/damage.md."
+
+      - alert: AutonomyStatesDisputed
+        expr: autonomy_data_trouble{kind="disputed"} == 1
+        labels: {severity: page}
+        annotations:
+          summary: "The state of {{ $labels.instance }} differs from another node's, and no majority agrees"
+          action: "Nothing is repaired until one does: docs/runbooks/damage.md."
+
+      - alert: AutonomyDataRepairing
+        expr: autonomy_data_trouble{kind=~"repairing|differs"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} is replacing damaged or wrong data"
+          action: "Check its disk and memory: docs/runbooks/damage.md."
+
+      - alert: AutonomyScrubOverdue
+        expr: >-
+          autonomy_scrub_schedule_seconds > 0
+          and time() - autonomy_scrub_passed_time_seconds > 2 * autonomy_scrub_schedule_seconds
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} hasn't read its data through for twice as long as scheduled"
+          action: "Its log says what it can't read. If a pass only takes too long, raise scrub.bytes_per_s."
+
       - alert: AutonomyDescriptorsScarce
         expr: autonomy_open_descriptors > 0.8 * autonomy_max_descriptors
         for: 5m

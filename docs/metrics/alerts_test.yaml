@@ -696,6 +696,72 @@ tests:
       - eval_time: 50m
         alertname: AutonomyBackupOverdue
         exp_alerts: []
+  # AutonomyDataBeyondRepair: while the node says so
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_data_trouble{job="autonomy", instance="n1", kind="beyond_repair"}'
+        values: '0x5 1x5'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: AutonomyDataBeyondRepair
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: AutonomyDataBeyondRepair
+        exp_alerts:
+          - exp_labels: {severity: "page", job: "autonomy", instance: "n1", kind: "beyond_repair"}
+            exp_annotations:
+              summary: "n1 has damage that it can't repair"
+              action: "autonomy status says why; docs/runbooks/damage.md."
+  # AutonomyStatesDisputed: while the node says so
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_data_trouble{job="autonomy", instance="n1", kind="disputed"}'
+        values: '0x5 1x5'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: AutonomyStatesDisputed
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: AutonomyStatesDisputed
+        exp_alerts:
+          - exp_labels: {severity: "page", job: "autonomy", instance: "n1", kind: "disputed"}
+            exp_annotations:
+              summary: "The state of n1 differs from another node's, and no majority agrees"
+              action: "Nothing is repaired until one does: docs/runbooks/damage.md."
+  # AutonomyDataRepairing: while the node says so
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_data_trouble{job="autonomy", instance="n1", kind="differs"}'
+        values: '0x5 1x5'
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: AutonomyDataRepairing
+        exp_alerts: []
+      - eval_time: 8m
+        alertname: AutonomyDataRepairing
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1", kind: "differs"}
+            exp_annotations:
+              summary: "n1 is replacing damaged or wrong data"
+              action: "Check its disk and memory: docs/runbooks/damage.md."
+  # AutonomyScrubOverdue: a new node has hours for its first pass
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_scrub_passed_time_seconds{job="autonomy", instance="n1"}'
+        values: '0x480'
+      - series: 'autonomy_scrub_schedule_seconds{job="autonomy", instance="n1"}'
+        values: '600x480'
+    alert_rule_test:
+      - eval_time: 5h
+        alertname: AutonomyScrubOverdue
+        exp_alerts: []
+      - eval_time: 7h
+        alertname: AutonomyScrubOverdue
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1"}
+            exp_annotations:
+              summary: "n1 hasn't read its data through for twice as long as scheduled"
+              action: "Its log says what it can't read. If a pass only takes too long, raise scrub.bytes_per_s."
   # AutonomyTokensEnding: two of people, told once for all nodes
   - interval: 1m
     input_series:

@@ -56,11 +56,12 @@ static void find_archive_damage(struct scrub *self)
     char why[TROUBLE_BYTES];
     if (!damage.is_found)
         return;
-    (void)text_print(why, sizeof why, "an archive of %s (sha256 %.12s) is damaged%s", damage.first.artifact,
-                     damage.first.sha256,
-                     damage.is_stuck
-                         ? ", and no other node delivers it: repeating `autonomy release` uploads it again"
-                         : "");
+    (void)text_print(
+        why, sizeof why, "an archive of %s (sha256 %.12s) is damaged%s", damage.first.artifact,
+        damage.first.sha256,
+        damage.is_stuck
+            ? ", and no other node delivers it: upload it again with `autonomy artifact upload FILE`"
+            : "");
     note_damage(self, damage.is_stuck ? TROUBLE_BEYOND_REPAIR : TROUBLE_REPAIRING, why);
 }
 

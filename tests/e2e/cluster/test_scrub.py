@@ -240,7 +240,7 @@ def test_damaged_archive_is_fetched_again_or_pages():
             spoil(stored(each, archive))
             each.start()
         wait_for("the page", lambda: list(troubles(node).values()) == ["beyond_repair"] * 3)
-        assert "autonomy release" in wait_for("the row", lambda: conditions(node).get("damage_unrepaired"))["detail"]
+        assert "autonomy artifact upload" in wait_for("the row", lambda: conditions(node).get("damage_unrepaired"))["detail"]
         assert all(stored(each, archive, "!").exists() for each in cluster.nodes), "no copy is dropped without a replacement"
         release(cluster, archive)
         wait_everywhere(cluster, archive)

@@ -33,11 +33,19 @@ struct attention_node {
     uint64_t away_ms;            /* since when it isn't reachable, at the latest */
 };
 
+/** Damage of a node's data, or a difference between states, as that node has reported it. */
+struct attention_damage {
+    const char *name, *why;
+    enum { DAMAGE_REPAIRING, DAMAGE_DIFFERS, DAMAGE_DISPUTED, DAMAGE_BEYOND_REPAIR } kind;
+};
+
 /** The cluster as the node that answers sees it. */
 struct attention_cluster {
     const char *name; /* of this node */
     struct attention_node nodes[NODES_MAX];
     uint32_t node_count;
+    struct attention_damage damages[NODES_MAX + 1];
+    uint32_t damage_count;
     const char *outside; /* why this node takes no part any more; NULL: it does */
     bool has_majority, has_leader, takes_changes;
     uint64_t lost_ms;                           /* when it lost the majority; 0: not known */

@@ -279,6 +279,31 @@ static void find_missing_archives(const struct attention_cluster *cluster, struc
         found(context, &finding);
 }
 
+/* Each side of a dispute reports it, and they share one row. */
+static void find_damage(const struct attention_cluster *cluster, struct arena *arena, finding_fn *found,
+                        void *context)
+{
+    static const enum condition conditions[] = {[DAMAGE_REPAIRING] = NODE_IS_DAMAGED,
+                                                [DAMAGE_DIFFERS] = NODE_DIFFERS,
+                                                [DAMAGE_DISPUTED] = CLUSTER_DISPUTED,
+                                                [DAMAGE_BEYOND_REPAIR] = NODE_BEYOND_REPAIR};
+    bool is_disputed = false;
+    for (uint32_t i = 0; i < cluster->damage_count; i++) {
+        const struct attention_damage *damage = &cluster->damages[i];
+        struct finding finding = node_finding(conditions[damage->kind], damage->name, arena);
+        finding.id = arena_printf(arena, "damage/%s", damage->name);
+        finding.why = words_sentence(damage->why, arena);
+        if (damage->kind == DAMAGE_DISPUTED) {
+            if (is_disputed)
+                continue;
+            is_disputed = true;
+            finding.id = "cluster/disputed";
+            finding.subject = "The cluster";
+        }
+        found(context, &finding);
+    }
+}
+
 static void find_local_switches(const struct attention_cluster *cluster, struct arena *arena,
                                 finding_fn *found, void *context)
 {
@@ -306,6 +331,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
                                 .count = cluster->stranger_count,
                                 .names = words_names(cluster->strangers, cluster->stranger_count, &arena),
                                 .by = cluster->strangers[0]});
+    find_damage(cluster, &arena, found, context);
     if (cluster->outside != NULL) {
         finding = node_finding(NODE_IS_OUTSIDE, cluster->name, &arena);
         finding.why = words_sentence(cluster->outside, &arena);

@@ -142,6 +142,19 @@ static void see_nodes(struct arena *arena, const struct service_status *status, 
     }
 }
 
+static void see_trouble(struct arena *arena, const struct service_status *status,
+                        const struct node_trouble *trouble, struct attention_cluster *out)
+{
+    if (trouble->kind != TROUBLE_NONE)
+        out->damages[out->damage_count++] =
+            (struct attention_damage){.name = status_name(arena, status, trouble->node_id),
+                                      .why = trouble->why,
+                                      .kind = trouble->kind == TROUBLE_REPAIRING  ? DAMAGE_REPAIRING
+                                              : trouble->kind == TROUBLE_DIFFERS  ? DAMAGE_DIFFERS
+                                              : trouble->kind == TROUBLE_DISPUTED ? DAMAGE_DISPUTED
+                                                                                  : DAMAGE_BEYOND_REPAIR};
+}
+
 static bool is_behind(struct service *service, const struct service_status *status)
 {
     const struct consensus_status *consensus = &status->consensus;
@@ -170,6 +183,9 @@ struct attention_cluster attention_see_cluster(struct service *service, struct a
     if (time_parse(status->leader_acquired_at, &cluster.leader_ms) != 0)
         cluster.leader_ms = 0;
     see_nodes(arena, status, &cluster);
+    see_trouble(arena, status, &status->scrub.own, &cluster);
+    for (uint32_t i = 0; i < status->scrub.other_count; i++)
+        see_trouble(arena, status, &status->scrub.others[i], &cluster);
     return cluster;
 }
 

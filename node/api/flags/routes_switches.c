@@ -93,7 +93,7 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
     struct view *view = NULL;
     struct arena arena;
     struct kill_switch found = {0};
-    if (service_view(request->service, &view, &error) != ERROR_OK) {
+    if ((needs_record ? service_view_doubted : service_view)(request->service, &view, &error) != ERROR_OK) {
         problem_error(request, &error);
         return false;
     }
@@ -246,7 +246,7 @@ static enum error_code take_news(struct request *request, struct error *error)
 {
     const struct told_acts *told = request->parsed;
     struct view *view = NULL;
-    enum error_code code = service_view(request->service, &view, error);
+    enum error_code code = service_view_doubted(request->service, &view, error);
     if (code != ERROR_OK)
         return code;
     for (size_t i = 0; code == ERROR_OK && i < told->act_count; i++)

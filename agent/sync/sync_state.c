@@ -202,10 +202,11 @@ static bool take_history(struct sync_state *self, const struct sync_answer *answ
 {
     const bool is_other_cluster =
         self->seen.cluster_id && strcmp(answer->seen.cluster_id, self->cluster_id) != 0;
-    const bool has_changed = self->seq != self->history_seq && (answer->history[0] || is_other_cluster) &&
-                             strcmp(self->history, answer->history) != 0;
+    const char *history = answer->history != NULL ? answer->history : "";
+    const bool has_changed = self->seq != self->history_seq && (history[0] || is_other_cluster) &&
+                             strcmp(self->history, history) != 0;
     if (has_changed)
-        (void)text_print(self->history, sizeof self->history, "%s", answer->history);
+        (void)text_print(self->history, sizeof self->history, "%s", history);
     return sync_note_seen(self, &answer->seen) || has_changed;
 }
 
